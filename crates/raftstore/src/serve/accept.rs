@@ -5,9 +5,8 @@ use super::listener::{Listener, Listening};
 use super::memory::Client;
 use super::rejection_log::Rejections;
 use crate::call_memory::ClientFlows;
-use futures_util::Stream;
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
-use futures_util::stream;
+use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
 use pintle_tls::ServerTls;
 use std::io;
@@ -18,6 +17,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -78,7 +78,7 @@ impl Connection {
     }
 }
 
-/// Returns the accepted connections of a listener until `stop` is cancelled.
+/// Returns the accepted connections of a listener until `stop` is cancelled, and the task that owns the socket.
 ///
 /// # Errors
 /// If the socket can't be listened on.
@@ -86,24 +86,24 @@ pub(super) fn incoming(
     listener: Listener,
     tls: Option<ServerTls>,
     stop: CancellationToken,
-) -> io::Result<impl Stream<Item = io::Result<Connection>>> {
+) -> io::Result<(impl Stream<Item = io::Result<Connection>>, JoinSet<()>)> {
     let Listener { socket, tls: uses_tls, url, memory, .. } = listener;
     let socket = socket.listen()?;
-    let (ready, connections) = mpsc::channel(WAITING_MAX);
+    let (ready, mut connections) = mpsc::channel(WAITING_MAX);
     let tls = tls.filter(|_| uses_tls);
     let rejections = Arc::default();
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
-    let tasks = TaskTracker::new();
-    tasks.spawn(async move {
+
+    let mut task = JoinSet::new();
+    task.spawn(async move {
         tokio::select! {
             () = stop.cancelled() => {}
             () = accepting.run() => {}
         }
     });
-    Ok(stream::unfold((connections, tasks), |(mut connections, tasks)| async move {
-        connections.recv().await.map(|connection| (Ok(connection), (connections, tasks)))
-    }))
+    let connections = stream::poll_fn(move |context| connections.poll_recv(context));
+    Ok((connections.map(Ok), task))
 }
 
 struct Accepting {

@@ -38,6 +38,7 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves gRPC and plain HTTP pages on a listener until `stop` is cancelled. Then completes pending requests.
+/// The port is free when it returns.
 ///
 /// # Errors
 /// I/O errors of the listener or the server.
@@ -59,7 +60,7 @@ async fn serve_until_stopped(
 ) -> io::Result<()> {
     let hosts = if listener.uses_tls() { HostWhitelist::default() } else { listener.hosts.clone() };
     let services = RequestFilter::new(routes, hosts);
-    let connections = incoming(listener, tls, stop.clone())?;
+    let (connections, accepting) = incoming(listener, tls, stop.clone())?;
     let serving = Server::builder()
         .max_concurrent_streams(STREAMS_MAX)
         // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
@@ -78,7 +79,27 @@ async fn serve_until_stopped(
         tokio::time::sleep(DRAIN_TIMEOUT).await;
     };
     tokio::select! {
-        served = serving => served.map_err(io::Error::other),
-        () = drain_timeout => Ok(()),
+        served = serving => served.map_err(io::Error::other)?,
+        () = drain_timeout => {}
+    }
+
+    accepting.join_all().await;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn port_is_free_when_serving_has_ended() {
+        let listener = Listener::bind("http://127.0.0.1:0").await.unwrap();
+        let url = listener.url.clone();
+        let stop = CancellationToken::new();
+        stop.cancel();
+
+        serve(listener, None, Routes::default(), stop).await.unwrap();
+
+        Listener::bind(&url).await.unwrap();
     }
 }
