@@ -9,7 +9,6 @@ use pintle_raftstore::node::{
     BootstrapState, DataDir, DataDirError, Identity, Node, Options, ResourceLimits, StartError,
 };
 use pintle_raftstore::peers::InProcessTransport;
-use pintle_raftstore::raft::RaftTimeouts;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::collections::BTreeMap;
 use std::io;
@@ -99,7 +98,7 @@ fn options(index: usize, members: usize) -> Options {
         members: (0..members).map(member).collect::<BTreeMap<_, _>>(),
         existing: false,
         token: "test".to_owned(),
-        settings: RaftTimeouts { heartbeat: Duration::from_millis(30), election: Duration::from_millis(200) },
+        settings: crate::in_process_timeouts(members),
         limits: pintle_storage::Limits::default(),
         bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),

@@ -6,7 +6,6 @@ use futures_util::StreamExt;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::{Node, NodeError, Options, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
-use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::{Error, KeyRange, Reason, Storage, WatchRequest, WatchUpdate};
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use std::collections::BTreeMap;
@@ -45,10 +44,7 @@ impl Cluster {
             members: (0..self.size).map(member).collect::<BTreeMap<_, _>>(),
             existing: false,
             token: "test".to_owned(),
-            settings: RaftTimeouts {
-                heartbeat: Duration::from_millis(30),
-                election: Duration::from_millis(300),
-            },
+            settings: crate::in_process_timeouts(self.size),
             limits: pintle_storage::Limits::default(),
             bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
             since_epoch: || Duration::from_secs(1_000_000_000),

@@ -98,19 +98,6 @@ impl Drop for Directory {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let to = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            copy(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
-    }
-}
-
 #[test]
 fn a_store_works_on_a_real_disk() {
     let directory = Directory::new("real");
@@ -150,7 +137,7 @@ fn damage_in_sleds_files_is_detected_and_repaired() {
         let length = fs::metadata(original.0.join(&file)).unwrap().len();
         for region in regions(length) {
             let directory = Directory::new("damaged");
-            copy(&original.0, &directory.0);
+            crate::copy_directory(&original.0, &directory.0);
             damage(&directory.0.join(&file), region, &mut rng);
             let store = directory.open();
             match store.counters().disks_set_aside.load(Ordering::Relaxed) {

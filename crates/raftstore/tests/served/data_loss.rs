@@ -3,12 +3,12 @@
 use super::backups::put;
 use super::disk_space::until;
 use super::members::{self, Members, options};
+use crate::copy_directory;
 use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
 use pintle_wire::pintle::peer::VoteRequest;
 use std::fs;
-use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -193,7 +193,7 @@ async fn a_member_with_an_older_copy_of_its_data_stops() {
     let path = members.path(follower);
     let copy = path.with_extension("copy");
     members.stop(follower).await;
-    assert!(Command::new("cp").arg("-R").args([&path, &copy]).status().unwrap().success());
+    copy_directory(&path, &copy);
 
     // This write needs the follower.
     members.restart(follower).await;

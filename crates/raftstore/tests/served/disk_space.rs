@@ -10,7 +10,6 @@ use pintle_raftstore::node::{
     ResourceLimits,
 };
 use pintle_raftstore::peers::InProcessTransport;
-use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Error;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{
@@ -240,10 +239,7 @@ impl Cluster {
                 members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
                 existing: false,
                 token: "test".to_owned(),
-                settings: RaftTimeouts {
-                    heartbeat: Duration::from_millis(50),
-                    election: Duration::from_millis(500),
-                },
+                settings: crate::in_process_timeouts(count),
                 limits: pintle_storage::Limits::default(),
                 bounds,
                 since_epoch: || Duration::from_secs(1_000_000_000),
