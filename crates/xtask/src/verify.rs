@@ -126,7 +126,7 @@ fn features() -> Outcome {
 /// Runs the tests with cargo-nextest if it is installed, which runs several test binaries in parallel but no doc tests.
 fn tests(args: &Args) -> Outcome {
     if args.plain_tests || !exists("cargo-nextest", "--version") {
-        return program::run(linting(&mut cargo(&["test", "--workspace"])));
+        return program::run(linting(&mut cargo(&["test", "--workspace", "--no-fail-fast"])));
     }
     program::run(linting(&mut cargo(&["nextest", "run", "--workspace", "--no-fail-fast"])))?;
     program::run(linting(&mut cargo(&["test", "--workspace", "--doc", "--quiet"])))
