@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs one step of the move of a kubeadm cluster to Pintle, or of the way back, on this control plane node.
-# docs/kubeadm-migration.md has their order. A step that failed or was interrupted can be repeated.
+# docs/install/kubeadm.md has their order. A step that failed or was interrupted can be repeated.
 #
 #     migrate.sh apiserver pintle|stock            replace the API server, and wait until it is ready
 #     migrate.sh stop-apiserver                    stop the API server
@@ -55,7 +55,7 @@ manifest() {
         echo "$state/$1.yaml"
     else
         fail "$manifests/$1.yaml is missing" \
-            "run this on a control plane node; for an external etcd, see docs/etcd-migration.md"
+            "run this on a control plane node; for an external etcd, see docs/operations/etcd-migration.md"
     fi
 }
 
@@ -96,7 +96,7 @@ data_directory() {
         fi
         mount=${mount%/*}
     done
-    fail "--data-dir=$path of etcd is in no hostPath volume" "move this member as in docs/etcd-migration.md"
+    fail "--data-dir=$path of etcd is in no hostPath volume" "move this member as in docs/operations/etcd-migration.md"
 }
 
 implementation() {

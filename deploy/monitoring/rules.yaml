@@ -49,7 +49,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server does not respond.
-          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
+          runbook_url: docs/operations/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
       - alert: PintleNoApiserver
@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No API server responds.
-          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
+          runbook_url: docs/operations/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: >-
             Prometheus gets no metrics from any API server. If clients can't reach one either, nothing in
             the cluster can be changed.
@@ -69,7 +69,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A health check of an API server fails.
-          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
+          runbook_url: docs/operations/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: >-
             The check `{{ $labels.name }}` of {{ $labels.instance }} fails. If it is `etcd`, the storage
             does not respond.
@@ -80,7 +80,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Requests to the API servers fail.
-          runbook_url: docs/troubleshooting.md#requests-fail-with-5xx
+          runbook_url: docs/operations/troubleshooting.md#requests-fail-with-5xx
           description: "{{ $value | humanizePercentage }} of all requests end with a status of 500 or above."
 
       - alert: PintleApiserverSlow
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests to the API servers are slow.
-          runbook_url: docs/troubleshooting.md#requests-are-slow
+          runbook_url: docs/operations/troubleshooting.md#requests-are-slow
           description: 1% of {{ $labels.verb }} requests take longer than {{ $value | humanizeDuration }}.
 
       - alert: PintleApiserverOverloaded
@@ -100,7 +100,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server rejects or aborts requests.
-          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          runbook_url: docs/operations/troubleshooting.md#a-client-floods-the-server
           description: >-
             {{ $labels.instance }} rejects or aborts {{ $value | humanizePercentage }} of its requests,
             because there are too many or they take too long.
@@ -114,7 +114,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Flow control rejects requests.
-          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          runbook_url: docs/operations/troubleshooting.md#a-client-floods-the-server
           description: >-
             {{ $value | humanize }} requests per second of the FlowSchema {{ $labels.flow_schema }} get the
             status 429, for the reason {{ $labels.reason }}.
@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests wait in the queues of flow control.
-          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          runbook_url: docs/operations/troubleshooting.md#a-client-floods-the-server
           description: >-
             1% of the requests of the priority level {{ $labels.priority_level }} wait longer than
             {{ $value | humanizeDuration }}.
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Clients wait long for an API server.
-          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          runbook_url: docs/operations/troubleshooting.md#a-client-floods-the-server
           description: >-
             1% of the requests to {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}, with their
             time in queues and webhooks.
@@ -157,7 +157,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An admission webhook is slow.
-          runbook_url: docs/troubleshooting.md#a-webhook-is-slow-or-down
+          runbook_url: docs/operations/troubleshooting.md#a-webhook-is-slow-or-down
           description: >-
             1% of the calls of {{ $labels.name }} take longer than {{ $value | humanizeDuration }}.
 
@@ -169,7 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server has no memory for some requests.
-          runbook_url: docs/troubleshooting.md#memory-is-short
+          runbook_url: docs/operations/troubleshooting.md#memory-is-short
           description: >-
             {{ $labels.instance }} rejects requests or closes connections to stay within its memory budget.
 
@@ -179,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server is close to its memory limit.
-          runbook_url: docs/troubleshooting.md#memory-is-short
+          runbook_url: docs/operations/troubleshooting.md#memory-is-short
           description: >-
             {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.
 
@@ -189,7 +189,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Watch events are delayed.
-          runbook_url: docs/troubleshooting.md#watch-events-are-late
+          runbook_url: docs/operations/troubleshooting.md#watch-events-are-late
           description: 1% of changes reach watching clients later than {{ $value | humanizeDuration }}.
 
       - alert: PintleClientCertificateExpiring
@@ -201,7 +201,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A client certificate expires soon.
-          runbook_url: docs/troubleshooting.md#a-client-gets-401
+          runbook_url: docs/operations/troubleshooting.md#a-client-gets-401
           description: A client of {{ $labels.instance }} uses a certificate that expires within a day.
 
       - alert: PintleEncryptedValuesUnreadable
@@ -210,7 +210,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Stored objects can't be decrypted.
-          runbook_url: docs/troubleshooting.md#encryption-fails
+          runbook_url: docs/operations/troubleshooting.md#encryption-fails
           description: >-
             Some {{ $labels.resource }} can't be decrypted. Requests for them fail, and so do lists that would
             include them.
@@ -224,7 +224,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Objects can't be encrypted.
-          runbook_url: docs/troubleshooting.md#encryption-fails
+          runbook_url: docs/operations/troubleshooting.md#encryption-fails
           description: >-
             Writes of {{ $labels.resource }} fail on {{ $labels.instance }}, because it can't encrypt them.
 
@@ -234,7 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server rejects its encryption configuration.
-          runbook_url: docs/troubleshooting.md#encryption-fails
+          runbook_url: docs/operations/troubleshooting.md#encryption-fails
           description: >-
             {{ $labels.instance }} keeps its previous keys. After a restart it would use the rejected file, or
             fail to start.
@@ -247,7 +247,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member does not respond.
-          runbook_url: docs/troubleshooting.md#a-storage-member-is-down
+          runbook_url: docs/operations/troubleshooting.md#a-storage-member-is-down
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
       - alert: PintleStorageNoLeader
@@ -256,7 +256,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A storage member has no leader.
-          runbook_url: docs/troubleshooting.md#a-storage-member-is-down
+          runbook_url: docs/operations/troubleshooting.md#a-storage-member-is-down
           description: "{{ $labels.instance }} has no leader. Without one, nothing can be written."
 
       - alert: PintleStorageLeaderUnstable
@@ -264,7 +264,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The storage leader changes often.
-          runbook_url: docs/troubleshooting.md#the-storage-is-slow
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-slow
           description: >-
             {{ $labels.instance }} has seen {{ $value | humanize }} changes of the leader within 15
             minutes.
@@ -274,7 +274,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A storage member has no space for more data.
-          runbook_url: docs/troubleshooting.md#the-storage-is-full
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-full
           description: >-
             {{ $labels.instance }} has reached its quota, or its disk is full. Writes fail when a
             majority has no space.
@@ -287,7 +287,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member has little space left.
-          runbook_url: docs/troubleshooting.md#the-storage-is-full
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-full
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the space for its data."
 
       - alert: PintleStorageDiskStalled
@@ -296,7 +296,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The disk of a storage member hangs.
-          runbook_url: docs/troubleshooting.md#the-storage-is-slow
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-slow
           description: "The disk of {{ $labels.instance }} does not complete a write."
 
       - alert: PintleStorageDiskSlow
@@ -305,7 +305,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of a storage member is slow.
-          runbook_url: docs/troubleshooting.md#the-storage-is-slow
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-slow
           description: >-
             1% of log syncs of {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}.
 
@@ -315,7 +315,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The network between storage members is slow.
-          runbook_url: docs/troubleshooting.md#the-storage-is-slow
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-slow
           description: >-
             1% of round trips from {{ $labels.instance }} to member {{ $labels.To }} take longer than
             {{ $value | humanizeDuration }}.
@@ -326,7 +326,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Writes to the storage fail.
-          runbook_url: docs/troubleshooting.md#the-storage-is-slow
+          runbook_url: docs/operations/troubleshooting.md#the-storage-is-slow
           description: "{{ $labels.instance }} fails to commit {{ $value | humanize }} writes per second."
 
       - alert: PintleStorageCorrupt
@@ -334,7 +334,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The data of a storage member differs from the others.
-          runbook_url: docs/troubleshooting.md#stored-data-is-damaged
+          runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
           description: The storage rejects writes until member {{ $labels.member }} is replaced.
 
       - alert: PintleStorageStateRebuilt
@@ -342,7 +342,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member has repaired damaged data.
-          runbook_url: docs/troubleshooting.md#stored-data-is-damaged
+          runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
           description: The state database of {{ $labels.instance }} was damaged. Its disk may fail.
 
       - alert: PintleStorageMemoryBudgetExhausted
@@ -353,7 +353,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member has no memory for some requests.
-          runbook_url: docs/troubleshooting.md#memory-is-short
+          runbook_url: docs/operations/troubleshooting.md#memory-is-short
           description: >-
             {{ $labels.instance }} rejects requests or closes connections to stay within its memory budget.
 
@@ -363,6 +363,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member is close to its memory limit.
-          runbook_url: docs/troubleshooting.md#memory-is-short
+          runbook_url: docs/operations/troubleshooting.md#memory-is-short
           description: >-
             {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.

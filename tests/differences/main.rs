@@ -1,5 +1,5 @@
 //! `cargo differences`: sends the same generated requests to kube-apiserver and to Pintle, and prints the smallest
-//! case for each cause of a difference. docs/testing-differences.md is its manual.
+//! case for each cause of a difference. docs/internals/testing-differences.md is its manual.
 //!
 //! ```text
 //! generate   seed, OpenAPI schemas, data/grammar            --> cases

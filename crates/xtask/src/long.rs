@@ -59,7 +59,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
                 program::run(&mut cargo(&["differences", "--seconds", &seconds]))
             })
         }
-        Run::Benchmarks => stages.run("benchmarks", "see docs/performance.md", || {
+        Run::Benchmarks => stages.run("benchmarks", "see docs/reference/performance.md", || {
             build()?;
             program::run(&mut cargo(&["api-bench"]))?;
             program::run(&mut cargo(&["flood-bench", "--servers=pintle"]))?;

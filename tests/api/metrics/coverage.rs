@@ -1,4 +1,4 @@
-//! A scrape has the metrics of kube-apiserver that `docs/metrics.md` does not exclude, and Pintle's own.
+//! A scrape has the metrics of kube-apiserver that `docs/reference/metrics.md` does not exclude, and Pintle's own.
 
 use super::published::{matches, not_served, own, published};
 use super::ready;

@@ -1,5 +1,5 @@
 //! Metrics of the API server: a scrape of a running server is compared with kube-apiserver's metrics and with
-//! `docs/metrics.md`, and requests are counted by what they do.
+//! `docs/reference/metrics.md`, and requests are counted by what they do.
 
 mod coverage;
 mod deleted_objects;

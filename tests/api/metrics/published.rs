@@ -1,9 +1,9 @@
-//! The metrics of kube-apiserver 1.36, and the differences that `docs/metrics.md` lists. The unit tests of the server
+//! The metrics of kube-apiserver 1.36, and the differences that `docs/reference/metrics.md` lists. The unit tests of the server
 //! use this file, too.
 
 use std::collections::BTreeSet;
 
-const PAGE: &str = include_str!("../../../docs/metrics.md");
+const PAGE: &str = include_str!("../../../docs/reference/metrics.md");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
 

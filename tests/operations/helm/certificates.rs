@@ -1,4 +1,4 @@
-//! Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/helm.md says.
+//! Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/install/helm.md says.
 
 use super::pods::Node;
 use pintle_tests::{Directory, program};

@@ -59,7 +59,7 @@ async fn alerts_fire_when_their_fault_lasts() {
 
 #[test]
 fn each_alert_links_to_the_section_that_names_it() {
-    let page = include_str!("../../../docs/troubleshooting.md");
+    let page = include_str!("../../../docs/operations/troubleshooting.md");
     let section_at = |anchor: &str| {
         let mut sections = page.split("\n## ").filter_map(|section| section.split_once('\n'));
         sections.find(|(title, _)| title.to_lowercase().replace(' ', "-") == anchor).map(|(_, text)| text)
@@ -68,7 +68,7 @@ fn each_alert_links_to_the_section_that_names_it() {
     let alerts = expressions::alerts();
     assert!(alerts.len() > 20, "{alerts:?}");
     for alert in alerts {
-        let anchor = alert.runbook_url.strip_prefix("docs/troubleshooting.md#");
+        let anchor = alert.runbook_url.strip_prefix("docs/operations/troubleshooting.md#");
         let section = anchor.and_then(section_at).unwrap_or_else(|| panic!("no section for {alert:?}"));
         assert!(section.contains(&format!("`{}`", alert.name)), "the section does not name {alert:?}");
     }

@@ -1,4 +1,4 @@
-//! Runs the commands of docs/kubeadm-migration.md on a control plane of kubeadm, with kube-apiserver and etcd.
+//! Runs the commands of docs/install/kubeadm.md on a control plane of kubeadm, with kube-apiserver and etcd.
 
 use super::{CONFIG_MAPS, config_map, exists, kube_apiserver, name};
 use pintle_meta::Value;
@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
-const RUNBOOK: &str = include_str!("../../../docs/kubeadm-migration.md");
+const RUNBOOK: &str = include_str!("../../../docs/install/kubeadm.md");
 const MIGRATE: &str = "deploy/kubeadm/migrate.sh";
 
 /// Time limit for a command. It is above that of the script's waits, whose errors tell more.

@@ -1,4 +1,4 @@
-//! Every metric of kube-apiserver is defined, or listed in `docs/metrics.md` with a reason.
+//! Every metric of kube-apiserver is defined, or listed in `docs/reference/metrics.md` with a reason.
 
 #[path = "../../../../tests/api/metrics/published.rs"]
 #[allow(dead_code, reason = "only a scrape shows the labels")]

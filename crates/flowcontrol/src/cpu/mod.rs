@@ -1,4 +1,4 @@
-//! Fair sharing of CPU time between flows. docs/cpu-sharing.md describes the behaviour.
+//! Fair sharing of CPU time between flows. docs/operations/cpu-sharing.md describes the behaviour.
 //!
 //! ```text
 //! poll > server has room, or flow has had little? -- yes ----------------------> run a slice > charge

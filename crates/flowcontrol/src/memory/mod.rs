@@ -1,4 +1,4 @@
-//! The memory budget of requests and connections. docs/memory.md has the rules.
+//! The memory budget of requests and connections. docs/operations/memory.md has the rules.
 //!
 //! ```text
 //! system > monitor --sets its size--> budget <-- charge <-- connection <-- request

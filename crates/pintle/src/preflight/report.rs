@@ -119,7 +119,7 @@ impl Report {
 
         if self.verdict(allow_warnings).is_ok() {
             text.push_str(
-                "The move is safe. docs/compatibility.md has the differences that apply to every cluster.\n",
+                "The move is safe. docs/reference/compatibility.md has the differences that apply to every cluster.\n",
             );
         }
         text

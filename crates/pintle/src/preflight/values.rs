@@ -124,7 +124,7 @@ fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
             Area::Storage,
             format!("{name} has other clients: keys outside of {prefix}: {count}"),
             "the keys are moved too. Stop these clients while you move the storage, and make sure that they only \
-             use what docs/etcd-api.md lists",
+             use what docs/reference/etcd-api.md lists",
         ),
         Err(error) => {
             let message = format!("can't count the keys of {name} outside of {prefix}: {error}");
@@ -240,7 +240,7 @@ fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, St
         ValueRemark::StaleEncryption => (
             Severity::Note,
             "not written with the first provider and key of the encryption configuration".to_owned(),
-            "keep the other providers and keys until you have rewritten them (docs/encryption.md)",
+            "keep the other providers and keys until you have rewritten them (docs/guides/encryption.md)",
         ),
     })
 }

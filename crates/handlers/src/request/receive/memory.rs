@@ -1,4 +1,4 @@
-//! Estimates of the memory that a request needs, and their reservation in the budget (docs/memory.md).
+//! Estimates of the memory that a request needs, and their reservation in the budget (docs/operations/memory.md).
 //!
 //! A reservation may fail only while the request has stored nothing: 429 tells the client to send it again.
 
