@@ -34,8 +34,9 @@ async fn another_server_takes_over_without_a_failed_request() {
         format!("--etcd-servers={}", storage.clients[0]),
         format!("--tls-cert-file={}", certificate.display()),
         format!("--tls-private-key-file={}", key.display()),
-        "--shutdown-delay-duration=3s".to_owned(),
-        "--shutdown-watch-termination-grace-period=1s".to_owned(),
+        "--shutdown-delay-duration=6s".to_owned(),
+        // Only an upper limit: at least 200 watches end each second.
+        "--shutdown-watch-termination-grace-period=60s".to_owned(),
     ];
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let (first, second) = (Apiserver::start(&flags), Apiserver::start(&flags));
