@@ -45,6 +45,7 @@ certificates:
     # -front-proxy-client: client certificate of the API servers for extension API servers, such as metrics-server, with the
     # common name front-proxy-client and a CA of its own. Keys: tls.crt, tls.key, ca.crt.
     # With `source: secrets` it has no default name, and is used only if you set one.
+    # If apiserver.extraArgs has requestheader-client-ca-file or proxy-client-cert-file, the chart sets no flag of the front proxy.
     frontProxyClient: ""
     # -storage: certificate of the storage members, for clients and for each other. Keys: tls.crt, tls.key, ca.crt.
     storage: ""
@@ -273,6 +274,7 @@ networkPolicy:
     - namespaceSelector: {}
 
 # Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's CRDs.
+# The ServiceMonitors don't cover the controller manager and the scheduler.
 monitoring:
   serviceMonitor:
     enabled: false

@@ -1,7 +1,10 @@
 //! The command lines that distributions generate start the server, and it lacks no feature for them.
 //!
 //! Each text file has the flags of one distribution, then its configuration files, each after a line `=== name`.
-//! Paths, addresses and keys are those of the test.
+//! Paths, addresses and keys are those of the test. k3s logs its flags as `Running kube-apiserver ...`.
+//!
+//! Gardener's flags cause the warning that no requests are audited: its policy has no backend, so kube-apiserver
+//! audits nothing either.
 
 use pintle_tests::member::{Member, Plan};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
