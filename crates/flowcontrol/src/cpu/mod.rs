@@ -1,10 +1,22 @@
-//! Fair sharing of CPU time between flows. docs/operations/cpu-sharing.md describes the behaviour.
+//! Fair sharing of CPU time between flows. docs/operations/flow-control.md describes the behaviour.
 //!
 //! ```text
 //! poll > server has room, or flow has had little? -- yes ----------------------> run a slice > charge
 //!                                                 +- no > queue > dispatcher --^
 //! ```
 //! A turn is one poll. Nothing is held between polls, so work that is never polled again delays nobody.
+//!
+//! New code cooperates as follows:
+//!
+//! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each.
+//! - Code that computes for milliseconds without an `await` first awaits [`expect_long_polls`].
+//! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
+//!
+//! Long polls run as blocking work: writes of 64 KiB or more, and the requests of a flow that spends most of
+//! its time in such polls. Blocking work has no slices, so it keeps its thread until it ends or waits. The
+//! first long polls of a flow still run on the threads of the runtime, before the scheduler expects them.
+//!
+//! A request is received and authenticated before its flow is known, so a burst delays others by that time.
 
 mod account;
 mod body;

@@ -1,10 +1,18 @@
-//! The memory budget of requests and connections. docs/operations/memory.md has the rules.
+//! The memory budget of requests and connections. docs/operations/flow-control.md describes the behaviour.
 //!
 //! ```text
 //! system > monitor --sets its size--> budget <-- charge <-- connection <-- request
 //!             '--> reclaim: closes connections
 //! ```
 //! Charges are estimates. The monitor corrects the size of the budget by what the process really uses.
+//!
+//! Connections are closed, the largest and oldest first, in these cases:
+//!
+//! - Little of the budget is free, or a flow that holds little was rejected: those of the heaviest flows that
+//!   were idle, or left a response unread, for a second. Also those without an admitted request, in any
+//!   state, if they hold half of the margin.
+//! - The budget is exceeded by more than the margin: those of the heaviest flows, in any state.
+//! - The process uses more than seven eighths of the limit: all that left 64 KiB unread for a second.
 
 mod budget;
 mod charge;

@@ -1,6 +1,14 @@
 //! Stops a member that has lost its data directory or a part of its log. It has forgotten votes and
 //! acknowledged entries, and could contradict them. The loss is recorded, so that the member does not start
 //! again at a moment when nobody can tell it.
+//!
+//! A founder that was not contacted in time has founded a second cluster, and stops at the first contact.
+//! That cluster may have accepted writes, so it starts again if no member contacts it within 1.5 election
+//! timeouts.
+//!
+//! As in etcd, three cases can't be detected: an older copy of the directory, if the leader has changed since
+//! the member acknowledged its last entry; a founder that nobody contacts, because it was removed or is
+//! embedded; and a second cluster that has added members before the first one contacts it.
 
 use super::local_data_dir::BootstrapState;
 use super::{Inner, Node, StartError};
