@@ -1,11 +1,15 @@
 //! `cargo differences`: sends the same generated requests to kube-apiserver and to Pintle, and prints the smallest
-//! case for each cause of a difference. docs/internals/testing-differences.md is its manual.
+//! case for each cause of a difference. docs/internals/testing.md says how to use it.
 //!
 //! ```text
 //! generate   seed, OpenAPI schemas, data/grammar            --> cases
 //! compare    both servers, data/masks.txt, data/known.txt   --> differences
 //! search     one finding per cause; shrink                  --> report
 //! ```
+//!
+//! The status code, the warnings, every value of the body and their order are compared, and whether a write
+//! changed the resourceVersion. The webhook admission plugins are off, so that no server calls a generated
+//! address.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod args;

@@ -1,4 +1,14 @@
 //! Prints the findings and the summary, and writes each smallest case into a file.
+//!
+//! The heading of a finding is its cause: Pintle's status code, kube-apiserver's, and the most telling line
+//! without its values. The last request is the one that differs. The summary has these columns:
+//!
+//! ```text
+//! accepted      requests to which kube-apiserver responded with 2xx
+//! known         cases that a row of data/known.txt explains
+//! unconfirmed   cases whose cause did not appear in each further run
+//! different     cases with one of the printed causes
+//! ```
 
 use crate::Fallible;
 use crate::args::Args;

@@ -3,6 +3,18 @@
 //! `kubernetes` adds API servers to that cluster.
 //!
 //! Sockets, processes and sled are not simulated; the chaos tests cover them.
+//!
+//! Further limits:
+//! - Clusters with two versions are not simulated.
+//! - A slow or hung disk delays a task before it writes; no thread blocks. Starts and reads are not delayed.
+//! - After a power loss, directory entries that were not synced are always lost, never kept.
+//!
+//! A check is tested by planting the error that it must find, such as a log that is not synced, or a
+//! linearizable read that asks no quorum. These errors need other tests:
+//! - Chaos tests find an unchecked loss of quorum (`reconfigure`), a second bootstrap (`unmount`), and an
+//!   outdated peer URL (`move`).
+//! - `crates/raftstore/tests` finds a log whose end is not written again when it is opened, a snapshot that
+//!   counts before it is installed, and a full disk that is mistaken for a damaged state.
 
 mod agreement;
 mod checks;

@@ -1,5 +1,10 @@
 //! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have
 //! recorded.
+//!
+//! A scenario is a directory with `run`, `check` and `evidence`. It takes time only from tokio and randomness
+//! only from its `Client`, so that a simulation can replay it. A check reports only what no choice of the
+//! unknown outcomes can explain. Give each check a recording in which it must fire, and one of a correct
+//! cluster in which it must not.
 
 mod access;
 mod finalizers;

@@ -10,6 +10,9 @@
 //! ```
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
 //! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.
+//!
+//! Not simulated: TLS, HTTP/1.1, audit, service account tokens, kubelets, extension API servers, webhooks
+//! that respond, and parallel threads. Races between threads need `cargo chaos control-plane`.
 #![expect(clippy::disallowed_types, reason = "the clients must not depend on Pintle's own document type")]
 #![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 

@@ -10,6 +10,9 @@
 //! traffic        counts the bytes sent and received
 //! in_process     direct calls between members in one process
 //! ```
+//!
+//! Heartbeats share a connection with log entries, as separate HTTP/2 streams. They may wait for data that is
+//! already in the send buffer, but not for a whole large message.
 
 mod client;
 mod connection;

@@ -1,5 +1,7 @@
 //! A probe must not be allowed between two successes of `/readyz` on its server, if its binding was deleted
 //! long enough before the first of them.
+//!
+//! Behind a load balancer, the three requests may reach different servers.
 
 use super::READYZ;
 use crate::history::{Call, Recording};

@@ -7,6 +7,15 @@
 //! Each write stores a token of its own, so each version of an object names the request that made it.
 //! resourceVersions give the order, so no check searches for one. No single watch is trusted, and the
 //! timeline may have gaps.
+//!
+//! Limits:
+//! - resourceVersions are compared as numbers, so a restore of the storage is reported as lost writes.
+//! - Nothing else may write to the ConfigMaps. An annotation by a controller looks like a write that was
+//!   applied twice. So does an empty patch that stores the object again, as after a change of the encryption
+//!   key.
+//! - A repeat that changes nothing can't be seen, such as a merge patch twice in a row.
+//! - These lost events are not reported: a bookmark, an event of a foreign object, and the last event before
+//!   the server ends a watch, which the next watch delivers.
 
 mod checks;
 mod draft;

@@ -2,6 +2,9 @@
 //!
 //! Owners are ConfigMaps and dependents are Leases, so that a garbage collector learns of them from different
 //! watches.
+//!
+//! There is only one level of owners. A garbage collector that deletes without a resourceVersion loses the
+//! race with an adoption.
 
 mod checks;
 

@@ -1,4 +1,6 @@
 //! A list is one state of the namespace, so its objects must fit into the quota.
+//!
+//! An excess that ends before the next list is missed.
 
 use super::Limit;
 use crate::history::{Call, Recording};
