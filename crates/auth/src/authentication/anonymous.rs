@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 /// Whether requests without credentials are accepted, as the user `system:anonymous`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Anonymous {
-    /// None.
+    /// Rejected with 401.
     #[default]
     Disabled,
-    /// All.
+    /// Accepted for every path.
     Enabled,
-    /// Only those for these exact paths.
+    /// Accepted only for these exact paths.
     Paths(BTreeSet<String>),
 }
 
@@ -24,11 +24,11 @@ impl Anonymous {
             Anonymous::Enabled => true,
             Anonymous::Paths(paths) => paths.contains(path),
         };
-        is_accepted.then(|| User {
-            name: ANONYMOUS.to_owned(),
-            groups: vec![UNAUTHENTICATED.to_owned()],
-            ..User::default()
-        })
+        if !is_accepted {
+            return None;
+        }
+
+        Some(User { name: ANONYMOUS.to_owned(), groups: vec![UNAUTHENTICATED.to_owned()], ..User::default() })
     }
 }
 
@@ -39,8 +39,11 @@ mod tests {
     #[test]
     fn conditions_name_exact_paths() {
         let paths = Anonymous::Paths(["/livez".to_owned()].into());
+
         assert!(paths.user("/livez").is_some());
-        assert!(paths.user("/livez/").is_none() && paths.user("/api").is_none());
-        assert!(Anonymous::Enabled.user("/api").is_some() && Anonymous::Disabled.user("/livez").is_none());
+        assert!(paths.user("/livez/").is_none());
+        assert!(paths.user("/api").is_none());
+        assert!(Anonymous::Enabled.user("/api").is_some());
+        assert!(Anonymous::Disabled.user("/livez").is_none());
     }
 }

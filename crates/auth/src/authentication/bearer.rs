@@ -26,7 +26,9 @@ pub(super) fn token_of(value: &[u8]) -> Option<&[u8]> {
     let mut words = value.trim_ascii().split(|byte| *byte == b' ');
     let scheme = words.next()?;
     let token = words.next()?;
-    (scheme.eq_ignore_ascii_case(b"bearer") && !token.is_empty()).then_some(token)
+
+    let is_bearer = scheme.eq_ignore_ascii_case(b"bearer");
+    if is_bearer && !token.is_empty() { Some(token) } else { None }
 }
 
 #[cfg(test)]

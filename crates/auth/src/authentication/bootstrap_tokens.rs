@@ -14,7 +14,9 @@ use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::BTreeSet;
 
 const NAMESPACE: &str = "kube-system";
-const TYPE: &str = "bootstrap.kubernetes.io/token";
+const SECRET_TYPE: &str = "bootstrap.kubernetes.io/token";
+const ID_LENGTH: usize = 6;
+const SECRET_LENGTH: usize = 16;
 /// Group of all users of bootstrap tokens, and prefix of their further groups.
 const GROUP: &str = "system:bootstrappers";
 /// Maximum length of the part of a group name after the prefix.
@@ -37,9 +39,12 @@ impl BootstrapTokens {
         let Some((id, secret)) = parse(token) else { return Ok(None) };
         let name = format!("bootstrap-token-{id}");
         let in_use = self.secrets.in_use(NAMESPACE, &name);
-        // The token is not signed. So only the watch cache is read, which costs nothing if anybody sends invented ones.
+
+        // The token is not signed. So only the watch cache is read, which costs nothing if anybody sends
+        // invented ones.
         let found = self.secrets.get(NAMESPACE, &name, Freshness::Any).await;
         let Some(found) = found.map_err(|status| TokenError(status.message))? else { return Ok(None) };
+
         match user(&found, id, secret, self.sources.unix_seconds()) {
             Ok(user) => {
                 Ok(Some(TokenUser { user, objects: in_use.into_iter().collect(), ..TokenUser::default() }))
@@ -66,54 +71,71 @@ impl TokenAuthenticator for BootstrapTokens {
     }
 }
 
-/// ID and secret of a token. Both have lower-case letters and digits.
+/// ID and secret of a token.
 fn parse(token: &str) -> Option<(&str, &str)> {
     let (id, secret) = token.split_once('.')?;
-    let is_valid = |text: &str, length| {
-        text.len() == length && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
-    };
-    (is_valid(id, 6) && is_valid(secret, 16)).then_some((id, secret))
+
+    let is_valid = |text: &str, length| text.len() == length && text.bytes().all(is_lower_alphanumeric);
+    if is_valid(id, ID_LENGTH) && is_valid(secret, SECRET_LENGTH) { Some((id, secret)) } else { None }
 }
 
 /// User of the token that the Secret `stored` contains, or why it is not valid at `now`, in Unix time.
 fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, &'static str> {
-    let data = |key| base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default();
     if stored.deletion_timestamp().is_some() {
         return Err("the Secret is being deleted");
     }
-    if stored.text_at(&["type"]) != TYPE {
+    if stored.text_at(&["type"]) != SECRET_TYPE {
         return Err("the Secret has another type");
     }
+
+    let data = |key| base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default();
     if verify_slices_are_equal(&data("token-secret"), secret.as_bytes()).is_err() {
         return Err("the Secret has another value for token-secret");
     }
     if data("token-id") != id.as_bytes() {
         return Err("the Secret has another value for token-id");
     }
+
     let expiration = String::from_utf8(data("expiration")).map_err(|_| "the expiration is not UTF-8")?;
-    if !expiration.is_empty() && Time::parse(&expiration).map_or(true, |time| time.unix() <= now) {
+    let is_current = expiration.is_empty() || Time::parse(&expiration).is_ok_and(|time| time.unix() > now);
+    if !is_current {
         return Err("the token has expired, or its expiration is invalid");
     }
     if data("usage-bootstrap-authentication") != b"true" {
         return Err("the Secret does not have usage-bootstrap-authentication=true");
     }
-    let groups = String::from_utf8(data("auth-extra-groups")).map_err(|_| "a group is not UTF-8")?;
-    let groups = groups_of(&groups).ok_or("auth-extra-groups has an invalid group")?;
+
+    let extra_groups = String::from_utf8(data("auth-extra-groups")).map_err(|_| "a group is not UTF-8")?;
+    let groups = groups_of(&extra_groups).ok_or("auth-extra-groups has an invalid group")?;
     Ok(User { name: format!("system:bootstrap:{id}"), groups, ..User::default() })
 }
 
-/// Sorted groups of a user with these further groups. `None` if one has an invalid name.
+/// Sorted groups of a user with these comma-separated extra groups. `None` if one has an invalid name.
 fn groups_of(extra: &str) -> Option<Vec<String>> {
+    if extra.is_empty() {
+        return Some(vec![GROUP.to_owned()]);
+    }
+
     let mut groups = BTreeSet::from([GROUP.to_owned()]);
-    for group in extra.split(',').filter(|_| !extra.is_empty()) {
-        let rest = group.strip_prefix(GROUP)?.strip_prefix(':')?.as_bytes();
-        let is_letter = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-        let is_valid = rest.last().is_some_and(is_letter)
-            && rest.len() <= GROUP_MAX
-            && rest.iter().all(|byte| is_letter(byte) || matches!(byte, b':' | b'-'));
-        groups.insert(is_valid.then(|| group.to_owned())?);
+    for group in extra.split(',') {
+        if !is_valid_group(group) {
+            return None;
+        }
+        groups.insert(group.to_owned());
     }
     Some(groups.into_iter().collect())
+}
+
+fn is_valid_group(group: &str) -> bool {
+    let Some(name) = group.strip_prefix(GROUP).and_then(|rest| rest.strip_prefix(':')) else { return false };
+
+    name.len() <= GROUP_MAX
+        && name.bytes().next_back().is_some_and(is_lower_alphanumeric)
+        && name.bytes().all(|byte| is_lower_alphanumeric(byte) || matches!(byte, b':' | b'-'))
+}
+
+fn is_lower_alphanumeric(byte: u8) -> bool {
+    byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
 #[cfg(test)]
@@ -133,7 +155,8 @@ mod tests {
             ("auth-extra-groups", "system:bootstrappers:worker,system:bootstrappers:a:b"),
         ];
         let data = data.map(|(key, value)| (key, base64::encode(value.as_bytes()).into()));
-        let mut secret = Value::from([("data", Value::from(data)), ("type", TYPE.into())]);
+
+        let mut secret = Value::from([("data", Value::from(data)), ("type", SECRET_TYPE.into())]);
         change(&mut secret);
         secret
     }
@@ -145,6 +168,7 @@ mod tests {
     #[test]
     fn token_has_an_id_and_a_secret() {
         assert_eq!(parse("abcdef.0123456789abcdef"), Some(("abcdef", SECRET)));
+
         for token in
             ["", "abcdef", "abcde.0123456789abcdef", "Abcdef.0123456789abcdef", "abcdef.0123456789abcdef\n"]
         {
@@ -155,6 +179,7 @@ mod tests {
     #[test]
     fn user_is_named_by_the_id_and_has_sorted_groups() {
         let user = user(&stored(|_| {}), "abcdef", SECRET, NOW).unwrap();
+
         assert_eq!(user.name, "system:bootstrap:abcdef");
         let groups = ["system:bootstrappers", "system:bootstrappers:a:b", "system:bootstrappers:worker"];
         assert_eq!(user.groups, groups);
@@ -165,11 +190,13 @@ mod tests {
         let is_valid = |secret: Value| user(&secret, "abcdef", SECRET, NOW).is_ok();
         assert!(is_valid(stored(set("expiration", ""))));
         assert!(is_valid(stored(set("auth-extra-groups", ""))));
+
         assert!(!is_valid(stored(|secret| *secret.entry_at(&["type"]).unwrap() = "Opaque".into())));
         let deleted = |secret: &mut Value| {
             *secret.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2999-01-01T00:00:00Z".into();
         };
         assert!(!is_valid(stored(deleted)));
+
         for (key, value) in [
             ("token-id", "abcdeg"),
             ("token-secret", "0123456789abcdee"),

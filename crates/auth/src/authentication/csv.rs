@@ -1,5 +1,5 @@
-//! CSV reader that behaves like Go's `encoding/csv` with `FieldsPerRecord = -1`: white space is part of a field, empty
-//! lines are skipped, a misplaced quote is an error, and records may differ in length.
+//! CSV reader that behaves like Go's `encoding/csv` with `FieldsPerRecord = -1`: white space is part of a
+//! field, empty lines are skipped, a misplaced quote is an error, and records may differ in length.
 
 /// Syntax error and its position. Lines and columns start at 1; columns count bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,74 +18,88 @@ const QUOTE: &str = "extraneous or missing \" in quoted-field";
 pub(super) struct Records {
     /// Text with `\r\n` replaced by `\n`.
     text: Vec<u8>,
-    at: usize,
+    /// Index of the next byte of `text`.
+    position: usize,
 }
 
 impl Records {
     pub(super) fn of(bytes: &[u8]) -> Records {
         let mut text = Vec::with_capacity(bytes.len());
-        for (at, byte) in bytes.iter().enumerate() {
+        for (index, byte) in bytes.iter().enumerate() {
             // The last line may lack its `\n`.
-            let ends_line = matches!(bytes.get(at + 1), Some(b'\n') | None);
+            let ends_line = matches!(bytes.get(index + 1), Some(b'\n') | None);
             if *byte != b'\r' || !ends_line {
                 text.push(*byte);
             }
         }
-        Records { text, at: 0 }
+
+        Records { text, position: 0 }
     }
 
-    fn record(&mut self) -> Result<Vec<Vec<u8>>, ParseError> {
+    fn peek(&self) -> Option<u8> {
+        self.text.get(self.position).copied()
+    }
+
+    fn read_record(&mut self) -> Result<Vec<Vec<u8>>, ParseError> {
         let mut fields = Vec::new();
         loop {
-            let quoted = self.text.get(self.at) == Some(&b'"');
-            fields.push(if quoted { self.quoted()? } else { self.plain()? });
-            let next = self.text.get(self.at).copied();
-            self.at += 1;
-            if next != Some(b',') {
+            let field = if self.peek() == Some(b'"') { self.read_quoted()? } else { self.read_plain()? };
+            fields.push(field);
+
+            let separator = self.peek();
+            self.position += 1;
+            if separator != Some(b',') {
                 return Ok(fields);
             }
         }
     }
 
     /// Reads an unquoted field, up to the next comma or line end.
-    fn plain(&mut self) -> Result<Vec<u8>, ParseError> {
-        let rest = &self.text[self.at..];
+    fn read_plain(&mut self) -> Result<Vec<u8>, ParseError> {
+        let rest = &self.text[self.position..];
         let length = rest.iter().position(|byte| matches!(byte, b',' | b'\n')).unwrap_or(rest.len());
-        if let Some(quote) = rest[..length].iter().position(|byte| *byte == b'"') {
-            return Err(self.error(self.at + quote, BARE_QUOTE));
+        let field = &rest[..length];
+
+        if let Some(quote) = field.iter().position(|byte| *byte == b'"') {
+            return Err(self.error(self.position + quote, BARE_QUOTE));
         }
-        self.at += length;
-        Ok(self.text[self.at - length..self.at].to_vec())
+
+        self.position += length;
+        Ok(field.to_vec())
     }
 
     /// Reads a quoted field, which may contain commas, line ends and doubled quotes.
-    fn quoted(&mut self) -> Result<Vec<u8>, ParseError> {
+    fn read_quoted(&mut self) -> Result<Vec<u8>, ParseError> {
+        // The opening quote.
+        self.position += 1;
+
         let mut field = Vec::new();
-        self.at += 1;
         loop {
-            let rest = &self.text[self.at..];
+            let rest = &self.text[self.position..];
             let Some(length) = rest.iter().position(|byte| *byte == b'"') else {
                 let last = self.error(self.text.len() - 1, QUOTE);
                 return Err(ParseError { column: last.column + 1, ..last });
             };
             field.extend_from_slice(&rest[..length]);
-            self.at += length + 1;
-            match self.text.get(self.at) {
+            self.position += length + 1;
+
+            match self.peek() {
                 Some(b'"') => {
                     field.push(b'"');
-                    self.at += 1;
+                    self.position += 1;
                 }
                 Some(b',' | b'\n') | None => return Ok(field),
-                Some(_) => return Err(self.error(self.at - 1, QUOTE)),
+                Some(_) => return Err(self.error(self.position - 1, QUOTE)),
             }
         }
     }
 
-    fn error(&self, at: usize, problem: &'static str) -> ParseError {
-        let before = &self.text[..at];
+    fn error(&self, position: usize, problem: &'static str) -> ParseError {
+        let before = &self.text[..position];
         let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-        ParseError { line, column: at - line_start + 1, problem }
+
+        ParseError { line, column: position - line_start + 1, problem }
     }
 }
 
@@ -93,15 +107,16 @@ impl Iterator for Records {
     type Item = Result<Vec<Vec<u8>>, ParseError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.text.get(self.at) == Some(&b'\n') {
-            self.at += 1;
+        while self.peek() == Some(b'\n') {
+            self.position += 1;
         }
-        if self.at >= self.text.len() {
+        if self.position >= self.text.len() {
             return None;
         }
-        let record = self.record();
+
+        let record = self.read_record();
         if record.is_err() {
-            self.at = self.text.len();
+            self.position = self.text.len();
         }
         Some(record)
     }
@@ -115,6 +130,7 @@ mod tests {
         let strings = |record: Vec<Vec<u8>>| {
             record.into_iter().map(|field| String::from_utf8(field).unwrap()).collect::<Vec<_>>()
         };
+
         Records::of(text.as_bytes())
             .map(|record| record.map(strings).map_err(|error| error.to_string()))
             .collect()
@@ -136,9 +152,11 @@ mod tests {
             (" \n", &[&[" "]]),
             ("#a,\"\"", &[&["#a", ""]]),
         ];
+
         for (text, records) in cases {
             assert_eq!(read(text).unwrap(), records, "{text:?}");
         }
+
         assert_eq!(read(""), Ok(vec![]));
     }
 

@@ -1,5 +1,5 @@
-//! Users that an authenticating proxy names in request headers. The proxy's client certificate is verified before any
-//! header is read.
+//! Users that an authenticating proxy names in request headers. The proxy's client certificate is verified
+//! before any header is read.
 //!
 //! Upstream: x509.Verifier, headerrequest.AuthenticateRequest
 
@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Standard names of the headers, which are never forwarded to kubelets and pods, whatever names are configured.
+/// Standard names of the headers, which are never forwarded to kubelets and pods, whatever names are
+/// configured.
 const STANDARD_NAMES: [&str; 3] = ["x-remote-user", "x-remote-uid", "x-remote-group"];
 /// Standard prefix of headers with extra attributes.
 const STANDARD_EXTRA_PREFIX: &str = "x-remote-extra-";
@@ -40,6 +41,7 @@ impl FrontProxy {
     /// Reads the settings. Names that no header can have are ignored.
     pub fn new(config: &FrontProxyConfig) -> FrontProxy {
         let parsed = |names: &[String]| names.iter().filter_map(|name| name.parse().ok()).collect();
+
         FrontProxy {
             allowed_names: config.allowed_names.clone(),
             username_headers: parsed(&config.username_headers),
@@ -49,7 +51,8 @@ impl FrontProxy {
         }
     }
 
-    /// User of a request from a trusted proxy; `None` if the client has no certificate, or the proxy names no user.
+    /// User of a request from a trusted proxy; `None` if the client has no certificate, or the proxy names no
+    /// user.
     pub(super) fn user(
         &self,
         certificate: &ClientCertificate,
@@ -61,17 +64,23 @@ impl FrontProxy {
         if !self.allowed_names.is_empty() && !self.allowed_names.contains(&common_name) {
             return Err(UntrustedProxy::CommonName(common_name));
         }
+
         Ok(self.named_user(headers))
     }
 
     /// User that the headers name. The caller must have verified the proxy.
     pub fn named_user(&self, headers: &HeaderMap) -> Option<User> {
-        let first = |names: &[HeaderName]| {
-            let mut values = names.iter().filter_map(|name| headers.get(name));
-            values.find(|value| !value.is_empty()).map(text)
-        };
-        let name = first(&self.username_headers)?;
+        let name = first_value(headers, &self.username_headers)?;
+        let uid = first_value(headers, &self.uid_headers).unwrap_or_default();
+
         let groups = self.group_headers.iter().flat_map(|name| headers.get_all(name));
+        let groups = groups.filter(|group| !group.is_empty()).map(text).collect();
+
+        Some(User { name, uid, groups, extra: self.extra(headers) })
+    }
+
+    /// Extra attributes, sorted by key.
+    fn extra(&self, headers: &HeaderMap) -> Vec<(String, Vec<String>)> {
         let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for prefix in &self.extra_prefixes {
             for (name, value) in headers {
@@ -80,22 +89,25 @@ impl FrontProxy {
                 }
             }
         }
-        Some(User {
-            name,
-            uid: first(&self.uid_headers).unwrap_or_default(),
-            groups: groups.filter(|group| !group.is_empty()).map(text).collect(),
-            extra: extra.into_iter().collect(),
-        })
+
+        extra.into_iter().collect()
     }
 
     /// Whether a header with this name can name a user.
     pub fn has_identity(&self, name: &HeaderName) -> bool {
-        let names = [&self.username_headers, &self.uid_headers, &self.group_headers];
         STANDARD_NAMES.contains(&name.as_str())
             || name.as_str().starts_with(STANDARD_EXTRA_PREFIX)
-            || names.into_iter().flatten().any(|known| known == name)
+            || self.username_headers.contains(name)
+            || self.uid_headers.contains(name)
+            || self.group_headers.contains(name)
             || self.extra_prefixes.iter().any(|prefix| name.as_str().starts_with(prefix))
     }
+}
+
+/// Value of the first of these headers that is not empty.
+fn first_value(headers: &HeaderMap, names: &[HeaderName]) -> Option<String> {
+    let mut values = names.iter().filter_map(|name| headers.get(name));
+    values.find(|value| !value.is_empty()).map(text)
 }
 
 fn text(value: &HeaderValue) -> String {
@@ -144,9 +156,12 @@ mod tests {
             ("x-remote-extra-100%", ""),
             ("x-remote-extras", "no"),
         ]));
+
         let user = user.unwrap();
-        assert_eq!((user.name.as_str(), user.uid.as_str()), ("zed", "7"));
+        assert_eq!(user.name.as_str(), "zed");
+        assert_eq!(user.uid.as_str(), "7");
         assert_eq!(user.groups, ["a", "b", "c"]);
+
         let extra: Vec<(&str, Vec<&str>)> = user
             .extra
             .iter()
@@ -156,6 +171,7 @@ mod tests {
             extra,
             [("100%", vec![""]), ("example.com/key", vec!["v w"]), ("scope", vec!["read", "write"])]
         );
+
         assert_eq!(proxy(&[]).named_user(&headers(&[("x-remote-group", "system:masters")])), None);
     }
 
@@ -166,21 +182,28 @@ mod tests {
             params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
             CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
         };
-        let (ours, other) = (authority(), authority());
+        let ours = authority();
+        let other = authority();
+
         let bundle = |issuer: &CertifiedIssuer<'_, KeyPair>| {
             Arc::new(CaBundle::new(vec![Certificate::parse(issuer.der().clone()).unwrap()]))
         };
+
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "front");
         let leaf = params.signed_by(&KeyPair::generate().unwrap(), &ours).unwrap();
         let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+
         let headers = headers(&[("x-remote-user", "zed")]);
         let now = Duration::from_secs(1_767_225_600);
         let user = |proxy: &FrontProxy, certificate: &ClientCertificate, authorities| {
             let user = proxy.user(certificate, authorities, now, &headers);
             user.map(|user| user.map(|user| user.name)).map_err(|error| error.to_string())
         };
-        let (trusted, untrusted, nobody) = (bundle(&ours), bundle(&other), ClientCertificate::default());
+        let trusted = bundle(&ours);
+        let untrusted = bundle(&other);
+        let nobody = ClientCertificate::default();
+
         let zed = Ok(Some("zed".to_owned()));
         assert_eq!(user(&proxy(&[]), &certificate, Some(&trusted)), zed);
         assert_eq!(user(&proxy(&["a", "front"]), &certificate, Some(&trusted)), zed);
@@ -200,6 +223,7 @@ mod tests {
             extra_prefixes: vec!["X-SSO-Extra-".to_owned()],
             ..FrontProxyConfig::default()
         });
+
         for (name, has_identity) in [
             ("x-sso-user", true),
             ("x-sso-extra-scope", true),

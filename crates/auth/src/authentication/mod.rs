@@ -1,8 +1,9 @@
 //! Authentication: finds the [`User`] of a request for all later stages. Runs before any expensive work.
 //!
-//! Authenticators run in the order of kube-apiserver: front proxy, client certificate, bearer token, token in a WebSocket
-//! subprotocol. The first one that finds a user wins, even if an earlier one rejected its credential. If none finds a
-//! user, the response is 401 if any credential was rejected; a request without credentials is anonymous.
+//! Authenticators run in the order of kube-apiserver: front proxy, client certificate, bearer token, token in
+//! a WebSocket subprotocol. The first one that finds a user wins, even if an earlier one rejected its
+//! credential. If none finds a user, the response is 401 if any credential was rejected; a request without
+//! credentials is anonymous.
 
 mod anonymous;
 mod bearer;
@@ -32,7 +33,7 @@ pub use token_webhook::TokenWebhook;
 pub use websocket::TOKEN_PROTOCOL;
 
 use pintle_config::{
-    ANONYMOUS, AUTHENTICATED, AuthenticationResult, Sources, UNAUTHENTICATED, User,
+    ANONYMOUS, AUTHENTICATED, AuthenticationResult, FeatureGates, Sources, UNAUTHENTICATED, User,
     client_certificate_expires, record_authentication,
 };
 use pintle_meta::Status;
@@ -44,14 +45,14 @@ use std::sync::Arc;
 /// Accepted credentials.
 #[derive(Debug, Default)]
 pub struct Authentication {
-    /// Has the CA bundles of `--client-ca-file` and `--requestheader-client-ca-file`. Without them, client certificates
-    /// and the headers of the front proxy are ignored.
+    /// Has the CA bundles of `--client-ca-file` and `--requestheader-client-ca-file`. Without them, client
+    /// certificates and the headers of the front proxy are ignored.
     pub tls: Option<ServerTls>,
     /// Headers in which an authenticating proxy names the user.
     pub front_proxy: FrontProxy,
-    /// Bearer tokens.
+    /// Authenticators for tokens in the `Authorization` header or in a WebSocket subprotocol.
     pub tokens: Tokens,
-    /// Requests without credentials.
+    /// Whether requests without credentials are accepted.
     pub anonymous: Anonymous,
     /// Issuer of service account tokens. `None` without a signing key or an external signer.
     pub token_issuer: Option<TokenIssuer>,
@@ -66,7 +67,7 @@ pub struct Authentication {
 pub struct Identified(User);
 
 impl Identified {
-    /// The user.
+    /// The user, with the group `system:authenticated` unless it is anonymous.
     pub fn user(&self) -> &User {
         &self.0
     }
@@ -81,7 +82,7 @@ impl Identified {
 #[derive(Debug)]
 #[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Authenticated {
-    /// The request.
+    /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User who sent the request.
     pub user: User,
@@ -91,7 +92,7 @@ pub struct Authenticated {
 /// Request that fails before its user is known.
 #[derive(Debug)]
 pub struct Unauthenticated {
-    /// The request.
+    /// Head of the request, for its audit event and metrics.
     pub received: Box<Received>,
     /// Response to the client.
     pub status: Status,
@@ -110,19 +111,21 @@ enum Rejected {
     Subprotocol(&'static str),
 }
 
-/// Authenticates a request.
+/// Finds the user of a request, and records the attempt in the metrics.
 ///
 /// # Errors
-/// 401 if a credential is invalid and none is valid, or if there is none and anonymous requests are not accepted.
+/// 401 if a credential is invalid and none is valid, or if there is none and anonymous requests are not
+/// accepted.
 pub async fn authenticate(
     authentication: &Authentication,
     sources: Sources,
-    gates: pintle_config::FeatureGates,
+    gates: FeatureGates,
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
     let identified = identify(authentication, sources, gates, received, warnings).await;
     let duration = received.measured.arrived.elapsed();
+
     match identified {
         Ok(user) => {
             record_authentication(AuthenticationResult::Success(&user.name), duration);
@@ -139,35 +142,18 @@ pub async fn authenticate(
 async fn identify(
     authentication: &Authentication,
     sources: Sources,
-    gates: pintle_config::FeatureGates,
+    gates: FeatureGates,
     received: &Received,
     warnings: &Warnings,
 ) -> Result<User, AuthenticationResult<'static>> {
-    // Most clients have a certificate that the front proxy's CA did not sign. This matters only if no credential is
-    // valid.
-    let mut rejected: Vec<Rejected> = Vec::new();
-    let mut accept = |outcome: Result<Option<User>, Rejected>| {
-        outcome.unwrap_or_else(|reason| {
-            rejected.push(reason);
-            None
-        })
-    };
-    let (headers, certificate, now) =
-        (&received.head.headers, &received.client.certificate, sources.since_epoch());
-    let tls = authentication.tls.as_ref();
-    let authorities = tls.and_then(ServerTls::proxy_authorities);
-    let named = authentication.front_proxy.user(certificate, authorities.as_ref(), now, headers);
-    if let Some(user) = accept(named.map_err(Rejected::from)) {
-        return Ok(trace::accepted(received, "front proxy", with_authenticated(user)));
+    // Most clients have a certificate that the front proxy's CA did not sign. This matters only if no
+    // credential is valid.
+    let mut rejected = Vec::new();
+    if let Some(user) = identify_by_certificate(authentication, sources, gates, received, &mut rejected) {
+        return Ok(user);
     }
-    let authorities = tls.and_then(ServerTls::authorities);
-    if let Some(lifetime) = certificate.remaining_lifetime(now) {
-        client_certificate_expires(lifetime);
-    }
-    let user = certificate.user(authorities.as_ref(), now, gates);
-    if let Some(user) = accept(user.map_err(Rejected::Certificate)) {
-        return Ok(trace::accepted(received, "client certificate", with_authenticated(user)));
-    }
+
+    let headers = &received.head.headers;
     for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
         let found = match token {
             Ok(None) => continue,
@@ -175,22 +161,11 @@ async fn identify(
             Err(reason) => Err(reason),
         };
         match found {
-            Ok(found) => {
-                for (key, value) in &found.annotations {
-                    received.annotations.add(key, || value.as_str());
-                }
-                for text in &found.warnings {
-                    warnings.add(text.as_str());
-                }
-                return Ok(trace::accepted(
-                    received,
-                    found.authenticator,
-                    with_authenticated(found.user.clone()),
-                ));
-            }
+            Ok(found) => return Ok(accept_token(&found, received, warnings)),
             Err(reason) => rejected.push(reason),
         }
     }
+
     if rejected.is_empty() {
         let Some(user) = authentication.anonymous.user(&received.info.path) else {
             trace::failed(received, &[]);
@@ -204,6 +179,52 @@ async fn identify(
         tracing::debug!(%reason, address = %received.client.address, "credential rejected; responding with 401");
     }
     Err(AuthenticationResult::Error)
+}
+
+/// User that a front proxy names, or else the one of the client certificate.
+fn identify_by_certificate(
+    authentication: &Authentication,
+    sources: Sources,
+    gates: FeatureGates,
+    received: &Received,
+    rejected: &mut Vec<Rejected>,
+) -> Option<User> {
+    let certificate = &received.client.certificate;
+    let tls = authentication.tls.as_ref();
+    let now = sources.since_epoch();
+
+    let authorities = tls.and_then(ServerTls::proxy_authorities);
+    match authentication.front_proxy.user(certificate, authorities.as_ref(), now, &received.head.headers) {
+        Ok(Some(user)) => return Some(trace::accepted(received, "front proxy", with_authenticated(user))),
+        Ok(None) => {}
+        Err(error) => rejected.push(Rejected::FrontProxy(error)),
+    }
+
+    let authorities = tls.and_then(ServerTls::authorities);
+    if let Some(lifetime) = certificate.remaining_lifetime(now) {
+        client_certificate_expires(lifetime);
+    }
+
+    match certificate.user(authorities.as_ref(), now, gates) {
+        Ok(Some(user)) => Some(trace::accepted(received, "client certificate", with_authenticated(user))),
+        Ok(None) => None,
+        Err(error) => {
+            rejected.push(Rejected::Certificate(error));
+            None
+        }
+    }
+}
+
+/// Adds the audit annotations and warnings of a valid token to its request. Returns its user.
+fn accept_token(token: &TokenUser, received: &Received, warnings: &Warnings) -> User {
+    for (key, value) in &token.annotations {
+        received.annotations.add(key, || value.as_str());
+    }
+    for text in &token.warnings {
+        warnings.add(text.as_str());
+    }
+
+    trace::accepted(received, token.authenticator, with_authenticated(token.user.clone()))
 }
 
 /// Upstream: group.AuthenticatedGroupAdder

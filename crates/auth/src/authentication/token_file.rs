@@ -42,8 +42,11 @@ impl TokenFile {
     /// # Errors
     /// [`TokenFileError`] for the first invalid record. No token of the file is accepted then.
     pub fn load(path: &Path) -> Result<TokenFile, TokenFileError> {
-        let read = || read(&std::fs::read(path)?, path);
-        read().map(TokenFile).map_err(|problem| TokenFileError { path: path.to_owned(), problem })
+        let failed = |problem| TokenFileError { path: path.to_owned(), problem };
+
+        let bytes = std::fs::read(path).map_err(|error| failed(Problem::Unreadable(error)))?;
+        let tokens = read(&bytes, path).map_err(failed)?;
+        Ok(TokenFile(tokens))
     }
 
     /// One token that is in no file.
@@ -73,11 +76,12 @@ impl TokenAuthenticator for TokenFile {
 
 fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
     let mut tokens = HashMap::new();
-    for (at, columns) in Records::of(bytes).enumerate() {
-        let (columns, record) = (columns?, at + 1);
+    for (record, columns) in (1..).zip(Records::of(bytes)) {
+        let columns = columns?;
         let [token, name, uid, ..] = &columns[..] else {
             return Err(Problem::Columns { columns: columns.len(), record });
         };
+
         if let Some(mistake) = likely_mistake(&columns) {
             warn_ignored(path, &format!("record {record} {mistake}"));
         }
@@ -88,24 +92,32 @@ fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
             );
             continue;
         }
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        // As in kube-apiserver, white space is part of a group name, and an empty column is one group with the name "".
-        let groups = columns
-            .get(3)
-            .map(|groups| text(groups).split(',').map(str::to_owned).collect())
-            .unwrap_or_default();
+
+        let groups = columns.get(3).map(|column| groups(column)).unwrap_or_default();
         let user = User { name: text(name), uid: text(uid), groups, extra: Vec::new() };
-        if tokens.insert(token.clone(), user).is_some() {
+        let replaced = tokens.insert(token.clone(), user);
+        if replaced.is_some() {
             tracing::warn!(
                 file = %path.display(), record,
                 "token file has a duplicate token; using the last record"
             );
         }
+
         if tokens.len() > TOKENS_MAX {
             return Err(Problem::TooMany);
         }
     }
     Ok(tokens)
+}
+
+/// As in kube-apiserver, white space is part of a group name, and an empty column is one group with the name
+/// "".
+fn groups(column: &[u8]) -> Vec<String> {
+    text(column).split(',').map(str::to_owned).collect()
+}
+
+fn text(column: &[u8]) -> String {
+    String::from_utf8_lossy(column).into_owned()
 }
 
 /// Why a record, which is read as kube-apiserver reads it, does not have the effect that its author expects.
@@ -145,6 +157,7 @@ mod tests {
         let text =
             "\nt1,bob,u1,\"dev,ops\"\nt2,eve,u2\nt3,joe,u3,dev,more\n,no,token\nt4,ann,u4,\nt2,last,u5\n";
         let file = file(text).unwrap();
+
         for (token, name, groups) in [
             ("t1", "bob", &["dev", "ops"][..]),
             ("t2", "last", &[]),
@@ -152,11 +165,10 @@ mod tests {
             ("t4", "ann", &[""]),
         ] {
             let user = file.user(token.as_bytes()).unwrap();
-            assert_eq!(
-                (user.name.as_str(), user.groups),
-                (name, groups.iter().map(ToString::to_string).collect())
-            );
+            assert_eq!(user.name, name);
+            assert_eq!(user.groups, groups);
         }
+
         assert_eq!(file.user(b"t5").or(file.user(b"")), None);
     }
 
@@ -174,8 +186,10 @@ mod tests {
     #[test]
     fn white_space_is_part_of_token_user_and_group() {
         let file = file(" t1, bob,u1 ,\"dev, system:masters\"\n").unwrap();
+
         let user = file.user(b" t1").unwrap();
-        assert_eq!((user.name.as_str(), user.uid.as_str()), (" bob", "u1 "));
+        assert_eq!(user.name.as_str(), " bob");
+        assert_eq!(user.uid.as_str(), "u1 ");
         assert_eq!(user.groups, ["dev", " system:masters"]);
         assert_eq!(file.user(b"t1"), None);
     }

@@ -2,48 +2,78 @@
 //!
 //! Upstream: tokenreview.REST.Create
 
-use super::{Tokens, bearer, with_authenticated};
+use super::{TokenError, TokenUser, Tokens, bearer, with_authenticated};
 use pintle_config::user_info;
 use pintle_meta::{Map, Status, Value};
 
-/// The TokenReview `document` with its status. A token that kube-apiserver would not find in an `Authorization` header,
-/// such as a blank, is invalid here. There it is reported as the user `system:anonymous`.
+/// The TokenReview `document` with its status. A token that kube-apiserver would not find in an
+/// `Authorization` header, such as a blank, is invalid here. There it is reported as the user
+/// `system:anonymous`.
 ///
 /// # Errors
 /// 500 if an authenticator ignored the requested audiences.
 pub async fn review_token(tokens: &Tokens, mut document: Value) -> Result<Value, Status> {
-    let token = document.text_at(&["spec", "token"]);
+    let token = as_in_header(document.text_at(&["spec", "token"]));
     let requested: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();
     let audiences = if requested.is_empty() { tokens.audiences() } else { &requested };
-    let token = bearer::token_of(format!("Bearer {token}").as_bytes())
-        .map(|token| String::from_utf8_lossy(token).into_owned())
-        .unwrap_or_default();
-    // As in kube-apiserver, fields of the client's status stay if the response does not set them.
-    let given = |field: &str| document.at(&["status", field]).filter(|value| !value.is_empty()).cloned();
-    let mut status = Map::new();
-    match tokens.review(&token, audiences).await {
+
+    let status = match tokens.review(&token, audiences).await {
         Ok(found) => {
-            if !audiences.is_empty() && !found.audiences.iter().any(|one| audiences.contains(one)) {
-                tracing::error!(requested = ?audiences, found = ?found.audiences, "token is for other audiences");
-                return Err(Status::internal("error validating audiences"));
-            }
-            status.insert("authenticated", true);
-            status.insert("user", user_info(&with_authenticated(found.user.clone())));
-            if !found.audiences.is_empty() {
-                status.insert("audiences", texts(&found.audiences));
-            }
-            status.extend(given("error").map(|error| ("error".into(), error)));
+            check_audiences(&found, audiences)?;
+            accepted_status(&found, &document["status"])
         }
-        Err(error) => {
-            status.insert("user", given("user").unwrap_or_else(Value::map));
-            status.extend(given("audiences").map(|audiences| ("audiences".into(), audiences)));
-            status.insert("error", error.0);
-        }
-    }
+        Err(error) => rejected_status(error, &document["status"]),
+    };
+
     if let Some(document) = document.as_map_mut() {
         document.insert("status", status);
     }
     Ok(document)
+}
+
+/// What is found of `token` in an `Authorization` header; "" for nothing.
+fn as_in_header(token: &str) -> String {
+    let header = format!("Bearer {token}");
+    let token = bearer::token_of(header.as_bytes()).unwrap_or_default();
+    String::from_utf8_lossy(token).into_owned()
+}
+
+fn check_audiences(found: &TokenUser, audiences: &[String]) -> Result<(), Status> {
+    if audiences.is_empty() || found.audiences.iter().any(|audience| audiences.contains(audience)) {
+        return Ok(());
+    }
+
+    tracing::error!(requested = ?audiences, found = ?found.audiences, "token is for other audiences");
+    Err(Status::internal("error validating audiences"))
+}
+
+fn accepted_status(found: &TokenUser, sent: &Value) -> Map {
+    let mut status = Map::new();
+    status.insert("authenticated", true);
+    status.insert("user", user_info(&with_authenticated(found.user.clone())));
+    if !found.audiences.is_empty() {
+        status.insert("audiences", texts(&found.audiences));
+    }
+    if let Some(error) = kept_field(sent, "error") {
+        status.insert("error", error);
+    }
+    status
+}
+
+fn rejected_status(error: TokenError, sent: &Value) -> Map {
+    let mut status = Map::new();
+    status.insert("user", kept_field(sent, "user").unwrap_or_else(Value::map));
+    if let Some(audiences) = kept_field(sent, "audiences") {
+        status.insert("audiences", audiences);
+    }
+    status.insert("error", error.0);
+    status
+}
+
+/// As in kube-apiserver, fields of the status that the client has `sent` stay if the response does not set
+/// them.
+fn kept_field(sent: &Value, field: &str) -> Option<Value> {
+    sent.get(field).filter(|value| !value.is_empty()).cloned()
 }
 
 fn texts(texts: &[String]) -> Value {
@@ -75,7 +105,8 @@ mod tests {
                 extra: extra.into(),
                 ..User::default()
             };
-            let found = (token == "abc").then(|| TokenUser { user, ..TokenUser::default() });
+
+            let found = if token == "abc" { Some(TokenUser { user, ..TokenUser::default() }) } else { None };
             Box::pin(std::future::ready(Ok(found)))
         }
     }
@@ -84,6 +115,7 @@ mod tests {
         let audiences = vec!["api".to_owned()];
         let tokens = Tokens::new(vec![Box::new(AudienceAgnostic::new(Abc, audiences.clone()))], audiences);
         let document = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
+
         let reviewed = review_token(&tokens, document).await?;
         Ok(String::from_utf8(to_json(reviewed.get("status").unwrap())).unwrap())
     }
@@ -104,7 +136,10 @@ mod tests {
             let document = parse(format!(r#"{{"spec":{{"token":"{token}"}},{given}}}"#).as_bytes()).unwrap();
             review_token(&tokens, document).await.unwrap()
         };
-        let (valid, invalid) = (reviewed("abc").await, reviewed("abd").await);
+
+        let valid = reviewed("abc").await;
+        let invalid = reviewed("abd").await;
+
         assert_eq!(valid.text_at(&["status", "user", "username"]), "bob");
         assert_eq!(invalid.at(&["status", "authenticated"]), None);
         assert_eq!(invalid.text_at(&["status", "error"]), "invalid bearer token");

@@ -1,5 +1,5 @@
-//! Bearer tokens in WebSocket subprotocols, for browsers, which can't set an `Authorization` header. The client offers
-//! the token as an extra subprotocol.
+//! Bearer tokens in WebSocket subprotocols, for browsers, which can't set an `Authorization` header. The
+//! client offers the token as an extra subprotocol.
 //!
 //! Upstream: websocket.ProtocolAuthenticator
 
@@ -15,13 +15,16 @@ pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, Rejected> {
     let offered = websocket::protocols(headers);
     let (encoded, others): (Vec<_>, Vec<_>) =
         offered.iter().partition(|protocol| protocol.starts_with(TOKEN_PROTOCOL));
+
     let encoded = match encoded[..] {
         [] => return Ok(None),
         [protocol] => &protocol[TOKEN_PROTOCOL.len()..],
         _ => return Err(Rejected::Subprotocol("multiple tokens")),
     };
+
     let token = jwt::decode(encoded).ok_or(Rejected::Subprotocol("the token is not unpadded base64url"))?;
     let token = String::from_utf8(token).map_err(|_| Rejected::Subprotocol("the token is not UTF-8"))?;
+
     if token.is_empty() {
         return Ok(None);
     }
@@ -47,10 +50,12 @@ mod tests {
             headers.insert("sec-websocket-protocol", protocols.parse().unwrap());
             super::token(&headers).map_err(|rejected| rejected.to_string())
         };
+
         assert_eq!(token("websocket", format!("{good}, v4.channel.k8s.io")), Ok(Some("a-token".to_owned())));
         assert_eq!(token("websocket", format!("{empty}, v4.channel.k8s.io")), Ok(None));
         assert_eq!(token("websocket", "v4.channel.k8s.io".to_owned()), Ok(None));
         assert_eq!(token("SPDY/3.1", format!("{good}, v4.channel.k8s.io")), Ok(None));
+
         for rejected in
             [good.clone(), format!("{binary}, x"), format!("{good}, {good}, x"), format!("{good}=, x")]
         {

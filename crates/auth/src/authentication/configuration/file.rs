@@ -1,8 +1,9 @@
 //! The file of `--authentication-config`, which is read again when it changes.
 
-use super::AuthenticationConfiguration;
+use super::{AuthenticationConfiguration, ConfigurationError};
 use crate::authentication::JwtAuthenticators;
 use pintle_config::check_single_document;
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 /// Invalid AuthenticationConfiguration, a file that can't be read, or an issuer that does not respond.
@@ -13,13 +14,19 @@ pub struct AuthenticationFileError {
     reason: String,
 }
 
+impl AuthenticationFileError {
+    fn new(path: &Path, reason: impl Display) -> AuthenticationFileError {
+        AuthenticationFileError { path: path.to_owned(), reason: reason.to_string() }
+    }
+}
+
 /// File with an AuthenticationConfiguration.
 #[derive(Debug)]
 pub struct AuthenticationFile {
     path: PathBuf,
     /// Issuers of service account tokens.
     disallowed_issuers: Vec<String>,
-    /// Text that is used, or is invalid.
+    /// Contents that are in use or were rejected. They are not read again.
     text: Vec<u8>,
     configuration: AuthenticationConfiguration,
 }
@@ -33,16 +40,15 @@ impl AuthenticationFile {
         path: &Path,
         disallowed_issuers: &[String],
     ) -> Result<AuthenticationFile, AuthenticationFileError> {
-        let failed = |reason| AuthenticationFileError { path: path.to_owned(), reason };
-        let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
-        check_single_document(path, &text).map_err(failed)?;
-        let configuration = AuthenticationConfiguration::read(&text, disallowed_issuers).map_err(failed)?;
+        let text = std::fs::read(path).map_err(|error| AuthenticationFileError::new(path, error))?;
+        let configuration = read(path, &text, disallowed_issuers)
+            .map_err(|error| AuthenticationFileError::new(path, error))?;
 
         let disallowed_issuers = disallowed_issuers.to_vec();
         Ok(AuthenticationFile { path: path.to_owned(), disallowed_issuers, text, configuration })
     }
 
-    /// The configuration that is used.
+    /// The last configuration that was valid.
     pub fn configuration(&self) -> &AuthenticationConfiguration {
         &self.configuration
     }
@@ -59,32 +65,47 @@ impl AuthenticationFile {
         &mut self,
         authenticators: &JwtAuthenticators,
     ) -> Result<bool, AuthenticationFileError> {
-        let failed = |path: &Path, reason| AuthenticationFileError { path: path.to_owned(), reason };
-        let text =
-            tokio::fs::read(&self.path).await.map_err(|error| failed(&self.path, error.to_string()))?;
+        let text = tokio::fs::read(&self.path).await.map_err(|error| self.error(error))?;
         if text == self.text {
             return Ok(false);
         }
-        let read = check_single_document(&self.path, &text).and_then(|()| {
-            let found = AuthenticationConfiguration::read(&text, &self.disallowed_issuers)?;
-            if found.anonymous == self.configuration.anonymous {
-                Ok(found)
-            } else {
-                Err("anonymous: Forbidden: changed from initial configuration file".to_owned())
-            }
-        });
-        let configuration = match read {
+
+        let configuration = match self.read_changed(&text) {
             Ok(configuration) => configuration,
-            Err(reason) => {
+            Err(error) => {
                 self.text = text;
-                return Err(failed(&self.path, reason));
+                return Err(self.error(error));
             }
         };
+
         if configuration != self.configuration {
-            let replaced = authenticators.replace(configuration.issuers.clone()).await;
-            replaced.map_err(|reason| failed(&self.path, reason))?;
+            authenticators.replace(configuration.issuers.clone()).await.map_err(|error| self.error(error))?;
         }
-        (self.text, self.configuration) = (text, configuration);
+
+        self.text = text;
+        self.configuration = configuration;
         Ok(true)
     }
+
+    fn read_changed(&self, text: &[u8]) -> Result<AuthenticationConfiguration, ConfigurationError> {
+        let configuration = read(&self.path, text, &self.disallowed_issuers)?;
+        if configuration.anonymous != self.configuration.anonymous {
+            return Err(ConfigurationError::AnonymousChanged);
+        }
+
+        Ok(configuration)
+    }
+
+    fn error(&self, reason: impl Display) -> AuthenticationFileError {
+        AuthenticationFileError::new(&self.path, reason)
+    }
+}
+
+fn read(
+    path: &Path,
+    text: &[u8],
+    disallowed_issuers: &[String],
+) -> Result<AuthenticationConfiguration, ConfigurationError> {
+    check_single_document(path, text).map_err(ConfigurationError::Decode)?;
+    AuthenticationConfiguration::read(text, disallowed_issuers)
 }

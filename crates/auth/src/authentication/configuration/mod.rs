@@ -1,5 +1,5 @@
-//! AuthenticationConfiguration: the file of `--authentication-config`, which has the accepted issuers of JSON Web Tokens
-//! and the conditions for anonymous requests. The `--oidc-*` flags are the same for one issuer.
+//! AuthenticationConfiguration: the file of `--authentication-config`, which has the accepted issuers of JSON
+//! Web Tokens and the conditions for anonymous requests. The `--oidc-*` flags are the same for one issuer.
 
 mod expressions;
 mod file;
@@ -7,14 +7,14 @@ mod file;
 mod tests;
 mod validation;
 
-pub(super) use expressions::{Expressions, Rule};
+pub(super) use expressions::{Expressions, ExtraMapping, Rule};
 pub use file::{AuthenticationFile, AuthenticationFileError};
 
 use super::Anonymous;
 use super::jwt::Algorithm;
 use pintle_config::{ConfigurationKind, Network, OidcConfig};
-use pintle_meta::Value;
-use pintle_meta::field::go_quote;
+use pintle_meta::field::{FieldError, aggregate, go_quote};
+use pintle_meta::{Map, Value};
 
 const KIND: ConfigurationKind = ConfigurationKind {
     group: "apiserver.config.k8s.io",
@@ -61,32 +61,47 @@ pub struct JwtIssuer {
 /// Claim, and a prefix for its values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PrefixedClaim {
-    /// Name of the claim.
+    /// Name of a top-level claim.
     pub claim: String,
-    /// Prefix, or "".
+    /// Keeps the names of different issuers apart; "" for none.
     pub prefix: String,
 }
 
+/// Invalid configuration, with kube-apiserver's texts.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConfigurationError {
+    #[error("empty config data")]
+    Empty,
+    #[error("{0}")]
+    Decode(String),
+    #[error("invalid authentication configuration: {}", aggregate(.0))]
+    Invalid(Vec<FieldError>),
+    #[error("oidc: unsupported signing alg: {}", go_quote(.0))]
+    UnsupportedAlgorithm(String),
+    #[error("anonymous: Forbidden: changed from initial configuration file")]
+    AnonymousChanged,
+}
+
 impl AuthenticationConfiguration {
-    /// Reads the text of a file. `disallowed_issuers` are those of service accounts, whose tokens only this server
-    /// issues.
-    ///
-    /// # Errors
-    /// kube-apiserver's text with all errors.
-    pub(in crate::authentication) fn read(
+    /// Reads the text of a file. `disallowed_issuers` are those of service accounts, whose tokens only this
+    /// server issues.
+    pub(super) fn read(
         text: &[u8],
         disallowed_issuers: &[String],
-    ) -> Result<AuthenticationConfiguration, String> {
+    ) -> Result<AuthenticationConfiguration, ConfigurationError> {
         if text.is_empty() {
-            return Err("empty config data".to_owned());
+            return Err(ConfigurationError::Empty);
         }
-        let document = KIND.decode(text)?;
-        let expressions = check(&document, disallowed_issuers)?;
-        let issuers = document.items_at(&["jwt"]).iter().zip(expressions);
+
+        let document = KIND.decode(text).map_err(ConfigurationError::Decode)?;
+        let expressions = validation::validate(&document, disallowed_issuers)?;
+
+        let entries = document.items_at(&["jwt"]).iter().zip(expressions);
+        // The key decides the algorithm.
+        let issuers = entries.map(|(jwt, expressions)| read_issuer(jwt, &Algorithm::ALL, expressions));
         Ok(AuthenticationConfiguration {
-            // The key decides the algorithm.
-            issuers: issuers.map(|(jwt, expressions)| issuer(jwt, &Algorithm::ALL, expressions)).collect(),
-            anonymous: document.get("anonymous").filter(|anonymous| !anonymous.is_null()).map(anonymous),
+            issuers: issuers.collect(),
+            anonymous: read_anonymous(&document["anonymous"]),
         })
     }
 }
@@ -103,80 +118,113 @@ impl JwtIssuer {
         certificate_authority: &str,
         disallowed_issuers: &[String],
     ) -> Result<JwtIssuer, String> {
-        let username_prefix = match config.username_prefix.as_str() {
-            "-" => String::new(),
-            // Names of different issuers must not be equal. An e-mail address is unique by itself.
-            "" if config.username_claim != "email" => format!("{}#", config.issuer_url),
-            prefix => prefix.to_owned(),
-        };
-        let mapping =
-            |claim: &str, prefix: &str| Value::from([("claim", claim.into()), ("prefix", prefix.into())]);
-        let mut mappings = Value::from([("username", mapping(&config.username_claim, &username_prefix))]);
-        if let Some(map) = mappings.as_map_mut().filter(|_| !config.groups_claim.is_empty()) {
-            map.insert("groups", mapping(&config.groups_claim, &config.groups_prefix));
-        }
-        let rule = |(claim, value): &(String, String)| {
-            Value::from([("claim", claim.as_str().into()), ("requiredValue", value.as_str().into())])
-        };
-        let provider = Value::from([
-            ("url", config.issuer_url.as_str().into()),
-            ("certificateAuthority", certificate_authority.into()),
-            ("audiences", [Value::from(config.client_id.as_str())].into_iter().collect()),
-        ]);
-        let jwt = Value::from([
-            ("issuer", provider),
-            ("claimValidationRules", config.required_claims.iter().map(rule).collect()),
-            ("claimMappings", mappings),
-        ]);
-        let algorithm = |name: &String| {
-            Algorithm::parse(name).ok_or_else(|| format!("oidc: unsupported signing alg: {}", go_quote(name)))
-        };
-        let algorithms = config.signing_algorithms.iter().map(algorithm).collect::<Result<Vec<_>, _>>()?;
-        let algorithms = if algorithms.is_empty() { &[Algorithm::Rs256] } else { &algorithms[..] };
-        let found = issuer(&jwt, algorithms, Expressions::default());
-        check(&Value::from([("jwt", [jwt].into_iter().collect())]), disallowed_issuers)?;
-        Ok(found)
+        let algorithms = signing_algorithms(config).map_err(|error| error.to_string())?;
+        let jwt = entry_of_flags(config, certificate_authority);
+        let issuer = read_issuer(&jwt, &algorithms, Expressions::default());
+
+        let document = Value::from([("jwt", [jwt].into_iter().collect())]);
+        validation::validate(&document, disallowed_issuers).map_err(|error| error.to_string())?;
+        Ok(issuer)
     }
 }
 
-/// Checks a document. Returns the expressions of its issuers.
-fn check(document: &Value, disallowed_issuers: &[String]) -> Result<Vec<Expressions>, String> {
-    validation::validate(document, disallowed_issuers).map_err(|errors| {
-        format!("invalid authentication configuration: {}", pintle_meta::field::aggregate(&errors))
-    })
+fn signing_algorithms(config: &OidcConfig) -> Result<Vec<Algorithm>, ConfigurationError> {
+    if config.signing_algorithms.is_empty() {
+        return Ok(vec![Algorithm::Rs256]);
+    }
+
+    let parse = |name: &String| {
+        Algorithm::parse(name).ok_or_else(|| ConfigurationError::UnsupportedAlgorithm(name.clone()))
+    };
+    config.signing_algorithms.iter().map(parse).collect()
+}
+
+/// Entry of `jwt` that says the same as the flags, so that both get the same validation.
+fn entry_of_flags(config: &OidcConfig, certificate_authority: &str) -> Value {
+    let issuer = Value::from([
+        ("url", config.issuer_url.as_str().into()),
+        ("certificateAuthority", certificate_authority.into()),
+        ("audiences", [Value::from(config.client_id.as_str())].into_iter().collect()),
+    ]);
+    let rules = config.required_claims.iter().map(|(claim, value)| {
+        Value::from([("claim", claim.as_str().into()), ("requiredValue", value.as_str().into())])
+    });
+
+    Value::from([
+        ("issuer", issuer),
+        ("claimValidationRules", rules.collect()),
+        ("claimMappings", claim_mappings_of_flags(config)),
+    ])
+}
+
+fn claim_mappings_of_flags(config: &OidcConfig) -> Value {
+    let username_prefix = match config.username_prefix.as_str() {
+        "-" => String::new(),
+        // Names of different issuers must not be equal. An e-mail address is unique by itself.
+        "" if config.username_claim != "email" => format!("{}#", config.issuer_url),
+        prefix => prefix.to_owned(),
+    };
+    let mapping =
+        |claim: &str, prefix: &str| Value::from([("claim", claim.into()), ("prefix", prefix.into())]);
+
+    let mut mappings = Map::new();
+    mappings.insert("username", mapping(&config.username_claim, &username_prefix));
+    if !config.groups_claim.is_empty() {
+        mappings.insert("groups", mapping(&config.groups_claim, &config.groups_prefix));
+    }
+    Value::Map(mappings)
 }
 
 /// Settings of a valid entry of `jwt`.
-fn issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> JwtIssuer {
+fn read_issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> JwtIssuer {
     let text = |path: &[&str]| jwt.text_at(path).to_owned();
     let mapping = |field: &str| PrefixedClaim {
         claim: text(&["claimMappings", field, "claim"]),
         prefix: text(&["claimMappings", field, "prefix"]),
     };
-    let rule =
-        |rule: &Value| (rule.text_at(&["claim"]).to_owned(), rule.text_at(&["requiredValue"]).to_owned());
-    let is_claim = |rule: &&Value| !rule.text_at(&["claim"]).is_empty();
+    let discovery_url = text(&["issuer", "discoveryURL"]);
+    let groups = mapping("groups");
+
     JwtIssuer {
         url: text(&["issuer", "url"]),
-        discovery_url: Some(text(&["issuer", "discoveryURL"])).filter(|url| !url.is_empty()),
+        discovery_url: if discovery_url.is_empty() { None } else { Some(discovery_url) },
         certificate_authority: text(&["issuer", "certificateAuthority"]),
         network: Network::parse(jwt.text_at(&["issuer", "egressSelectorType"])),
         audiences: jwt.texts_at(&["issuer", "audiences"]).map(str::to_owned).collect(),
         algorithms: algorithms.to_vec(),
         username: mapping("username"),
-        groups: Some(mapping("groups")).filter(|groups| !groups.claim.is_empty()),
+        groups: if groups.claim.is_empty() { None } else { Some(groups) },
         uid_claim: text(&["claimMappings", "uid", "claim"]),
-        required_claims: jwt.items_at(&["claimValidationRules"]).iter().filter(is_claim).map(rule).collect(),
+        required_claims: read_required_claims(jwt.items_at(&["claimValidationRules"])),
         expressions,
     }
 }
 
-fn anonymous(config: &Value) -> Anonymous {
-    let paths =
-        config.items_at(&["conditions"]).iter().map(|condition| condition.text_at(&["path"]).to_owned());
-    match config.get("enabled").and_then(Value::as_bool) {
-        Some(true) if config.items_at(&["conditions"]).is_empty() => Anonymous::Enabled,
-        Some(true) => Anonymous::Paths(paths.collect()),
-        _ => Anonymous::Disabled,
+/// Claim and value of each rule that is not an expression.
+fn read_required_claims(rules: &[Value]) -> Vec<(String, String)> {
+    let mut required = Vec::new();
+    for rule in rules {
+        let claim = rule.text_at(&["claim"]);
+        if !claim.is_empty() {
+            required.push((claim.to_owned(), rule.text_at(&["requiredValue"]).to_owned()));
+        }
     }
+    required
+}
+
+fn read_anonymous(config: &Value) -> Option<Anonymous> {
+    if config.is_null() {
+        return None;
+    }
+    if config["enabled"].as_bool() != Some(true) {
+        return Some(Anonymous::Disabled);
+    }
+
+    let conditions = config.items_at(&["conditions"]);
+    if conditions.is_empty() {
+        return Some(Anonymous::Enabled);
+    }
+
+    let paths = conditions.iter().map(|condition| condition.text_at(&["path"]).to_owned());
+    Some(Anonymous::Paths(paths.collect()))
 }

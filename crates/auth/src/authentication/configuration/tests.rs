@@ -7,7 +7,9 @@ const ISSUER: &str = "issuer: {url: 'https://a', audiences: [x]}";
 const USERNAME: &str = "claimMappings: {username: {claim: sub, prefix: ''}}";
 
 fn read(text: &str) -> Result<AuthenticationConfiguration, String> {
-    AuthenticationConfiguration::read(format!("{HEAD}{text}").as_bytes(), &["https://own".to_owned()])
+    let text = format!("{HEAD}{text}");
+    let configuration = AuthenticationConfiguration::read(text.as_bytes(), &["https://own".to_owned()]);
+    configuration.map_err(|error| error.to_string())
 }
 
 /// Errors of a configuration with one issuer.
@@ -24,6 +26,7 @@ fn issuers_have_claim_mappings() {
         \x20 claimValidationRules: [{claim: hd, requiredValue: a.b}, {claim: z}]\n\
         \x20 claimMappings: {username: {claim: email, prefix: ''}, groups: {claim: roles, prefix: 'o:'}, uid: {claim: sub}}\n",
     );
+
     let claim = |claim: &str, prefix: &str| PrefixedClaim { claim: claim.into(), prefix: prefix.into() };
     let issuer = JwtIssuer {
         url: "https://a/b".to_owned(),
@@ -38,6 +41,7 @@ fn issuers_have_claim_mappings() {
         required_claims: vec![("hd".to_owned(), "a.b".to_owned()), ("z".to_owned(), String::new())],
         expressions: Expressions::default(),
     };
+
     assert_eq!(found, Ok(AuthenticationConfiguration { issuers: vec![issuer], anonymous: None }));
     assert_eq!(read("jwt: []"), Ok(AuthenticationConfiguration::default()));
 }
@@ -45,12 +49,14 @@ fn issuers_have_claim_mappings() {
 #[test]
 fn anonymous_requests_can_have_conditions() {
     let anonymous = |text: &str| read(&format!("anonymous: {text}")).map(|found| found.anonymous.unwrap());
+
     assert_eq!(anonymous("{enabled: true}"), Ok(Anonymous::Enabled));
     assert_eq!(anonymous("{enabled: false}"), Ok(Anonymous::Disabled));
     assert_eq!(
         anonymous("{enabled: true, conditions: [{path: /livez}]}"),
         Ok(Anonymous::Paths(["/livez".to_owned()].into()))
     );
+
     assert_eq!(
         anonymous("{enabled: false, conditions: [{path: /livez}]}").unwrap_err(),
         "invalid authentication configuration: anonymous.conditions: Invalid value: [{\"Path\":\"/livez\"}]: \
@@ -61,13 +67,10 @@ fn anonymous_requests_can_have_conditions() {
 #[test]
 fn files_are_strict() {
     assert_eq!(errors("issuer: {urls: a}"), "strict decoding error: unknown field \"jwt[0].issuer.urls\"");
-    assert_eq!(AuthenticationConfiguration::read(b"", &[]), Err("empty config data".to_owned()));
-    let other = HEAD.replace("/v1", "/v2");
-    assert!(
-        AuthenticationConfiguration::read(other.as_bytes(), &[])
-            .unwrap_err()
-            .contains("is registered for version")
-    );
+
+    let error = |text: &str| AuthenticationConfiguration::read(text.as_bytes(), &[]).unwrap_err().to_string();
+    assert_eq!(error(""), "empty config data");
+    assert!(error(&HEAD.replace("/v1", "/v2")).contains("is registered for version"));
 }
 
 #[test]
@@ -115,11 +118,13 @@ fn invalid_issuers_are_errors() {
     ] {
         assert_eq!(errors(&format!("issuer: {issuer}, {USERNAME}")), error);
     }
+
     let one = format!("{{{ISSUER}, {USERNAME}}}");
     assert_eq!(
         read(&format!("jwt: [{one}, {one}]")).unwrap_err(),
         "invalid authentication configuration: jwt[1].issuer.url: Duplicate value: \"https://a\""
     );
+
     assert!(read(&format!("jwt: [{}]", vec![one; 65].join(", "))).unwrap_err().contains("Too many: 65"));
 }
 
@@ -160,6 +165,7 @@ fn invalid_claims_are_errors() {
 #[test]
 fn invalid_expressions_are_errors() {
     let username = |text: &str| format!("claimMappings: {{username: {{expression: \"{text}\"}}");
+
     for (rest, path, error) in [
         (
             format!("{}}}", username("name")),
@@ -190,6 +196,7 @@ fn invalid_expressions_are_errors() {
         let found = errors(&format!("{ISSUER}, {rest}"));
         assert!(found.starts_with(&format!("jwt[0].{path}: {error}")), "{found}");
     }
+
     let checked = "claimValidationRules: [{expression: 'claims.?email_verified.orValue(true) == true'}]";
     let valid = read(&format!("jwt: [{{{ISSUER}, {checked}, {}}}}}]", username("claims.email"))).unwrap();
     assert_eq!(valid.issuers[0].expressions.claim_rules.len(), 1);
@@ -205,6 +212,7 @@ fn flags_are_an_issuer() {
         required_claims: vec![("hd".to_owned(), "b".to_owned())],
         ..OidcConfig::default()
     };
+
     let prefix = |claim: &str, prefix: &str| {
         JwtIssuer::from_flags(&config(claim, prefix), "", &[]).unwrap().username.prefix
     };
@@ -212,15 +220,19 @@ fn flags_are_an_issuer() {
     assert_eq!(prefix("email", ""), "");
     assert_eq!(prefix("sub", "-"), "");
     assert_eq!(prefix("email", "o:"), "o:");
+
     let issuer = JwtIssuer::from_flags(&config("sub", ""), "", &[]).unwrap();
-    assert_eq!((issuer.audiences, issuer.groups), (vec!["kubernetes".to_owned()], None));
+    assert_eq!(issuer.audiences, vec!["kubernetes".to_owned()]);
+    assert_eq!(issuer.groups, None);
     assert_eq!(issuer.algorithms, [Algorithm::Rs256]);
     assert_eq!(issuer.required_claims, [("hd".to_owned(), "b".to_owned())]);
+
     let signed = OidcConfig { signing_algorithms: vec!["none".to_owned()], ..config("sub", "") };
     assert_eq!(
         JwtIssuer::from_flags(&signed, "", &[]).unwrap_err(),
         "oidc: unsupported signing alg: \"none\""
     );
+
     let plain = OidcConfig { issuer_url: "http://a".to_owned(), ..config("sub", "") };
     assert!(JwtIssuer::from_flags(&plain, "", &[]).unwrap_err().contains("URL scheme must be https"));
 }

@@ -1,92 +1,113 @@
 //! Validation of an AuthenticationConfiguration.
 
-use super::expressions::{self, Expressions, Rule};
+use super::ConfigurationError;
+use super::expressions::{
+    Expressions, ExtraMapping, Rule, compile_claim_rule, compile_mapping, compile_user_rule,
+};
+use pintle_cel::Program;
 use pintle_meta::Value;
 use pintle_meta::field::FieldError;
 use pintle_meta::names::domain_prefixed_path;
 use pintle_meta::url::Url;
 use pintle_x509::CertificateFile;
+use std::sync::Arc;
 
-/// Maximum number of issuers.
 const ISSUERS_MAX: usize = 64;
 
-/// Checks a configuration. Returns the expressions of its issuers.
+/// Checks a configuration. Returns the compiled expressions of each issuer, or all errors.
 ///
 /// Upstream: validation.ValidateAuthenticationConfiguration
-///
-/// # Errors
-/// All errors of the configuration.
 pub(super) fn validate(
     document: &Value,
     disallowed_issuers: &[String],
-) -> Result<Vec<Expressions>, Vec<FieldError>> {
-    let issuers = document.items_at(&["jwt"]);
-    if issuers.len() > ISSUERS_MAX {
-        return Err(vec![FieldError::too_many("jwt", issuers.len(), ISSUERS_MAX)]);
+) -> Result<Vec<Expressions>, ConfigurationError> {
+    let entries = document.items_at(&["jwt"]);
+    if entries.len() > ISSUERS_MAX {
+        let error = FieldError::too_many("jwt", entries.len(), ISSUERS_MAX);
+        return Err(ConfigurationError::Invalid(vec![error]));
     }
-    let (mut errors, mut all_expressions) = (Vec::new(), Vec::new());
-    let (mut urls, mut discovery_urls) = (Vec::new(), Vec::new());
-    for (at, jwt) in issuers.iter().enumerate() {
-        let path = format!("jwt[{at}]");
-        let provider = &jwt["issuer"];
-        issuer(provider, disallowed_issuers, &format!("{path}.issuer"), &mut errors);
-        let claim_rules = claim_rules(
-            jwt.items_at(&["claimValidationRules"]),
-            &format!("{path}.claimValidationRules"),
-            &mut errors,
-        );
-        let mut expressions = Expressions { claim_rules, ..Expressions::default() };
-        let mappings = &jwt["claimMappings"];
-        claim_mappings(mappings, &format!("{path}.claimMappings"), &mut expressions, &mut errors);
-        expressions.user_rules = user_rules(
-            jwt.items_at(&["userValidationRules"]),
-            &format!("{path}.userValidationRules"),
-            &mut errors,
-        );
-        all_expressions.push(expressions);
-        let (url, discovery_url) = (provider.text_at(&["url"]), provider.text_at(&["discoveryURL"]));
-        if urls.contains(&url) {
-            errors.push(FieldError::duplicate(format!("{path}.issuer.url"), &url.into()));
-        }
-        if !discovery_url.is_empty() && discovery_urls.contains(&discovery_url) {
-            let path = format!("{path}.issuer.discoveryURL");
-            errors.push(FieldError::duplicate(path, &discovery_url.into()));
-        }
-        urls.push(url);
-        discovery_urls.push(discovery_url);
+
+    let mut errors = Vec::new();
+    let mut expressions = Vec::new();
+    for (index, jwt) in entries.iter().enumerate() {
+        let path = format!("jwt[{index}]");
+        validate_issuer(&jwt["issuer"], disallowed_issuers, &format!("{path}.issuer"), &mut errors);
+        expressions.push(validate_claims_and_user(jwt, &path, &mut errors));
+        validate_unique_urls(jwt, &entries[..index], &path, &mut errors);
     }
-    let anonymous = &document["anonymous"];
+    validate_anonymous(&document["anonymous"], &mut errors);
+
+    if errors.is_empty() { Ok(expressions) } else { Err(ConfigurationError::Invalid(errors)) }
+}
+
+fn validate_claims_and_user(jwt: &Value, path: &str, errors: &mut Vec<FieldError>) -> Expressions {
+    let mut expressions = Expressions::default();
+
+    let rules = jwt.items_at(&["claimValidationRules"]);
+    expressions.claim_rules = validate_claim_rules(rules, &format!("{path}.claimValidationRules"), errors);
+
+    let mappings = &jwt["claimMappings"];
+    validate_claim_mappings(mappings, &format!("{path}.claimMappings"), &mut expressions, errors);
+
+    let rules = jwt.items_at(&["userValidationRules"]);
+    expressions.user_rules = validate_user_rules(rules, &format!("{path}.userValidationRules"), errors);
+
+    expressions
+}
+
+fn validate_unique_urls(jwt: &Value, earlier: &[Value], path: &str, errors: &mut Vec<FieldError>) {
+    let is_taken =
+        |field: &str, url: &str| earlier.iter().any(|other| other.text_at(&["issuer", field]) == url);
+
+    let url = jwt.text_at(&["issuer", "url"]);
+    if is_taken("url", url) {
+        errors.push(FieldError::duplicate(format!("{path}.issuer.url"), &url.into()));
+    }
+
+    let discovery_url = jwt.text_at(&["issuer", "discoveryURL"]);
+    if !discovery_url.is_empty() && is_taken("discoveryURL", discovery_url) {
+        errors.push(FieldError::duplicate(format!("{path}.issuer.discoveryURL"), &discovery_url.into()));
+    }
+}
+
+fn validate_anonymous(anonymous: &Value, errors: &mut Vec<FieldError>) {
     let conditions = anonymous.items_at(&["conditions"]);
-    if !conditions.is_empty() && anonymous.get("enabled").and_then(Value::as_bool) != Some(true) {
-        let shown: Value =
-            conditions.iter().map(|one| Value::from([("Path", one.text_at(&["path"]).into())])).collect();
-        let detail = "enabled should be set to true when conditions are defined";
-        errors.push(FieldError::invalid("anonymous.conditions", &shown, detail));
+    if conditions.is_empty() || anonymous["enabled"].as_bool() == Some(true) {
+        return;
     }
-    if errors.is_empty() { Ok(all_expressions) } else { Err(errors) }
+
+    // kube-apiserver prints its Go structs.
+    let as_in_go = |condition: &Value| Value::from([("Path", condition.text_at(&["path"]).into())]);
+    let shown: Value = conditions.iter().map(as_in_go).collect();
+    let detail = "enabled should be set to true when conditions are defined";
+    errors.push(FieldError::invalid("anonymous.conditions", &shown, detail));
 }
 
 /// Upstream: validation.validateIssuer
-fn issuer(issuer: &Value, disallowed: &[String], path: &str, errors: &mut Vec<FieldError>) {
-    let (url, discovery_url) = (issuer.text_at(&["url"]), issuer.text_at(&["discoveryURL"]));
+fn validate_issuer(issuer: &Value, disallowed: &[String], path: &str, errors: &mut Vec<FieldError>) {
+    let url = issuer.text_at(&["url"]);
     if url.is_empty() {
         errors.push(FieldError::required(format!("{path}.url"), ""));
     } else {
-        self::url(url, disallowed, &format!("{path}.url"), errors);
+        validate_url(url, disallowed, &format!("{path}.url"), errors);
     }
+
+    let discovery_url = issuer.text_at(&["discoveryURL"]);
     if !discovery_url.is_empty() {
         let path = format!("{path}.discoveryURL");
         if !url.is_empty() && url.trim_end_matches('/') == discovery_url.trim_end_matches('/') {
             let detail = "discoveryURL must be different from URL";
             errors.push(FieldError::invalid(path.as_str(), &discovery_url.into(), detail));
         }
-        self::url(discovery_url, &[], &path, errors);
+        validate_url(discovery_url, &[], &path, errors);
     }
-    audiences(issuer, path, errors);
-    let certificates = issuer.text_at(&["certificateAuthority"]);
-    if let Err(why) = check_certificates(certificates) {
-        errors.push(FieldError::invalid(format!("{path}.certificateAuthority"), &"<omitted>".into(), why));
+
+    validate_audiences(issuer, path, errors);
+
+    if let Some(detail) = certificates_problem(issuer.text_at(&["certificateAuthority"])) {
+        errors.push(FieldError::invalid(format!("{path}.certificateAuthority"), &"<omitted>".into(), detail));
     }
+
     let egress = issuer.text_at(&["egressSelectorType"]);
     if !matches!(egress, "" | "controlplane" | "cluster") {
         let detail = "egress selector must be either controlplane or cluster";
@@ -95,47 +116,58 @@ fn issuer(issuer: &Value, disallowed: &[String], path: &str, errors: &mut Vec<Fi
 }
 
 /// Upstream: validation.validateURL
-fn url(text: &str, disallowed: &[String], path: &str, errors: &mut Vec<FieldError>) {
-    let mut invalid = |detail: &str| errors.push(FieldError::invalid(path, &text.into(), detail));
+fn validate_url(text: &str, disallowed: &[String], path: &str, errors: &mut Vec<FieldError>) {
+    let invalid = |detail: &str| FieldError::invalid(path, &text.into(), detail);
+
     if disallowed.iter().any(|issuer| issuer == text) {
         let mut sorted: Vec<&str> = disallowed.iter().map(String::as_str).collect();
         sorted.sort_unstable();
-        invalid(&format!("URL must not overlap with disallowed issuers: [{}]", sorted.join(" ")));
+        let detail = format!("URL must not overlap with disallowed issuers: [{}]", sorted.join(" "));
+        errors.push(invalid(&detail));
     }
+
     let url = match Url::parse(text) {
         Ok(url) => url,
-        Err(error) => return invalid(&error),
-    };
-    for (is_wrong, detail) in [
-        (url.scheme != "https", "URL scheme must be https"),
-        (url.user.is_some(), "URL must not contain a username or password"),
-        (!url.query.is_empty(), "URL must not contain a query"),
-        (!url.fragment.is_empty(), "URL must not contain a fragment"),
-    ] {
-        if is_wrong {
-            invalid(detail);
+        Err(error) => {
+            errors.push(invalid(&error));
+            return;
         }
+    };
+
+    if url.scheme != "https" {
+        errors.push(invalid("URL scheme must be https"));
+    }
+    if url.user.is_some() {
+        errors.push(invalid("URL must not contain a username or password"));
+    }
+    if !url.query.is_empty() {
+        errors.push(invalid("URL must not contain a query"));
+    }
+    if !url.fragment.is_empty() {
+        errors.push(invalid("URL must not contain a fragment"));
     }
 }
 
 /// Upstream: validation.validateAudiences
-fn audiences(issuer: &Value, path: &str, errors: &mut Vec<FieldError>) {
+fn validate_audiences(issuer: &Value, path: &str, errors: &mut Vec<FieldError>) {
     let audiences = issuer.items_at(&["audiences"]);
-    let path_of_all = format!("{path}.audiences");
+    let list_path = format!("{path}.audiences");
     if audiences.is_empty() {
-        let detail = format!("at least one {path_of_all} is required");
-        errors.push(FieldError::required(path_of_all, detail));
+        let detail = format!("at least one {list_path} is required");
+        errors.push(FieldError::required(list_path, detail));
         return;
     }
-    for (at, audience) in audiences.iter().enumerate() {
-        let path = format!("{path_of_all}[{at}]");
+
+    for (index, audience) in audiences.iter().enumerate() {
+        let path = format!("{list_path}[{index}]");
         if audience.as_str() == Some("") {
             errors.push(FieldError::required(path.as_str(), ""));
         }
-        if audiences[..at].contains(audience) {
+        if audiences[..index].contains(audience) {
             errors.push(FieldError::duplicate(path, audience));
         }
     }
+
     let policy = issuer.text_at(&["audienceMatchPolicy"]);
     let detail = match (audiences.len(), policy) {
         (_, "MatchAny") | (1, "") => return,
@@ -145,49 +177,57 @@ fn audiences(issuer: &Value, path: &str, errors: &mut Vec<FieldError>) {
     errors.push(FieldError::invalid(format!("{path}.audienceMatchPolicy"), &policy.into(), detail));
 }
 
+/// Why a CA bundle can't be used. An empty one stands for the system's certificates.
+///
 /// Upstream: cert.NewPoolFromBytes
-fn check_certificates(pem: &str) -> Result<(), String> {
+fn certificates_problem(pem: &str) -> Option<String> {
     if pem.is_empty() {
-        return Ok(());
+        return None;
     }
-    let file = CertificateFile::bundle(pem.as_bytes()).map_err(|error| {
-        format!("data does not contain any valid RSA or ECDSA certificates{}", error.cause)
-    })?;
-    file.invalid.map_or(Ok(()), |error| Err(error.to_string()))
+
+    match CertificateFile::bundle(pem.as_bytes()) {
+        Ok(file) => file.invalid.map(|error| error.to_string()),
+        Err(error) => {
+            Some(format!("data does not contain any valid RSA or ECDSA certificates{}", error.cause))
+        }
+    }
 }
 
 /// Upstream: validation.validateClaimValidationRules
-fn claim_rules(rules: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec<Rule> {
-    let (mut claims, mut expressions, mut compiled) = (Vec::new(), Vec::new(), Vec::new());
-    for (at, rule) in rules.iter().enumerate() {
-        let path = format!("{path}[{at}]");
-        let text = |field: &str| rule.text_at(&[field]);
-        let mut unexpected = |field: &str, detail: &str| {
-            if !text(field).is_empty() {
-                errors.push(FieldError::invalid(format!("{path}.{field}"), &text(field).into(), detail));
-            }
-        };
-        match (text("claim"), text("expression")) {
+fn validate_claim_rules(rules: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec<Rule> {
+    let mut seen_claims = Vec::new();
+    let mut seen_expressions = Vec::new();
+    let mut compiled = Vec::new();
+
+    for (index, rule) in rules.iter().enumerate() {
+        let path = format!("{path}[{index}]");
+        match (rule.text_at(&["claim"]), rule.text_at(&["expression"])) {
             ("", "") => errors.push(FieldError::required(path, "claim or expression is required")),
             ("", expression) => {
-                unexpected("requiredValue", "may not be specified when expression is set");
+                let detail = "may not be specified when expression is set";
+                validate_empty(rule, "requiredValue", &path, detail, errors);
+
                 let path = format!("{path}.expression");
-                if expressions.contains(&expression) {
+                if seen_expressions.contains(&expression) {
                     errors.push(FieldError::duplicate(path, &expression.into()));
                     continue;
                 }
-                expressions.push(expression);
-                match expressions::claim_rule(expression, text("message")) {
+                seen_expressions.push(expression);
+
+                match compile_claim_rule(expression, rule.text_at(&["message"])) {
                     Ok(rule) => compiled.push(rule),
-                    Err(why) => errors.push(FieldError::invalid(path, &expression.into(), why)),
+                    Err(error) => {
+                        errors.push(FieldError::invalid(path, &expression.into(), error.to_string()))
+                    }
                 }
             }
             (claim, "") => {
-                unexpected("message", "may not be specified when claim is set");
-                if claims.contains(&claim) {
+                validate_empty(rule, "message", &path, "may not be specified when claim is set", errors);
+
+                if seen_claims.contains(&claim) {
                     errors.push(FieldError::duplicate(format!("{path}.claim"), &claim.into()));
                 }
-                claims.push(claim);
+                seen_claims.push(claim);
             }
             (claim, _) => {
                 let detail = "claim and expression can't both be set";
@@ -198,59 +238,27 @@ fn claim_rules(rules: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec
     compiled
 }
 
+fn validate_empty(rule: &Value, field: &str, path: &str, detail: &str, errors: &mut Vec<FieldError>) {
+    let text = rule.text_at(&[field]);
+    if !text.is_empty() {
+        errors.push(FieldError::invalid(format!("{path}.{field}"), &text.into(), detail));
+    }
+}
+
+/// Adds the compiled mappings to `expressions`, which must have the claim rules already.
+///
 /// Upstream: validation.validateClaimMappings
-fn claim_mappings(mappings: &Value, path: &str, expressions: &mut Expressions, errors: &mut Vec<FieldError>) {
-    let compile = |text: &str, path: String, errors: &mut Vec<FieldError>| {
-        let compiled = expressions::mapping(text);
-        compiled.map_err(|why| errors.push(FieldError::invalid(path, &text.into(), why))).ok()
-    };
-    for (field, is_required) in [("username", true), ("groups", false), ("uid", false)] {
-        let path = format!("{path}.{field}");
-        let prefix = mappings.at(&[field, "prefix"]).filter(|prefix| !prefix.is_null());
-        let text = |name: &str| mappings.text_at(&[field, name]);
-        match (text("claim"), text("expression")) {
-            ("", "") if is_required => {
-                errors.push(FieldError::required(path, "claim or expression is required"));
-            }
-            ("", "") => {}
-            ("", expression) => {
-                let detail = "may not be specified when expression is set";
-                errors.extend(
-                    prefix.map(|prefix| FieldError::invalid(format!("{path}.prefix"), prefix, detail)),
-                );
-                let compiled = compile(expression, format!("{path}.expression"), errors);
-                *match field {
-                    "username" => &mut expressions.username,
-                    "groups" => &mut expressions.groups,
-                    _ => &mut expressions.uid,
-                } = compiled;
-            }
-            (_, "") if prefix.is_none() && field != "uid" => {
-                let detail = "prefix is required when claim is set. It can be set to an empty string to disable prefixing";
-                errors.push(FieldError::required(format!("{path}.prefix"), detail));
-            }
-            (_, "") => {}
-            _ => errors.push(FieldError::invalid(path, &"".into(), "claim and expression can't both be set")),
-        }
-    }
-    let mut keys = Vec::new();
-    for (at, mapping) in mappings.items_at(&["extra"]).iter().enumerate() {
-        let path = format!("{path}.extra[{at}]");
-        let key = mapping.text_at(&["key"]);
-        extra_key(key, &format!("{path}.key"), errors);
-        if keys.contains(&key) {
-            errors.push(FieldError::duplicate(format!("{path}.key"), &key.into()));
-            continue;
-        }
-        keys.push(key);
-        let path = format!("{path}.valueExpression");
-        match mapping.text_at(&["valueExpression"]) {
-            "" => errors.push(FieldError::required(path, "")),
-            text => {
-                expressions.extra.extend(compile(text, path, errors).map(|values| (key.to_owned(), values)))
-            }
-        }
-    }
+fn validate_claim_mappings(
+    mappings: &Value,
+    path: &str,
+    expressions: &mut Expressions,
+    errors: &mut Vec<FieldError>,
+) {
+    expressions.username = validate_mapping(mappings, "username", path, errors);
+    expressions.groups = validate_mapping(mappings, "groups", path, errors);
+    expressions.uid = validate_mapping(mappings, "uid", path, errors);
+    expressions.extra = validate_extra(mappings.items_at(&["extra"]), path, errors);
+
     if expressions.trusts_any_email() {
         let detail = "claims.email_verified must be used in claimMappings.username.expression or \
                       claimMappings.extra[*].valueExpression or claimValidationRules[*].expression when claims.email \
@@ -260,35 +268,112 @@ fn claim_mappings(mappings: &Value, path: &str, expressions: &mut Expressions, e
     }
 }
 
-fn extra_key(key: &str, path: &str, errors: &mut Vec<FieldError>) {
+/// Checks the mapping `field`, which has a claim or an expression. Returns the compiled expression.
+fn validate_mapping(
+    mappings: &Value,
+    field: &str,
+    path: &str,
+    errors: &mut Vec<FieldError>,
+) -> Option<Arc<Program>> {
+    let path = format!("{path}.{field}");
+    let mapping = &mappings[field];
+    let prefix = &mapping["prefix"];
+
+    match (mapping.text_at(&["claim"]), mapping.text_at(&["expression"])) {
+        ("", "") => {
+            if field == "username" {
+                errors.push(FieldError::required(path, "claim or expression is required"));
+            }
+        }
+        ("", expression) => {
+            if !prefix.is_null() {
+                let detail = "may not be specified when expression is set";
+                errors.push(FieldError::invalid(format!("{path}.prefix"), prefix, detail));
+            }
+            return validate_expression(expression, format!("{path}.expression"), errors);
+        }
+        (_, "") => {
+            // A UID has no prefix.
+            if prefix.is_null() && field != "uid" {
+                let detail = "prefix is required when claim is set. It can be set to an empty string to disable \
+                              prefixing";
+                errors.push(FieldError::required(format!("{path}.prefix"), detail));
+            }
+        }
+        _ => errors.push(FieldError::invalid(path, &"".into(), "claim and expression can't both be set")),
+    }
+    None
+}
+
+fn validate_extra(mappings: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec<ExtraMapping> {
+    let mut seen_keys = Vec::new();
+    let mut compiled = Vec::new();
+
+    for (index, mapping) in mappings.iter().enumerate() {
+        let path = format!("{path}.extra[{index}]");
+
+        let key = mapping.text_at(&["key"]);
+        validate_extra_key(key, &format!("{path}.key"), errors);
+        if seen_keys.contains(&key) {
+            errors.push(FieldError::duplicate(format!("{path}.key"), &key.into()));
+            continue;
+        }
+        seen_keys.push(key);
+
+        let path = format!("{path}.valueExpression");
+        let expression = mapping.text_at(&["valueExpression"]);
+        if expression.is_empty() {
+            errors.push(FieldError::required(path, ""));
+        } else if let Some(values) = validate_expression(expression, path, errors) {
+            compiled.push(ExtraMapping { key: key.to_owned(), values });
+        }
+    }
+    compiled
+}
+
+fn validate_extra_key(key: &str, path: &str, errors: &mut Vec<FieldError>) {
     errors.extend(domain_prefixed_path(path, key));
     if key != key.to_lowercase() {
         errors.push(FieldError::invalid(path, &key.into(), "must be lowercase"));
     }
+
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
-    let is_reserved = ["kubernetes.io", "k8s.io"].iter().any(|reserved| {
-        domain.strip_suffix(reserved).is_some_and(|below| below.is_empty() || below.ends_with('.'))
-    });
-    if is_reserved {
+    if is_within(domain, "kubernetes.io") || is_within(domain, "k8s.io") {
         let detail = "k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use";
         errors.push(FieldError::invalid(path, &key.into(), detail));
     }
 }
 
+/// Whether `domain` is `parent` or one of its subdomains.
+fn is_within(domain: &str, parent: &str) -> bool {
+    domain.strip_suffix(parent).is_some_and(|labels| labels.is_empty() || labels.ends_with('.'))
+}
+
+fn validate_expression(text: &str, path: String, errors: &mut Vec<FieldError>) -> Option<Arc<Program>> {
+    match compile_mapping(text) {
+        Ok(program) => Some(program),
+        Err(error) => {
+            errors.push(FieldError::invalid(path, &text.into(), error.to_string()));
+            None
+        }
+    }
+}
+
 /// Upstream: validation.validateUserValidationRules
-fn user_rules(rules: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec<Rule> {
+fn validate_user_rules(rules: &[Value], path: &str, errors: &mut Vec<FieldError>) -> Vec<Rule> {
     let mut compiled = Vec::new();
-    for (at, rule) in rules.iter().enumerate() {
-        let path = format!("{path}[{at}].expression");
+    for (index, rule) in rules.iter().enumerate() {
+        let path = format!("{path}[{index}].expression");
         let expression = rule.text_at(&["expression"]);
+
         if expression.is_empty() {
             errors.push(FieldError::required(path, ""));
-        } else if rules[..at].iter().any(|rule| rule.text_at(&["expression"]) == expression) {
+        } else if rules[..index].iter().any(|earlier| earlier.text_at(&["expression"]) == expression) {
             errors.push(FieldError::duplicate(path, &expression.into()));
         } else {
-            match expressions::user_rule(expression, rule.text_at(&["message"])) {
+            match compile_user_rule(expression, rule.text_at(&["message"])) {
                 Ok(rule) => compiled.push(rule),
-                Err(why) => errors.push(FieldError::invalid(path, &expression.into(), why)),
+                Err(error) => errors.push(FieldError::invalid(path, &expression.into(), error.to_string())),
             }
         }
     }

@@ -49,6 +49,7 @@ impl Claims {
             None | Some(Value::Null) => Ok(String::new()),
             Some(value) => value.as_str().map(str::to_owned).ok_or(InvalidClaim(name)),
         };
+
         Ok(Claims {
             issuer: text("iss")?,
             subject: text("sub")?,
@@ -60,8 +61,8 @@ impl Claims {
         })
     }
 
-    /// Compares the times with the time `now` since the Unix epoch. Clocks may differ by `leeway`. Absent claims are no
-    /// limit.
+    /// Compares the times with the time `now` since the Unix epoch. Clocks may differ by `leeway`. Absent
+    /// claims are no limit.
     ///
     /// Upstream: jwt.Claims.ValidateWithLeeway
     ///
@@ -70,6 +71,7 @@ impl Claims {
     pub(crate) fn check_times(&self, now: Duration, leeway: Duration) -> Result<(), TimeError> {
         let earliest = now.saturating_sub(leeway);
         let latest = now.saturating_add(leeway);
+
         if self.not_before.is_some_and(|time| is_after(time, latest)) {
             Err(TimeError::NotValidYet)
         } else if self.expires.is_some_and(|time| is_before(time, earliest)) {
@@ -125,6 +127,7 @@ pub(crate) fn go_seconds(number: &Value) -> Option<i64> {
         Value::Float(seconds) => *seconds as i64,
         _ => return None,
     };
+
     let overflows = seconds.checked_sub(Time::ZERO.unix()).is_none();
     Some(if overflows { i64::MIN } else { seconds })
 }
@@ -141,9 +144,14 @@ mod tests {
     #[test]
     fn claims_have_types() {
         let claims = read(r#"{"iss":"i","sub":"s","aud":"a","exp":1.5,"nbf":2,"jti":null}"#).unwrap();
-        assert_eq!((claims.issuer.as_str(), claims.audiences), ("i", vec!["a".to_owned()]));
-        assert_eq!((claims.expires, claims.not_before, claims.issued_at), (Some(1), Some(2), None));
+        assert_eq!(claims.issuer.as_str(), "i");
+        assert_eq!(claims.audiences, vec!["a".to_owned()]);
+        assert_eq!(claims.expires, Some(1));
+        assert_eq!(claims.not_before, Some(2));
+        assert_eq!(claims.issued_at, None);
+
         assert_eq!(read(r#"{"aud":["a","b"]}"#).unwrap().audiences, ["a", "b"]);
+
         for (text, name) in [
             (r#"{"iss":1}"#, "iss"),
             (r#"{"iss":["i"]}"#, "iss"),
@@ -166,6 +174,7 @@ mod tests {
                 "{expiry}"
             );
         }
+
         assert_eq!(read(r#"{"exp":9e18}"#).unwrap().expires, Some(9_000_000_000_000_000_000));
     }
 
@@ -174,15 +183,18 @@ mod tests {
         let claims = read(r#"{"iat":950,"nbf":1000,"exp":2000}"#).unwrap();
         let check =
             |milliseconds| claims.check_times(Duration::from_millis(milliseconds), Duration::from_secs(60));
+
         assert_eq!(check(939_999), Err(TimeError::NotValidYet));
         assert_eq!(check(940_000), Ok(()));
         assert_eq!(check(2_060_000), Ok(()));
         assert_eq!(check(2_060_001), Err(TimeError::Expired));
+
         let future = read(r#"{"iat":1000}"#).unwrap();
         assert_eq!(
             future.check_times(Duration::from_secs(999), Duration::ZERO),
             Err(TimeError::IssuedInTheFuture)
         );
+
         assert_eq!(Claims::default().check_times(Duration::ZERO, Duration::ZERO), Ok(()));
     }
 }

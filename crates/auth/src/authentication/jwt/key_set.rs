@@ -22,13 +22,13 @@ pub enum SignatureError {
 }
 
 impl KeySet {
-    /// Set of these keys.
+    /// Set that tries the keys in this order.
     pub fn new(keys: Vec<PublicKey>) -> KeySet {
         KeySet(keys)
     }
 
-    /// Keys of a JSON Web Key Set (RFC 7517, section 5). Keys that can't verify signatures are ignored. `None` if the
-    /// document has no list of keys.
+    /// Keys of a JSON Web Key Set (RFC 7517, section 5). Keys that can't verify signatures are ignored.
+    /// `None` if the document has no list of keys.
     pub fn from_jwks(document: &Value) -> Option<KeySet> {
         let keys = document.get("keys")?.as_list()?;
         Some(KeySet(keys.iter().take(KEYS_MAX).filter_map(PublicKey::from_jwk).collect()))
@@ -39,7 +39,7 @@ impl KeySet {
         Value::from([("keys", self.0.iter().map(PublicKey::to_jwk).collect())])
     }
 
-    /// The keys.
+    /// The keys, in the order in which they are tried.
     pub fn keys(&self) -> &[PublicKey] {
         &self.0
     }
@@ -49,8 +49,8 @@ impl KeySet {
         self.0.iter().any(|key| key.id() == id)
     }
 
-    /// Claims of a token that one of the keys signed with one of `algorithms`. A token that names a key can only be
-    /// signed by that one.
+    /// Claims of a token that one of the keys signed with one of `algorithms`. A token that names a key can
+    /// only be signed by that one.
     ///
     /// # Errors
     /// [`SignatureError`].
@@ -64,8 +64,12 @@ impl KeySet {
         if keys.peek().is_none() {
             return Err(SignatureError::NoKey);
         }
-        let algorithm = jwt.algorithm().filter(|named| algorithms.contains(named));
-        let algorithm = algorithm.filter(|_| !jwt.requires_extensions()).ok_or(SignatureError::Invalid)?;
+
+        let Some(algorithm) = jwt.algorithm() else { return Err(SignatureError::Invalid) };
+        if !algorithms.contains(&algorithm) || jwt.requires_extensions() {
+            return Err(SignatureError::Invalid);
+        }
+
         if keys.any(|key| key.verifies(algorithm, jwt.signed.as_bytes(), &jwt.signature)) {
             Ok(&jwt.claims)
         } else {

@@ -18,9 +18,13 @@ pub(crate) enum Json {
 impl Json {
     /// Parses a document of at most 127 levels.
     pub(crate) fn parse(bytes: &[u8]) -> Option<Json> {
-        serde_json::from_slice(bytes)
-            .ok()
-            .or_else(|| serde_json::from_slice(&replace_invalid_text(bytes)?).ok())
+        if let Ok(json) = serde_json::from_slice(bytes) {
+            return Some(json);
+        }
+
+        // Go replaces invalid UTF-8, where serde_json fails.
+        let replaced = replace_invalid_text(bytes)?;
+        serde_json::from_slice(&replaced).ok()
     }
 
     /// Members of an object; none for other values.
@@ -46,8 +50,9 @@ impl Json {
             '\u{212a}' => 'k',
             other => other.to_ascii_lowercase(),
         };
-        let members = self.members().iter();
-        members.filter(move |(key, _)| key.chars().map(fold).eq(name.chars())).map(|(_, value)| value)
+        let is_named = move |key: &Str| key.chars().map(fold).eq(name.chars());
+
+        self.members().iter().filter(move |(key, _)| is_named(key)).map(|(_, value)| value)
     }
 
     /// Text that encoding/json decodes into the string field `name`: the last one. `None` if a value has
@@ -76,7 +81,13 @@ impl Json {
     /// Whether two members of this object have the same name.
     pub(crate) fn has_duplicates(&self) -> bool {
         let mut names = HashSet::new();
-        !self.members().iter().all(|(name, _)| names.insert(name))
+        for (name, _) in self.members() {
+            let is_new = names.insert(name);
+            if !is_new {
+                return true;
+            }
+        }
+        false
     }
 
     /// Whether this or any nested object has duplicates.

@@ -1,5 +1,5 @@
-//! JSON Web Tokens (RFC 7519) with asymmetric signatures (RFC 7515), as service accounts and OpenID Connect providers
-//! use them.
+//! JSON Web Tokens (RFC 7519) with asymmetric signatures (RFC 7515), as service accounts and OpenID Connect
+//! providers use them.
 //!
 //! ```text
 //! Jwt::parse(token)               header and claims, not verified
@@ -11,8 +11,9 @@
 //! SigningKey::from_pem(..)        .sign(claims)
 //! ```
 //!
-//! The type of a key decides with which algorithms it verifies, and the caller which of them it accepts. The header of a
-//! token only selects one of these, so that a token without a signature or with a public key as its secret is invalid.
+//! The type of a key decides with which algorithms it verifies, and the caller which of them it accepts. The
+//! header of a token only selects one of these, so that a token without a signature or with a public key as
+//! its secret is invalid.
 
 mod algorithm;
 mod claims;

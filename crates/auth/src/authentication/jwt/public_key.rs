@@ -77,7 +77,9 @@ impl PublicKey {
     ///
     /// Upstream: serviceaccount.keyIDFromPublicKey
     pub(super) fn new(key: pintle_x509::PublicKey) -> Option<PublicKey> {
-        let id = encode(digest(&SHA256, &key.to_der()?).as_ref());
+        let der = key.to_der()?;
+        let id = encode(digest(&SHA256, &der).as_ref());
+
         let key = match key {
             pintle_x509::PublicKey::Rsa { modulus, exponent } => Key::Rsa { modulus, exponent },
             pintle_x509::PublicKey::Ecdsa { curve, point } => Key::Ec { curve: Curve::of(curve)?, point },
@@ -91,21 +93,16 @@ impl PublicKey {
         if !matches!(jwk.text_at(&["use"]), "" | "sig") {
             return None;
         }
-        let bytes = |name| decode(jwk.get(name)?.as_str()?);
+
         let key = match jwk.text_at(&["kty"]) {
-            "RSA" => rsa(&bytes("n")?, &bytes("e")?)?,
-            "EC" => {
-                let curve = Curve::ALL.into_iter().find(|curve| curve.name() == jwk.text_at(&["crv"]))?;
-                let x = bytes("x").filter(|x| x.len() == curve.length())?;
-                let y = bytes("y").filter(|y| y.len() == curve.length())?;
-                Key::Ec { curve, point: [&[4], &x[..], &y[..]].concat() }
-            }
+            "RSA" => rsa_key(jwk)?,
+            "EC" => ec_key(jwk)?,
             _ => return None,
         };
         Some(PublicKey { id: jwk.text_at(&["kid"]).to_owned(), key })
     }
 
-    /// JSON Web Key.
+    /// JSON Web Key, with the members in kube-apiserver's order.
     ///
     /// Upstream: serviceaccount.jwkFromPublicKey
     pub fn to_jwk(&self) -> Value {
@@ -117,6 +114,7 @@ impl PublicKey {
             jwk.insert("crv", curve.name());
         }
         jwk.insert("alg", self.algorithm().name());
+
         match &self.key {
             Key::Rsa { modulus, exponent } => {
                 jwk.insert("n", encode(modulus));
@@ -137,7 +135,7 @@ impl PublicKey {
         PublicKey { id, ..self }
     }
 
-    /// Key ID.
+    /// `kid` of the tokens that this key verifies; "" if a JSON Web Key has none.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -160,6 +158,7 @@ impl PublicKey {
                     pintle_x509::PublicKey::Rsa { modulus: modulus.clone(), exponent: exponent.clone() };
                 let pkcs1 =
                     |hash| key.verify(pintle_x509::Algorithm::RsaPkcs1(hash), message, signature).is_ok();
+
                 match algorithm {
                     Algorithm::Rs256 => pkcs1(Hash::Sha256),
                     Algorithm::Rs384 => pkcs1(Hash::Sha384),
@@ -176,6 +175,7 @@ impl PublicKey {
                     Curve::P384 => &signature::ECDSA_P384_SHA384_FIXED,
                     Curve::P521 => &signature::ECDSA_P521_SHA512_FIXED,
                 };
+
                 algorithm == curve.algorithm()
                     && UnparsedPublicKey::new(parameters, point).verify(message, signature).is_ok()
             }
@@ -183,10 +183,27 @@ impl PublicKey {
     }
 }
 
-fn rsa(modulus: &[u8], exponent: &[u8]) -> Option<Key> {
-    let trimmed = |number: &[u8]| {
-        let first = number.iter().position(|byte| *byte != 0)?;
-        Some(number[first..].to_vec())
+fn rsa_key(jwk: &Value) -> Option<Key> {
+    let number = |name| {
+        let bytes = decode_member(jwk, name)?;
+        let first_digit = bytes.iter().position(|byte| *byte != 0)?;
+        Some(bytes[first_digit..].to_vec())
     };
-    Some(Key::Rsa { modulus: trimmed(modulus)?, exponent: trimmed(exponent)? })
+
+    Some(Key::Rsa { modulus: number("n")?, exponent: number("e")? })
+}
+
+fn ec_key(jwk: &Value) -> Option<Key> {
+    let curve = Curve::ALL.into_iter().find(|curve| curve.name() == jwk.text_at(&["crv"]))?;
+    let x = decode_member(jwk, "x")?;
+    let y = decode_member(jwk, "y")?;
+    if x.len() != curve.length() || y.len() != curve.length() {
+        return None;
+    }
+
+    Some(Key::Ec { curve, point: [&[4], &x[..], &y[..]].concat() })
+}
+
+fn decode_member(jwk: &Value, name: &str) -> Option<Vec<u8>> {
+    decode(jwk.get(name)?.as_str()?)
 }

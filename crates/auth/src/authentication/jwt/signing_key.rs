@@ -1,7 +1,7 @@
 //! Private keys that sign tokens.
 
 use super::public_key::Curve;
-use super::{Algorithm, PublicKey, encode};
+use super::{PublicKey, encode};
 use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeyPair as RsaKeyPair;
@@ -28,7 +28,8 @@ impl SigningKey {
     ///
     /// Upstream: keyutil.ParsePrivateKeyPEM
     pub fn from_pem(pem: &[u8]) -> Option<SigningKey> {
-        PrivateKey::of_file(pem).ok()?.into_iter().find_map(SigningKey::new)
+        let keys = PrivateKey::of_file(pem).ok()?;
+        keys.into_iter().find_map(SigningKey::new)
     }
 
     fn new(key: PrivateKey) -> Option<SigningKey> {
@@ -38,41 +39,50 @@ impl SigningKey {
                 None => Pair::Rsa(RsaKeyPair::from_der(der).ok()?),
             },
             (KeyEncoding::Pkcs8(der), pintle_x509::PublicKey::Ecdsa { curve, .. }) => {
-                Pair::Ec(EcdsaKeyPair::from_pkcs8(signing_algorithm(Curve::of(*curve)?), der).ok()?)
+                let algorithm = signing_algorithm(Curve::of(*curve)?);
+                Pair::Ec(EcdsaKeyPair::from_pkcs8(algorithm, der).ok()?)
             }
             (KeyEncoding::Pkcs8(_), _) => return None,
         };
+
         Some(SigningKey { pair, public: PublicKey::new(key.public)? })
     }
 
-    /// Public key.
+    /// Key that verifies the tokens; its ID is in their headers.
     pub fn public_key(&self) -> &PublicKey {
         &self.public
     }
 
-    /// Token with these claims.
+    /// Token with these claims, in compact serialization.
     ///
     /// # Errors
     /// If the key can't sign.
     pub fn sign(&self, claims: &Value) -> Result<String, Unspecified> {
-        let algorithm: Algorithm = self.public.algorithm();
+        let algorithm = self.public.algorithm();
         let header = Value::from([("alg", algorithm.name().into()), ("kid", self.public.id().into())]);
         let mut token = format!("{}.{}", encode(&to_json(&header)), encode(&to_json(claims)));
-        let random = SystemRandom::new();
-        let signature = match &self.pair {
-            Pair::Rsa(pair) => {
-                let mut signature = vec![0; pair.public_modulus_len()];
-                pair.sign(&signature::RSA_PKCS1_SHA256, &random, token.as_bytes(), &mut signature)?;
-                signature
-            }
-            Pair::SmallRsa(key) => key
-                .sign(pintle_x509::Algorithm::RsaPkcs1(Hash::Sha256), token.as_bytes())
-                .ok_or(Unspecified)?,
-            Pair::Ec(pair) => pair.sign(&random, token.as_bytes())?.as_ref().to_vec(),
-        };
+
+        let signature = self.pair.sign(token.as_bytes())?;
         token.push('.');
         token.push_str(&encode(&signature));
         Ok(token)
+    }
+}
+
+impl Pair {
+    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Unspecified> {
+        let random = SystemRandom::new();
+        match self {
+            Pair::Rsa(pair) => {
+                let mut signature = vec![0; pair.public_modulus_len()];
+                pair.sign(&signature::RSA_PKCS1_SHA256, &random, message, &mut signature)?;
+                Ok(signature)
+            }
+            Pair::SmallRsa(key) => {
+                key.sign(pintle_x509::Algorithm::RsaPkcs1(Hash::Sha256), message).ok_or(Unspecified)
+            }
+            Pair::Ec(pair) => Ok(pair.sign(&random, message)?.as_ref().to_vec()),
+        }
     }
 }
 

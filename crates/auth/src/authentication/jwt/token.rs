@@ -23,16 +23,21 @@ impl Jwt<'_> {
         if token.len() > LENGTH_MAX {
             return None;
         }
+
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, payload) = signed.split_once('.')?;
         if payload.contains('.') {
             return None;
         }
 
-        let object = |text: &str| Json::parse(&decode(text)?).filter(|json| matches!(json, Json::Object(_)));
-        let header = object(header).filter(is_valid_header)?.to_value();
-        let payload = object(payload)?;
-        Some(Jwt { signed, signature: decode(signature)?, header, claims: payload.to_value(), payload })
+        let header = decode_object(header)?;
+        if !is_valid_header(&header) {
+            return None;
+        }
+
+        let payload = decode_object(payload)?;
+        let signature = decode(signature)?;
+        Some(Jwt { signed, signature, header: header.to_value(), claims: payload.to_value(), payload })
     }
 
     /// Issuer that selects an authenticator, read as encoding/json does. `None` if it is no string.
@@ -55,7 +60,7 @@ impl Jwt<'_> {
         self.header.text_at(&["kid"])
     }
 
-    /// Algorithm that the header names.
+    /// Algorithm that the header names; `None` for `none`, HMAC and unknown ones.
     pub fn algorithm(&self) -> Option<Algorithm> {
         Algorithm::parse(self.header.text_at(&["alg"]))
     }
@@ -65,6 +70,11 @@ impl Jwt<'_> {
     pub(super) fn requires_extensions(&self) -> bool {
         !self.header["crit"].is_null() || self.header["b64"].as_bool() == Some(false)
     }
+}
+
+fn decode_object(part: &str) -> Option<Json> {
+    let json = Json::parse(&decode(part)?)?;
+    if matches!(json, Json::Object(_)) { Some(json) } else { None }
 }
 
 /// Whether go-jose can parse the header. Keys in it are never used.
@@ -78,6 +88,7 @@ fn is_valid_header(header: &Json) -> bool {
         "x5c" => matches!(value, Json::List(chain) if chain.iter().all(is_certificate)),
         _ => true,
     };
+
     !header.contains_duplicates() && header.members().iter().all(|(name, value)| is_valid(name, value))
 }
 
@@ -96,6 +107,7 @@ mod tests {
         let token = |members: &str| {
             format!("{}.{}.c2ln", encode(format!(r#"{{"alg":"ES256",{members}}}"#).as_bytes()), encode(b"{}"))
         };
+
         for members in [
             r#""alg":"ES256""#,
             r#""other":[{"a":1,"a":1}]"#,
@@ -107,6 +119,7 @@ mod tests {
         ] {
             assert!(Jwt::parse(&token(members)).is_none(), "{members}");
         }
+
         assert!(Jwt::parse(&token(r#""kid":null,"jwk":null,"x5c":[],"ALG":1"#)).is_some());
         assert!(Jwt::parse(&token(r#""b64":false"#)).unwrap().requires_extensions());
     }
@@ -126,11 +139,15 @@ mod tests {
     #[test]
     fn only_three_parts_with_two_json_objects_are_a_token() {
         let part = |text: &str| encode(text.as_bytes());
-        let (header, claims) = (part(r#"{"alg":"ES256","kid":"k"}"#), part(r#"{"iss":"a"}"#));
+        let header = part(r#"{"alg":"ES256","kid":"k"}"#);
+        let claims = part(r#"{"iss":"a"}"#);
         let token = format!("{header}.{claims}.c2ln");
+
         let jwt = Jwt::parse(&token).unwrap();
-        assert_eq!((jwt.key_id(), jwt.algorithm()), ("k", Some(Algorithm::Es256)));
+        assert_eq!(jwt.key_id(), "k");
+        assert_eq!(jwt.algorithm(), Some(Algorithm::Es256));
         assert_eq!(jwt.unverified_claims().text_at(&["iss"]), "a");
+
         for invalid in [
             String::new(),
             "a".to_owned(),

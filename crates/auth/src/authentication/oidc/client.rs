@@ -2,12 +2,14 @@
 
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
-use http::{HeaderValue, Request};
+use http::{HeaderValue, Request, StatusCode};
 use pintle_config::Egress;
-use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem};
+use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use pintle_transport::{AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// Time limit for a response, with all redirects.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,14 +23,23 @@ const TEXT_MAX: usize = 256;
 #[derive(Clone, Debug)]
 pub(super) struct ProviderClient(Arc<HttpClient>);
 
+/// Document that can't be fetched.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum FetchError {
+    #[error("Get {url:?}: {reason}")]
+    NoResponse { url: String, reason: String },
+    #[error("{status}: {text}")]
+    Status { status: StatusCode, text: String },
+}
+
 impl ProviderClient {
     /// Client that trusts this CA bundle in PEM, or the system's certificates if it is "".
-    pub(super) fn new(certificate_authority: &str, egress: Egress) -> Result<ProviderClient, String> {
-        let ca = (!certificate_authority.is_empty())
-            .then(|| Pem::text("certificateAuthority", certificate_authority.as_bytes().to_vec()));
-        let files = ClientFiles { ca, ..ClientFiles::default() };
-        let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
-        let tls = tls.map_err(|error| format!("oidc: {error}"))?;
+    pub(super) fn new(certificate_authority: &str, egress: Egress) -> Result<ProviderClient, TlsError> {
+        let mut files = ClientFiles::default();
+        if !certificate_authority.is_empty() {
+            files.ca = Some(Pem::text("certificateAuthority", certificate_authority.as_bytes().to_vec()));
+        }
+        let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1")?;
 
         let dialer = Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere).with_http2().with_egress(egress);
         let options = HttpOptions { large_headers: true, ..HttpOptions::default() };
@@ -36,20 +47,25 @@ impl ProviderClient {
     }
 
     /// Body of the document at `url`, whose server gets `access_token` as a bearer token.
-    pub(super) async fn get(&self, url: &str, access_token: Option<&str>) -> Result<Bytes, String> {
-        let failed = |why: String| format!("Get {url:?}: {why}");
-        let request = request(url, access_token).map_err(|error| failed(error.to_string()))?;
-        let response = tokio::time::timeout(TIMEOUT, self.0.fetch(request, FETCH_OPTIONS)).await;
-        let response = response.unwrap_or_else(|_late| Err("context deadline exceeded".to_owned()));
+    pub(super) async fn get(&self, url: &str, access_token: Option<&str>) -> Result<Bytes, FetchError> {
+        let request = request(url, access_token).map_err(|error| no_response(url, error))?;
+        let Ok(response) = timeout(TIMEOUT, self.0.fetch(request, FETCH_OPTIONS)).await else {
+            return Err(no_response(url, "context deadline exceeded"));
+        };
 
-        let (head, body) = response.map_err(failed)?.into_parts();
-        let body = body.map_err(|error| failed(error.to_string()))?;
-        if head.status.is_success() {
-            return Ok(body);
+        let (head, body) = response.map_err(|error| no_response(url, error))?.into_parts();
+        let body = body.map_err(|error| no_response(url, error))?;
+
+        if !head.status.is_success() {
+            let text = String::from_utf8_lossy(&body).trim().chars().take(TEXT_MAX).collect();
+            return Err(FetchError::Status { status: head.status, text });
         }
-        let text: String = String::from_utf8_lossy(&body).trim().chars().take(TEXT_MAX).collect();
-        Err(format!("{}: {text}", head.status))
+        Ok(body)
     }
+}
+
+fn no_response(url: &str, reason: impl Display) -> FetchError {
+    FetchError::NoResponse { url: url.to_owned(), reason: reason.to_string() }
 }
 
 fn request(url: &str, access_token: Option<&str>) -> Result<Request<Bytes>, http::Error> {
@@ -60,5 +76,6 @@ fn request(url: &str, access_token: Option<&str>) -> Result<Request<Bytes>, http
         value.set_sensitive(true);
         request = request.header(AUTHORIZATION, value);
     }
+
     request.body(Bytes::new())
 }

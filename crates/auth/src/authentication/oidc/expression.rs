@@ -8,55 +8,59 @@ use std::sync::LazyLock;
 
 static UNTYPED: LazyLock<DeclaredType> = LazyLock::new(|| DeclaredKind::Untyped.into());
 
-/// Text that an expression makes of claims.
-///
-/// # Errors
-/// If it fails, or returns no text. `name` is the name of the mapping.
-pub(super) fn text(program: &Program, claims: &Value, name: &str) -> Result<String, String> {
-    let result = evaluate(program, "claims", claims);
-    let wrong_type = || format!("{name} claim expression must return a string");
-    let text = result.and_then(|value| value.as_str().map(str::to_owned).ok_or_else(wrong_type));
-    text.map_err(|error| format!("oidc: error evaluating {name} claim expression: {error}"))
+/// Expression that fails, or whose result can't be used.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EvaluationError {
+    #[error("expression '{expression}' resulted in error: {error}")]
+    Failed { expression: String, error: EvalError },
+    #[error("{mapping} claim expression must return a string")]
+    NotString { mapping: &'static str },
+    #[error("expression must return a string or a list of strings")]
+    NotStrings,
+    #[error("validation expression '{expression}' failed: {message}")]
+    False { expression: String, message: String },
 }
 
-/// Texts that an expression makes of claims. It may return one text or null. Empty texts are left out.
+/// Evaluates the expression of `mapping`, which must return a string.
+pub(super) fn text(
+    program: &Program,
+    claims: &Value,
+    mapping: &'static str,
+) -> Result<String, EvaluationError> {
+    let value = evaluate(program, "claims", claims)?;
+    value.as_str().map(str::to_owned).ok_or(EvaluationError::NotString { mapping })
+}
+
+/// Evaluates an expression that may return a list of strings, one string or null. Empty strings are left out.
 ///
 /// Upstream: oidc.convertCELValueToStringList
-///
-/// # Errors
-/// If it fails, or returns something else.
-pub(super) fn texts(program: &Program, claims: &Value) -> Result<Vec<String>, String> {
-    let wrong_type = || "expression must return a string or a list of strings".to_owned();
+pub(super) fn texts(program: &Program, claims: &Value) -> Result<Vec<String>, EvaluationError> {
     let mut texts = match evaluate(program, "claims", claims)? {
         Val::Null => Vec::new(),
         Val::String(text) => vec![text.as_str().to_owned()],
         Val::List(items) => {
             let text = |item: Result<Val<'_>, EvalError>| item.ok()?.as_str().map(str::to_owned);
-            items.iter().map(|item| text(item).ok_or_else(wrong_type)).collect::<Result<_, _>>()?
+            let texts: Option<Vec<String>> = items.iter().map(text).collect();
+            texts.ok_or(EvaluationError::NotStrings)?
         }
-        _ => return Err(wrong_type()),
+        _ => return Err(EvaluationError::NotStrings),
     };
+
     texts.retain(|text| !text.is_empty());
     Ok(texts)
 }
 
-/// Checks the claims of a token.
-///
-/// # Errors
-/// If a condition fails or is false.
-pub(super) fn check_claims(rules: &[Rule], claims: &Value) -> Result<(), String> {
+/// Checks that all rules are true for the claims of a token.
+pub(super) fn check_claims(rules: &[Rule], claims: &Value) -> Result<(), EvaluationError> {
     check(rules, "claims", claims)
-        .map_err(|error| format!("oidc: error evaluating claim validation expression: {error}"))
 }
 
-/// Checks the user of a token.
-///
-/// # Errors
-/// If a condition fails or is false.
-pub(super) fn check_user(rules: &[Rule], user: &User) -> Result<(), String> {
+/// Checks that all rules are true for the user of a token.
+pub(super) fn check_user(rules: &[Rule], user: &User) -> Result<(), EvaluationError> {
     if rules.is_empty() {
         return Ok(());
     }
+
     let list = |texts: &[String]| texts.iter().map(|text| Value::from(text.as_str())).collect::<Value>();
     let extra: Map = user.extra.iter().map(|(key, values)| (Str::from(key.as_str()), list(values))).collect();
     let user = Value::from([
@@ -65,23 +69,25 @@ pub(super) fn check_user(rules: &[Rule], user: &User) -> Result<(), String> {
         ("groups", list(&user.groups)),
         ("extra", Value::Map(extra)),
     ]);
+
     check(rules, "user", &user)
-        .map_err(|error| format!("oidc: error evaluating user info validation rule: {error}"))
 }
 
 /// Upstream: oidc.checkValidationRulesEvaluation
-fn check(rules: &[Rule], variable: &str, value: &Value) -> Result<(), String> {
+fn check(rules: &[Rule], variable: &str, value: &Value) -> Result<(), EvaluationError> {
     for Rule { condition, message } in rules {
         if evaluate(condition, variable, value)?.as_bool() != Some(true) {
-            return Err(format!("validation expression '{}' failed: {message}", condition.text()));
+            let expression = condition.text().to_owned();
+            return Err(EvaluationError::False { expression, message: message.clone() });
         }
     }
     Ok(())
 }
 
-fn evaluate<'a>(program: &'a Program, variable: &str, value: &'a Value) -> Result<Val<'a>, String> {
-    let failed = |error| format!("expression '{}' resulted in error: {error}", program.text());
+fn evaluate<'a>(program: &'a Program, variable: &str, value: &'a Value) -> Result<Val<'a>, EvaluationError> {
+    let failed = |error| EvaluationError::Failed { expression: program.text().to_owned(), error };
     let variables = [(variable, UNTYPED.read(value).map_err(failed)?)];
+
     let mut budget = CALL_COST_MAX;
     program.evaluate(&variables, &mut budget).map_err(failed)
 }

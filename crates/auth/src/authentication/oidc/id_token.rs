@@ -20,10 +20,21 @@ pub(super) struct IdToken<'a> {
     claim_sources: HashSet<&'a str>,
 }
 
+/// Distributed claim without a source.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum SourceError {
+    #[error("oidc: failed to obtain source from claim name")]
+    Unnamed,
+    #[error("oidc: source does not exist")]
+    Unknown,
+}
+
 impl<'a> IdToken<'a> {
     pub(super) fn read(claims: &'a Json) -> Result<IdToken<'a>, InvalidClaim> {
         let text = |name: &'static str| claims.text_field(name).ok_or(InvalidClaim(name));
         let mut token = IdToken { issuer: text("iss")?, ..IdToken::default() };
+
+        // These are not used, but must have the right type.
         for name in ["sub", "nonce", "at_hash"] {
             text(name)?;
         }
@@ -56,13 +67,13 @@ impl<'a> IdToken<'a> {
     }
 
     /// Checks that every distributed claim has a source.
-    pub(super) fn check_sources(&self) -> Result<(), String> {
+    pub(super) fn check_sources(&self) -> Result<(), SourceError> {
         for source in self.claim_names.values() {
             if source.is_empty() {
-                return Err("oidc: failed to obtain source from claim name".to_owned());
+                return Err(SourceError::Unnamed);
             }
             if !self.claim_sources.contains(source) {
-                return Err("oidc: source does not exist".to_owned());
+                return Err(SourceError::Unknown);
             }
         }
         Ok(())
@@ -73,6 +84,7 @@ impl<'a> IdToken<'a> {
             self.claim_names.clear();
             return Some(());
         }
+
         let Json::Object(names) = names else { return None };
         for (claim, source) in names {
             self.claim_names.insert(claim.as_str(), source.as_text()?);
@@ -85,6 +97,7 @@ impl<'a> IdToken<'a> {
             self.claim_sources.clear();
             return Some(());
         }
+
         let Json::Object(sources) = sources else { return None };
         for (name, source) in sources {
             if !matches!(source, Json::Object(_) | Json::Scalar(Value::Null)) {
@@ -92,6 +105,7 @@ impl<'a> IdToken<'a> {
             }
             source.text_field("endpoint")?;
             source.text_field("access_token")?;
+
             self.claim_sources.insert(name.as_str());
         }
         Some(())
@@ -157,6 +171,7 @@ mod tests {
             r#""iss":"a","ISS":"b","iss":null,"aud":"a","Aud":["b",null],"exp":99,"EXP":"12.5",
                 "nbf":1,"nbf":null,"jti":7"#,
         );
+
         let expected =
             IdToken { issuer: "b", audiences: vec!["b", ""], expires: Some(12), ..IdToken::default() };
         assert_eq!(IdToken::read(&claims), Ok(expected));
@@ -167,6 +182,7 @@ mod tests {
         let check = |members: &str| IdToken::read(&claims(members)).unwrap().check_sources();
         assert_eq!(check(""), Ok(()));
         assert_eq!(check(r#""_claim_names":{"g":"a"},"_claim_sources":{"a":{}}"#), Ok(()));
+
         for members in [
             r#""_claim_names":{"g":""}"#,
             r#""_claim_names":{"g":"a"}"#,

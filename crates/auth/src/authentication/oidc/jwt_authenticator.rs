@@ -1,15 +1,16 @@
 //! Authenticator for the tokens of one issuer.
 
 use super::client::ProviderClient;
-use super::distributed_claims::DistributedClaims;
-use super::provider::{Provider, Verifiers};
-use super::user::user;
-use super::verifier::Verifier;
+use super::distributed_claims::{DistributedClaims, ResolveError};
+use super::provider::{DiscoveryError, Provider, Verifiers};
+use super::user::{UserError, user};
+use super::verifier::{Verifier, VerifyError};
 use crate::authentication::configuration::JwtIssuer;
 use crate::authentication::jwt::Jwt;
-use pintle_config::{Egress, EgressSelector, Sources, User};
+use pintle_config::{Egress, EgressSelector, Network, Sources, User};
 use pintle_meta::field::go_quote;
 use pintle_retry::{Backoff, Outage};
+use pintle_tls::TlsError;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -20,18 +21,51 @@ const RETRY_MIN: Duration = Duration::from_millis(500);
 /// Longest wait between two requests for the discovery document.
 const RETRY_MAX: Duration = Duration::from_secs(10);
 /// Interval at which the keys are fetched again, so that a token whose key was revoked becomes invalid.
-const KEYS_FETCHED_EVERY: Duration = Duration::from_secs(300);
+const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Issuer, and what is known of it.
+/// Verifies the tokens of one issuer, and maps their claims to users.
 #[derive(Debug)]
 pub(super) struct JwtAuthenticator {
     issuer: JwtIssuer,
-    /// Error until the issuer has responded.
-    verifier: watch::Receiver<Result<Arc<Verifier>, String>>,
+    discovery: watch::Receiver<Discovery>,
     distributed_claims: Option<DistributedClaims>,
     sources: Sources,
     /// Fetches the discovery document and the keys. Ends with this value.
     _fetching: JoinSet<()>,
+}
+
+/// Progress of OpenID Connect discovery.
+#[derive(Debug)]
+enum Discovery {
+    Pending,
+    /// The last attempt failed, and will be repeated.
+    Failed(DiscoveryError),
+    Done(Arc<Verifier>),
+}
+
+/// Issuer that can't be used.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::authentication) enum IssuerError {
+    #[error("oidc: {0}")]
+    Tls(#[from] TlsError),
+    #[error("oidc: egress lookup for {:?} is not configured in --egress-selector-config-file", .0.name())]
+    NoEgress(Network),
+    /// One text for each issuer that has not responded.
+    #[error("{}", .0.join(", "))]
+    NotReady(Vec<String>),
+}
+
+/// Rejected token of a known issuer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum JwtError {
+    #[error("oidc: authenticator not initialized")]
+    NotInitialized,
+    #[error("oidc: verify token: {0}")]
+    Verify(#[from] VerifyError),
+    #[error("oidc: could not expand distributed claims: {0}")]
+    DistributedClaims(#[from] ResolveError),
+    #[error(transparent)]
+    User(#[from] UserError),
 }
 
 impl JwtAuthenticator {
@@ -40,17 +74,18 @@ impl JwtAuthenticator {
         issuer: JwtIssuer,
         egress: &EgressSelector,
         sources: Sources,
-    ) -> Result<JwtAuthenticator, String> {
-        let client = ProviderClient::new(&issuer.certificate_authority, egress_of(&issuer, egress)?)?;
+    ) -> Result<JwtAuthenticator, IssuerError> {
+        let egress = egress_of(&issuer, egress)?;
+        let client = ProviderClient::new(&issuer.certificate_authority, egress)?;
         let verifiers = Verifiers::new(&issuer, client);
-        let not_ready =
-            format!("oidc: authenticator for issuer {} is not initialized", go_quote(&issuer.url));
-        let (sender, verifier) = watch::channel(Err(not_ready));
+
+        let (progress, discovery) = watch::channel(Discovery::Pending);
         let mut fetching = JoinSet::new();
-        fetching.spawn(fetch(issuer.url.clone(), verifiers.clone(), sender));
-        let claim = issuer.groups.as_ref().map(|groups| groups.claim.clone());
-        let distributed_claims = claim.map(|claim| DistributedClaims::new(claim, verifiers));
-        Ok(JwtAuthenticator { issuer, verifier, distributed_claims, sources, _fetching: fetching })
+        fetching.spawn(fetch(issuer.url.clone(), verifiers.clone(), progress));
+
+        let distributed_claims =
+            issuer.groups.as_ref().map(|groups| DistributedClaims::new(groups.claim.clone(), verifiers));
+        Ok(JwtAuthenticator { issuer, discovery, distributed_claims, sources, _fetching: fetching })
     }
 
     pub(super) fn issuer_url(&self) -> &str {
@@ -59,69 +94,88 @@ impl JwtAuthenticator {
 
     /// Returns when the issuer has responded.
     pub(super) async fn ready(&self) {
-        // The sender ends with this value.
-        let _ = self.verifier.clone().wait_for(Result::is_ok).await;
+        let mut discovery = self.discovery.clone();
+        // This can't fail: the sender ends with this value.
+        let _ = discovery.wait_for(|state| matches!(state, Discovery::Done(_))).await;
     }
 
     /// Why the issuer's tokens can't be verified yet.
     pub(super) fn failure(&self) -> Option<String> {
-        let verifier = self.verifier.borrow();
-        let failure = verifier.as_ref().err()?;
         let issuer = go_quote(&self.issuer.url);
+        let failure = match &*self.discovery.borrow() {
+            Discovery::Pending => format!("oidc: authenticator for issuer {issuer} is not initialized"),
+            Discovery::Failed(error) => error.to_string(),
+            Discovery::Done(_) => return None,
+        };
+
         Some(format!("oidc: authenticator for issuer {issuer} is not healthy: {failure}"))
     }
 
     /// User of a token that names this issuer.
     ///
     /// Upstream: oidc.jwtAuthenticator.AuthenticateToken
-    pub(super) async fn authenticate(&self, jwt: &Jwt<'_>) -> Result<User, String> {
-        let verifier = self.verifier.borrow().clone().map_err(|_| "oidc: authenticator not initialized")?;
+    pub(super) async fn authenticate(&self, jwt: &Jwt<'_>) -> Result<User, JwtError> {
+        let verifier = self.verifier().ok_or(JwtError::NotInitialized)?;
         let now = self.sources.since_epoch();
-        let claims = verifier.verify(jwt, now).await;
-        let mut claims = claims.map_err(|error| format!("oidc: verify token: {error}"))?.clone();
+        let mut claims = verifier.verify(jwt, now).await?.clone();
+
         if let Some(distributed) = &self.distributed_claims {
-            let resolved = distributed.resolve(jwt.unverified_payload(), &mut claims, now).await;
-            resolved.map_err(|error| format!("oidc: could not expand distributed claims: {error}"))?;
+            distributed.resolve(jwt.unverified_payload(), &mut claims, now).await?;
         }
-        user(&self.issuer, &claims)
+
+        Ok(user(&self.issuer, &claims)?)
+    }
+
+    fn verifier(&self) -> Option<Arc<Verifier>> {
+        match &*self.discovery.borrow() {
+            Discovery::Done(verifier) => Some(Arc::clone(verifier)),
+            Discovery::Pending | Discovery::Failed(_) => None,
+        }
     }
 }
 
 /// Fetches the discovery document until the issuer responds, and then its keys from time to time.
-async fn fetch(issuer: String, verifiers: Verifiers, ready: watch::Sender<Result<Arc<Verifier>, String>>) {
-    let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
-    let mut outage = Outage::default();
-    let verifier = loop {
-        match Provider::discover(&verifiers, &issuer).await {
-            Ok(provider) => break Arc::new(verifiers.verifier(provider)),
-            Err(error) => {
-                if outage.begin() {
-                    tracing::warn!(issuer, error, "OpenID Connect discovery failed; retrying");
-                }
-                ready.send_modify(|verifier| *verifier = Err(error));
-            }
-        }
-        tokio::time::sleep(backoff.next_delay()).await;
-    };
+async fn fetch(issuer: String, verifiers: Verifiers, progress: watch::Sender<Discovery>) {
+    let provider = discover(&issuer, &verifiers, &progress).await;
+    let verifier = Arc::new(verifiers.verifier(provider));
+
     tracing::info!(issuer, "OpenID Connect issuer is ready");
-    ready.send_modify(|state| *state = Ok(Arc::clone(&verifier)));
+    progress.send_replace(Discovery::Done(Arc::clone(&verifier)));
+
     loop {
         if let Err(error) = verifier.keys.fetch().await {
+            let error = error.to_string();
             tracing::warn!(issuer, error, "fetching the keys of the OpenID Connect issuer failed");
         }
-        tokio::time::sleep(KEYS_FETCHED_EVERY).await;
+        tokio::time::sleep(KEY_REFRESH_INTERVAL).await;
+    }
+}
+
+/// Retries until the issuer returns a valid discovery document.
+async fn discover(issuer: &str, verifiers: &Verifiers, progress: &watch::Sender<Discovery>) -> Provider {
+    let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
+    let mut outage = Outage::default();
+
+    loop {
+        let error = match Provider::discover(verifiers, issuer).await {
+            Ok(provider) => return provider,
+            Err(error) => error,
+        };
+
+        let is_first_failure = outage.begin();
+        if is_first_failure {
+            tracing::warn!(issuer, error = error.to_string(), "OpenID Connect discovery failed; retrying");
+        }
+        progress.send_replace(Discovery::Failed(error));
+
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 
 /// The way to the servers of an issuer. One that names a network is never reached in another way.
 ///
 /// Upstream: oidc.egressLookupForType
-fn egress_of(issuer: &JwtIssuer, selector: &EgressSelector) -> Result<Egress, String> {
+fn egress_of(issuer: &JwtIssuer, selector: &EgressSelector) -> Result<Egress, IssuerError> {
     let Some(network) = issuer.network else { return Ok(Egress::Direct) };
-    selector.configured(network).cloned().ok_or_else(|| {
-        format!(
-            "oidc: egress lookup for {:?} is not configured in --egress-selector-config-file",
-            network.name()
-        )
-    })
+    selector.configured(network).cloned().ok_or(IssuerError::NoEgress(network))
 }

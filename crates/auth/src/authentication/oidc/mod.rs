@@ -29,14 +29,14 @@ use super::configuration::JwtIssuer;
 use super::jwt::Jwt;
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::{BoxFuture, join_all};
-use jwt_authenticator::JwtAuthenticator;
+use jwt_authenticator::{IssuerError, JwtAuthenticator};
 use parking_lot::RwLock;
 use pintle_config::{EgressSelector, Sources};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Time limit for the responses of new issuers, before they replace the old ones.
-const READY_MAX: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Issuer of Google's tokens, which may omit the scheme.
 const GOOGLE: &str = "https://accounts.google.com";
 
@@ -61,7 +61,9 @@ impl JwtAuthenticators {
         egress: EgressSelector,
         sources: Sources,
     ) -> Result<JwtAuthenticators, String> {
-        let current = RwLock::new(Arc::new(create(issuers, &egress, sources)?));
+        let authenticators = create(issuers, &egress, sources).map_err(|error| error.to_string())?;
+        let current = RwLock::new(Arc::new(authenticators));
+
         Ok(JwtAuthenticators(Arc::new(Shared { current, egress, sources })))
     }
 
@@ -71,15 +73,34 @@ impl JwtAuthenticators {
     ///
     /// # Errors
     /// If an issuer does not respond in time. The old ones stay.
-    pub async fn replace(&self, issuers: Vec<JwtIssuer>) -> Result<(), String> {
+    pub(super) async fn replace(&self, issuers: Vec<JwtIssuer>) -> Result<(), IssuerError> {
         let new = create(issuers, &self.0.egress, self.0.sources)?;
+
         let ready = join_all(new.iter().map(JwtAuthenticator::ready));
-        if tokio::time::timeout(READY_MAX, ready).await.is_err() {
-            let failures: Vec<String> = new.iter().filter_map(JwtAuthenticator::failure).collect();
-            return Err(failures.join(", "));
+        if tokio::time::timeout(READY_TIMEOUT, ready).await.is_err() {
+            let failures = new.iter().filter_map(JwtAuthenticator::failure).collect();
+            return Err(IssuerError::NotReady(failures));
         }
+
         *self.0.current.write() = Arc::new(new);
         Ok(())
+    }
+
+    async fn find(&self, token: &str) -> Result<Option<TokenUser>, TokenError> {
+        let current = Arc::clone(&self.0.current.read());
+        if current.is_empty() {
+            return Ok(None);
+        }
+
+        let Some(jwt) = Jwt::parse(token) else { return Ok(None) };
+        let issuer = unverified_issuer(&jwt);
+        // URLs of issuers are unique.
+        let Some(authenticator) = current.iter().find(|known| known.issuer_url() == issuer) else {
+            return Ok(None);
+        };
+
+        let user = authenticator.authenticate(&jwt).await.map_err(|error| TokenError(error.to_string()))?;
+        Ok(Some(TokenUser { user, ..TokenUser::default() }))
     }
 }
 
@@ -87,7 +108,7 @@ fn create(
     issuers: Vec<JwtIssuer>,
     egress: &EgressSelector,
     sources: Sources,
-) -> Result<Vec<JwtAuthenticator>, String> {
+) -> Result<Vec<JwtAuthenticator>, IssuerError> {
     issuers.into_iter().map(|issuer| JwtAuthenticator::new(issuer, egress, sources)).collect()
 }
 
@@ -102,27 +123,14 @@ impl TokenAuthenticator for JwtAuthenticators {
         token: &'a str,
         _: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
-        Box::pin(async move {
-            let current = Arc::clone(&self.0.current.read());
-            if current.is_empty() {
-                return Ok(None);
-            }
-            let Some(jwt) = Jwt::parse(token) else { return Ok(None) };
-            let issuer = issuer(&jwt);
-            // URLs of issuers are unique.
-            let Some(authenticator) = current.iter().find(|one| one.issuer_url() == issuer) else {
-                return Ok(None);
-            };
-            let user = authenticator.authenticate(&jwt).await.map_err(TokenError)?;
-            Ok(Some(TokenUser { user, ..TokenUser::default() }))
-        })
+        Box::pin(self.find(token))
     }
 }
 
-/// Issuer that a token names, which is not verified.
+/// Issuer that a token names, with the scheme that Google's tokens may omit.
 ///
 /// Upstream: oidc.untrustedIssuer
-fn issuer<'a>(jwt: &'a Jwt<'_>) -> &'a str {
+fn unverified_issuer<'a>(jwt: &'a Jwt<'_>) -> &'a str {
     match jwt.unverified_issuer().unwrap_or_default() {
         "accounts.google.com" => GOOGLE,
         issuer => issuer,

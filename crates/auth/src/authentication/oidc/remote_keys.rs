@@ -1,6 +1,6 @@
 //! Keys of an issuer, from its server.
 
-use super::client::ProviderClient;
+use super::client::{FetchError, ProviderClient};
 use crate::authentication::jwt::{Algorithm, Jwt, KeySet};
 use parking_lot::Mutex;
 use pintle_meta::value::parse;
@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Period in which at most [`FETCHES_MAX`] requests are sent because of tokens that no key verifies: anybody can make up
-/// such tokens.
+/// Period in which at most [`FETCHES_MAX`] requests are sent because of tokens that no key verifies: anybody
+/// can make up such tokens.
 const PERIOD: Duration = Duration::from_secs(10);
 const FETCHES_MAX: u32 = 10;
 
-/// JSON Web Key Set at a URL. It is fetched again when no known key verifies a token, because the issuer may have new keys.
+/// JSON Web Key Set at a URL. It is fetched again when no known key verifies a token, because the issuer may
+/// have new keys.
 #[derive(Debug)]
 pub(super) struct RemoteKeys {
     client: ProviderClient,
@@ -24,13 +25,13 @@ pub(super) struct RemoteKeys {
 }
 
 /// Outcome of the last request.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct LastFetch {
     /// Keys of the last request that succeeded.
     keys: Arc<KeySet>,
-    /// Number of requests.
+    /// Number of requests so far.
     count: u64,
-    failure: Option<String>,
+    failure: Option<KeysError>,
 }
 
 /// Requests because of tokens that no key verifies.
@@ -38,6 +39,17 @@ struct LastFetch {
 struct Requests {
     period_start: Instant,
     in_period: u32,
+}
+
+/// Keys that can't be fetched, or don't verify a token.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum KeysError {
+    #[error("fetching keys oidc: get keys failed: {0}")]
+    Fetch(#[from] FetchError),
+    #[error("fetching keys oidc: failed to decode keys")]
+    Decode,
+    #[error("failed to verify id token signature")]
+    Signature,
 }
 
 impl RemoteKeys {
@@ -49,44 +61,44 @@ impl RemoteKeys {
     /// Checks that one of the keys signed a token with one of `algorithms`.
     ///
     /// Upstream: oidc.remoteKeySet.verify
-    pub(super) async fn verify(&self, jwt: &Jwt<'_>, algorithms: &[Algorithm]) -> Result<(), String> {
-        let (keys, count) = {
-            let last = self.last.lock();
-            (Arc::clone(&last.keys), last.count)
-        };
-        if keys.verify(jwt, algorithms).is_ok() {
+    pub(super) async fn verify(&self, jwt: &Jwt<'_>, algorithms: &[Algorithm]) -> Result<(), KeysError> {
+        let known = self.last_fetch();
+        if known.keys.verify(jwt, algorithms).is_ok() {
             return Ok(());
         }
-        self.fetch_after(count).await.map_err(|error| format!("failed to verify signature: {error}"))?;
-        let keys = Arc::clone(&self.last.lock().keys);
-        let verified = keys.verify(jwt, algorithms);
-        verified
-            .map(drop)
-            .map_err(|_| "failed to verify signature: failed to verify id token signature".into())
+
+        self.fetch_after(known.count).await?;
+        self.last_fetch().keys.verify(jwt, algorithms).map_err(|_| KeysError::Signature)?;
+        Ok(())
     }
 
     /// Fetches the keys, unless somebody else did since request number `seen`.
-    async fn fetch_after(&self, seen: u64) -> Result<(), String> {
+    async fn fetch_after(&self, seen: u64) -> Result<(), KeysError> {
         let mut requests = self.requests.lock().await;
-        {
-            let last = self.last.lock();
-            if last.count != seen {
-                return last.failure.clone().map_or(Ok(()), Err);
-            }
+
+        let last = self.last_fetch();
+        if last.count != seen {
+            return match last.failure {
+                Some(error) => Err(error),
+                None => Ok(()),
+            };
         }
+
         if requests.period_start.elapsed() >= PERIOD {
             *requests = Requests { period_start: Instant::now(), in_period: 0 };
         }
         if requests.in_period >= FETCHES_MAX {
             return Ok(());
         }
+
         requests.in_period += 1;
         self.fetch().await
     }
 
     /// Fetches the keys. After a failure, the old ones stay.
-    pub(super) async fn fetch(&self) -> Result<(), String> {
+    pub(super) async fn fetch(&self) -> Result<(), KeysError> {
         let fetched = self.request().await;
+
         let mut last = self.last.lock();
         last.count += 1;
         last.failure = fetched.as_ref().err().cloned();
@@ -94,11 +106,15 @@ impl RemoteKeys {
         Ok(())
     }
 
-    async fn request(&self) -> Result<KeySet, String> {
-        let document = self.client.get(&self.url, None).await;
-        let document = document.map_err(|error| format!("fetching keys oidc: get keys failed: {error}"))?;
-        let keys = parse(&document).ok().as_ref().and_then(KeySet::from_jwks);
-        keys.ok_or_else(|| "fetching keys oidc: failed to decode keys".to_owned())
+    async fn request(&self) -> Result<KeySet, KeysError> {
+        let body = self.client.get(&self.url, None).await?;
+        let document = parse(&body).map_err(|_| KeysError::Decode)?;
+        KeySet::from_jwks(&document).ok_or(KeysError::Decode)
+    }
+
+    /// A copy, so that the lock is not held while a signature is verified.
+    fn last_fetch(&self) -> LastFetch {
+        self.last.lock().clone()
     }
 }
 
@@ -116,30 +132,38 @@ mod tests {
         SigningKey::from_pem(rcgen::KeyPair::generate().unwrap().serialize_pem().as_bytes()).unwrap()
     }
 
-    /// Keys of a server that returns the next of `responses` to each request, and the last one again and again. Counts the
-    /// requests.
-    async fn remote(responses: Vec<String>) -> (RemoteKeys, Arc<Mutex<usize>>, JoinSet<()>) {
+    /// Keys of a server on the loopback interface.
+    struct Remote {
+        keys: RemoteKeys,
+        requests: Arc<Mutex<usize>>,
+        _server: JoinSet<()>,
+    }
+
+    /// Starts a server that returns the next of `responses` to each request, and then repeats the last one.
+    async fn remote(responses: Vec<String>) -> Remote {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/keys", listener.local_addr().unwrap());
-        let (count, mut work) = (Arc::new(Mutex::new(0)), JoinSet::new());
-        let counted = Arc::clone(&count);
-        work.spawn(async move {
-            loop {
-                let (mut stream, _) = listener.accept().await.unwrap();
-                let at = {
-                    let mut count = counted.lock();
-                    *count += 1;
-                    *count - 1
-                };
-                assert_ne!(stream.read(&mut [0; 4096]).await.unwrap(), 0);
-                let body = &responses[at.min(responses.len() - 1)];
-                let head =
-                    format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
-                stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
-            }
-        });
+
+        let requests = Arc::new(Mutex::new(0));
+        let mut server = JoinSet::new();
+        server.spawn(serve(listener, responses, Arc::clone(&requests)));
+
         let ca = rcgen::generate_simple_self_signed(["a".to_owned()]).unwrap().cert.pem();
-        (RemoteKeys::new(ProviderClient::new(&ca, Default::default()).unwrap(), url), count, work)
+        let client = ProviderClient::new(&ca, Default::default()).unwrap();
+        Remote { keys: RemoteKeys::new(client, url), requests, _server: server }
+    }
+
+    async fn serve(listener: TcpListener, responses: Vec<String>, requests: Arc<Mutex<usize>>) {
+        for index in 0.. {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            *requests.lock() += 1;
+            assert_ne!(stream.read(&mut [0; 4096]).await.unwrap(), 0);
+
+            let body = &responses[index.min(responses.len() - 1)];
+            let head =
+                format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+            stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
+        }
     }
 
     fn key_set(key: &SigningKey) -> String {
@@ -154,26 +178,37 @@ mod tests {
 
     #[tokio::test]
     async fn unknown_key_causes_one_request() {
-        let (old, new) = (signing_key(), signing_key());
+        let old = signing_key();
+        let new = signing_key();
         let responses = vec![key_set(&old), "down".to_owned(), key_set(&new)];
-        let (keys, count, _work) = remote(responses).await;
+        let Remote { keys, requests, _server } = remote(responses).await;
+
         let both = tokio::join!(verify(&keys, &old), verify(&keys, &old));
-        assert_eq!((both, *count.lock()), ((true, true), 1));
+        assert_eq!(both, (true, true));
+        assert_eq!(*requests.lock(), 1);
+
         // The request fails, and the old key stays.
-        assert!(!verify(&keys, &new).await && verify(&keys, &old).await);
-        assert!(verify(&keys, &new).await && verify(&keys, &new).await);
-        assert_eq!(*count.lock(), 3);
+        assert!(!verify(&keys, &new).await);
+        assert!(verify(&keys, &old).await);
+
+        // Only the first of these causes a request.
+        assert!(verify(&keys, &new).await);
+        assert!(verify(&keys, &new).await);
+        assert_eq!(*requests.lock(), 3);
         assert!(!verify(&keys, &old).await);
     }
 
     #[tokio::test]
     async fn requests_are_limited() {
-        let (known, unknown) = (signing_key(), signing_key());
-        let (keys, count, _work) = remote(vec![key_set(&known)]).await;
+        let known = signing_key();
+        let unknown = signing_key();
+        let Remote { keys, requests, _server } = remote(vec![key_set(&known)]).await;
+
         for _ in 0..2 * FETCHES_MAX {
             assert!(!verify(&keys, &unknown).await);
         }
-        assert_eq!(*count.lock(), FETCHES_MAX as usize);
+
+        assert_eq!(*requests.lock(), FETCHES_MAX as usize);
         assert!(verify(&keys, &known).await);
     }
 }

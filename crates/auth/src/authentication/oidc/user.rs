@@ -1,111 +1,173 @@
 //! User that the claims of a valid token describe.
 
-use super::expression;
-use crate::authentication::configuration::JwtIssuer;
+use super::expression::{self, EvaluationError};
+use crate::authentication::configuration::{ExtraMapping, JwtIssuer};
 use pintle_config::User;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 
-/// User of a token with these claims.
+/// Extra attribute that identifies the token in audit events.
+const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
+
+/// Claims that describe no acceptable user.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UserError {
+    #[error("oidc: parse username claims {}: {error}", go_quote(.claim))]
+    UsernameClaim { claim: String, error: ClaimError },
+    #[error("oidc: the username claim {} is empty", go_quote(.claim))]
+    EmptyUsernameClaim { claim: String },
+    #[error("oidc: empty username via CEL expression is not allowed")]
+    EmptyUsernameExpression,
+    #[error("oidc: email not verified")]
+    EmailNotVerified,
+    #[error("oidc: parse 'email_verified' claim: {0}")]
+    EmailVerifiedClaim(ClaimError),
+    #[error("oidc: parse groups claim {}: {error}", go_quote(.claim))]
+    GroupsClaim { claim: String, error: ClaimError },
+    #[error("oidc: parse uid claim {}: {error}", go_quote(.claim))]
+    UidClaim { claim: String, error: ClaimError },
+    #[error("oidc: error evaluating {mapping} claim expression: {error}")]
+    Mapping { mapping: &'static str, error: EvaluationError },
+    #[error("oidc: error evaluating extra claim expression: {expression}: {error}")]
+    ExtraMapping { expression: String, error: EvaluationError },
+    #[error("oidc: required claim {claim} not present in ID token")]
+    RequiredClaimMissing { claim: String },
+    #[error("oidc: parse claim {claim}: {error}")]
+    RequiredClaimInvalid { claim: String, error: ClaimError },
+    #[error("oidc: required claim {claim} value does not match. Got = {found}, want = {expected}")]
+    RequiredClaimDiffers { claim: String, found: String, expected: String },
+    #[error("oidc: error evaluating claim validation expression: {0}")]
+    ClaimRule(EvaluationError),
+    #[error("oidc: error evaluating user info validation rule: {0}")]
+    UserRule(EvaluationError),
+}
+
+/// Claim that Go can't decode.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ClaimError {
+    #[error("claim not present")]
+    Missing,
+    #[error("json: cannot unmarshal {found} into Go value of type {expected}")]
+    WrongType { found: &'static str, expected: &'static str },
+}
+
+/// User of a token with these claims, if both pass the rules of the issuer.
 ///
 /// Upstream: oidc.jwtAuthenticator.AuthenticateToken
-pub(super) fn user(issuer: &JwtIssuer, claims: &Value) -> Result<User, String> {
+pub(super) fn user(issuer: &JwtIssuer, claims: &Value) -> Result<User, UserError> {
     let user = User {
         name: username(issuer, claims)?,
         groups: groups(issuer, claims)?,
         uid: uid(issuer, claims)?,
         extra: extra(issuer, claims)?,
     };
-    for (claim, value) in &issuer.required_claims {
-        if claims.get(claim).is_none() {
-            return Err(format!("oidc: required claim {claim} not present in ID token"));
-        }
-        let found = text(claims, claim).map_err(|error| format!("oidc: parse claim {claim}: {error}"))?;
-        if found != value {
-            return Err(format!(
-                "oidc: required claim {claim} value does not match. Got = {found}, want = {value}"
-            ));
-        }
+
+    for (claim, expected) in &issuer.required_claims {
+        check_required_claim(claims, claim, expected)?;
     }
-    expression::check_claims(&issuer.expressions.claim_rules, claims)?;
-    expression::check_user(&issuer.expressions.user_rules, &user)?;
+    expression::check_claims(&issuer.expressions.claim_rules, claims).map_err(UserError::ClaimRule)?;
+    expression::check_user(&issuer.expressions.user_rules, &user).map_err(UserError::UserRule)?;
+
     Ok(user)
 }
 
+fn check_required_claim(claims: &Value, claim: &str, expected: &str) -> Result<(), UserError> {
+    match text(claims, claim) {
+        Ok(found) if found == expected => Ok(()),
+        Ok(found) => Err(UserError::RequiredClaimDiffers {
+            claim: claim.to_owned(),
+            found: found.to_owned(),
+            expected: expected.to_owned(),
+        }),
+        Err(ClaimError::Missing) => Err(UserError::RequiredClaimMissing { claim: claim.to_owned() }),
+        Err(error) => Err(UserError::RequiredClaimInvalid { claim: claim.to_owned(), error }),
+    }
+}
+
 /// Upstream: oidc.jwtAuthenticator.getUsername
-fn username(issuer: &JwtIssuer, claims: &Value) -> Result<String, String> {
+fn username(issuer: &JwtIssuer, claims: &Value) -> Result<String, UserError> {
     if let Some(program) = &issuer.expressions.username {
-        let name = expression::text(program, claims, "username")?;
+        let name = expression::text(program, claims, "username")
+            .map_err(|error| UserError::Mapping { mapping: "username", error })?;
         if name.is_empty() {
-            return Err("oidc: empty username via CEL expression is not allowed".to_owned());
+            return Err(UserError::EmptyUsernameExpression);
         }
         return Ok(name);
     }
-    let claim = issuer.username.claim.as_str();
-    let name = text(claims, claim)
-        .map_err(|error| format!("oidc: parse username claims {}: {error}", go_quote(claim)))?;
+
+    let claim = &issuer.username.claim;
+    let name =
+        text(claims, claim).map_err(|error| UserError::UsernameClaim { claim: claim.clone(), error })?;
     if claim == "email" {
-        // An address that the provider did not verify may belong to somebody else.
-        match claims.get("email_verified") {
-            None | Some(Value::Bool(true)) => {}
-            Some(Value::Bool(false) | Value::Null) => return Err("oidc: email not verified".to_owned()),
-            Some(other) => {
-                let error = wrong_type(other, "bool");
-                return Err(format!("oidc: parse 'email_verified' claim: {error}"));
-            }
-        }
+        check_email_verified(claims)?;
     }
     if name.is_empty() {
-        return Err(format!("oidc: the username claim {} is empty", go_quote(claim)));
+        return Err(UserError::EmptyUsernameClaim { claim: claim.clone() });
     }
+
     Ok(format!("{}{name}", issuer.username.prefix))
 }
 
+/// An address that the provider did not verify may belong to somebody else.
+fn check_email_verified(claims: &Value) -> Result<(), UserError> {
+    match claims.get("email_verified") {
+        None | Some(Value::Bool(true)) => Ok(()),
+        Some(Value::Bool(false) | Value::Null) => Err(UserError::EmailNotVerified),
+        Some(other) => Err(UserError::EmailVerifiedClaim(wrong_type(other, "bool"))),
+    }
+}
+
 /// Upstream: oidc.jwtAuthenticator.getGroups
-fn groups(issuer: &JwtIssuer, claims: &Value) -> Result<Vec<String>, String> {
+fn groups(issuer: &JwtIssuer, claims: &Value) -> Result<Vec<String>, UserError> {
     if let Some(program) = &issuer.expressions.groups {
         return expression::texts(program, claims)
-            .map_err(|error| format!("oidc: error evaluating group claim expression: {error}"));
+            .map_err(|error| UserError::Mapping { mapping: "group", error });
     }
     let Some(mapping) = &issuer.groups else { return Ok(Vec::new()) };
-    let invalid = |value: &Value| {
-        let (claim, error) = (go_quote(&mapping.claim), wrong_type(value, "string"));
-        format!("oidc: parse groups claim {claim}: {error}")
-    };
+
     let prefixed = |group: &str| format!("{}{group}", mapping.prefix);
-    match claims.get(&mapping.claim) {
-        None | Some(Value::Null) => Ok(Vec::new()),
-        Some(Value::String(group)) => Ok(vec![prefixed(group)]),
-        Some(list @ Value::List(groups)) => {
-            groups.iter().map(|group| group.as_str().map(prefixed).ok_or_else(|| invalid(list))).collect()
-        }
-        Some(other) => Err(invalid(other)),
-    }
+    let value = &claims[mapping.claim.as_str()];
+    let groups = match value {
+        Value::Null => Some(Vec::new()),
+        Value::String(group) => Some(vec![prefixed(group)]),
+        Value::List(groups) => groups.iter().map(|group| group.as_str().map(prefixed)).collect(),
+        _ => None,
+    };
+
+    groups.ok_or_else(|| UserError::GroupsClaim {
+        claim: mapping.claim.clone(),
+        error: wrong_type(value, "string"),
+    })
 }
 
 /// Upstream: oidc.jwtAuthenticator.getUID
-fn uid(issuer: &JwtIssuer, claims: &Value) -> Result<String, String> {
+fn uid(issuer: &JwtIssuer, claims: &Value) -> Result<String, UserError> {
     if let Some(program) = &issuer.expressions.uid {
-        return expression::text(program, claims, "uid");
+        return expression::text(program, claims, "uid")
+            .map_err(|error| UserError::Mapping { mapping: "uid", error });
     }
-    if issuer.uid_claim.is_empty() {
+
+    let claim = &issuer.uid_claim;
+    if claim.is_empty() {
         return Ok(String::new());
     }
-    let uid = text(claims, &issuer.uid_claim);
-    uid.map(str::to_owned)
-        .map_err(|error| format!("oidc: parse uid claim {}: {error}", go_quote(&issuer.uid_claim)))
+
+    let uid = text(claims, claim).map_err(|error| UserError::UidClaim { claim: claim.clone(), error })?;
+    Ok(uid.to_owned())
 }
 
 /// Upstream: oidc.jwtAuthenticator.getExtra
-fn extra(issuer: &JwtIssuer, claims: &Value) -> Result<Vec<(String, Vec<String>)>, String> {
-    let mut extra = match claims.text_at(&["jti"]) {
-        "" => Vec::new(),
-        id => vec![("authentication.kubernetes.io/credential-id".to_owned(), vec![format!("JTI={id}")])],
-    };
-    for (key, program) in &issuer.expressions.extra {
-        let values = expression::texts(program, claims).map_err(|error| {
-            format!("oidc: error evaluating extra claim expression: {}: {error}", program.text())
-        })?;
+fn extra(issuer: &JwtIssuer, claims: &Value) -> Result<Vec<(String, Vec<String>)>, UserError> {
+    let mut extra = Vec::new();
+
+    let id = claims.text_at(&["jti"]);
+    if !id.is_empty() {
+        extra.push((CREDENTIAL_ID.to_owned(), vec![format!("JTI={id}")]));
+    }
+
+    for ExtraMapping { key, values: program } in &issuer.expressions.extra {
+        let values = expression::texts(program, claims)
+            .map_err(|error| UserError::ExtraMapping { expression: program.text().to_owned(), error })?;
         if !values.is_empty() {
             extra.push((key.clone(), values));
         }
@@ -114,16 +176,16 @@ fn extra(issuer: &JwtIssuer, claims: &Value) -> Result<Vec<(String, Vec<String>)
 }
 
 /// Text of a claim. As in Go, null is "".
-fn text<'a>(claims: &'a Value, claim: &str) -> Result<&'a str, String> {
+fn text<'a>(claims: &'a Value, claim: &str) -> Result<&'a str, ClaimError> {
     match claims.get(claim) {
-        None => Err("claim not present".to_owned()),
+        None => Err(ClaimError::Missing),
         Some(Value::Null) => Ok(""),
         Some(value) => value.as_str().ok_or_else(|| wrong_type(value, "string")),
     }
 }
 
-fn wrong_type(value: &Value, expected: &str) -> String {
-    format!("json: cannot unmarshal {} into Go value of type {expected}", value.json_kind())
+fn wrong_type(value: &Value, expected: &'static str) -> ClaimError {
+    ClaimError::WrongType { found: value.json_kind(), expected }
 }
 
 #[cfg(test)]
@@ -144,15 +206,19 @@ mod tests {
     }
 
     fn read(username: &str, claims: &str) -> Result<User, String> {
-        user(&issuer(username), &parse(claims.as_bytes()).unwrap())
+        user(&issuer(username), &parse(claims.as_bytes()).unwrap()).map_err(|error| error.to_string())
     }
 
     #[test]
     fn claims_describe_a_user() {
         let found = read("sub", r#"{"sub":"me","groups":["a","b"],"id":"7","org":"a","jti":"x"}"#).unwrap();
+
         let extra = ("authentication.kubernetes.io/credential-id".to_owned(), vec!["JTI=x".to_owned()]);
-        assert_eq!((found.name.as_str(), found.uid.as_str()), ("u:me", "7"));
-        assert_eq!((found.groups, found.extra), (vec!["g:a".to_owned(), "g:b".to_owned()], vec![extra]));
+        assert_eq!(found.name.as_str(), "u:me");
+        assert_eq!(found.uid.as_str(), "7");
+        assert_eq!(found.groups, vec!["g:a".to_owned(), "g:b".to_owned()]);
+        assert_eq!(found.extra, vec![extra]);
+
         for (groups, expected) in [(r#""a""#, vec!["g:a".to_owned()]), ("[]", vec![]), ("null", vec![])] {
             let claims = format!(r#"{{"sub":"me","id":"","org":"a","groups":{groups}}}"#);
             assert_eq!(read("sub", &claims).unwrap().groups, expected);
@@ -180,8 +246,9 @@ mod tests {
         let read = |name: &str, rest: &str| {
             let claims =
                 format!(r#"{{"kubernetes.io":{{"name":"{name}"}},"sub":"7","exp":61,"nbf":1{rest}}}"#);
-            user(&issuer, &parse(claims.as_bytes()).unwrap())
+            user(&issuer, &parse(claims.as_bytes()).unwrap()).map_err(|error| error.to_string())
         };
+
         let expected = User {
             name: "o:me".to_owned(),
             groups: vec!["a".to_owned(), "b".to_owned()],
@@ -189,6 +256,7 @@ mod tests {
             extra: vec![("a.b/c".to_owned(), vec!["d".to_owned()])],
         };
         assert_eq!(read("me", r#","groups":["a","","b"],"c":"d""#), Ok(expected));
+
         for (name, rest, error) in [
             (
                 "me",
@@ -252,12 +320,16 @@ mod tests {
         let read = |verified: &str| {
             read("email", &format!(r#"{{"email":"a@b","id":"7","org":"a"{verified}}}"#)).map(|user| user.name)
         };
+
         let name = Ok("u:a@b".to_owned());
-        assert_eq!((read(""), read(r#","email_verified":true"#)), (name.clone(), name));
+        assert_eq!(read(""), name.clone());
+        assert_eq!(read(r#","email_verified":true"#), name);
+
         for verified in ["false", "null"] {
             let claim = format!(r#","email_verified":{verified}"#);
             assert_eq!(read(&claim), Err("oidc: email not verified".to_owned()));
         }
+
         assert!(read(r#","email_verified":"true""#).unwrap_err().starts_with("oidc: parse 'email_verified'"));
     }
 }

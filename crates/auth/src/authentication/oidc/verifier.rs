@@ -1,15 +1,17 @@
 //! Verification of tokens.
 
-use super::id_token::IdToken;
-use super::issuer;
-use super::remote_keys::RemoteKeys;
-use crate::authentication::jwt::{Algorithm, Jwt, is_after, is_before};
+use super::id_token::{IdToken, SourceError};
+use super::remote_keys::{KeysError, RemoteKeys};
+use super::unverified_issuer;
+use crate::authentication::jwt::{Algorithm, InvalidClaim, Jwt, is_after, is_before};
 use crate::authentication::token::quoted;
+use pintle_meta::Value;
 use pintle_meta::field::go_quote;
-use pintle_meta::{Value, time};
+use pintle_meta::time::Time;
 use std::time::Duration;
 
-/// Difference that clocks may have for tokens that are not valid yet. There is none for those that have expired.
+/// Difference that clocks may have for tokens that are not valid yet. There is none for those that have
+/// expired.
 const LEEWAY: Duration = Duration::from_secs(60);
 
 /// Verifies the tokens of one issuer.
@@ -22,45 +24,82 @@ pub(super) struct Verifier {
     pub(super) keys: RemoteKeys,
 }
 
+/// Invalid ID token.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum VerifyError {
+    #[error("oidc: failed to unmarshal claims: {0}")]
+    Claims(#[from] InvalidClaim),
+    #[error(transparent)]
+    Sources(#[from] SourceError),
+    #[error(
+        "oidc: id token issued by a different provider, expected {} got {}",
+        go_quote(.expected),
+        go_quote(.found)
+    )]
+    Issuer { expected: String, found: String },
+    #[error("oidc: expected audience in {} got {}", quoted(.expected), quoted(.found))]
+    Audience { expected: Vec<String>, found: Vec<String> },
+    #[error("oidc: token is expired (Token Expiry: {0})")]
+    Expired(Time),
+    #[error("oidc: current time before the nbf (not before) time")]
+    NotValidYet,
+    #[error("oidc: id token signed with unsupported algorithm, expected {}", quoted(.expected))]
+    Algorithm { expected: Vec<&'static str> },
+    #[error("failed to verify signature: {0}")]
+    Signature(#[from] KeysError),
+}
+
 impl Verifier {
-    /// Claims of a token that is valid at `now`, the time since the Unix epoch. Checks the claims first, so that an invalid
-    /// token does not cause a request for keys.
+    /// Claims of a token that is valid at `now`, the time since the Unix epoch. Checks the claims first, so
+    /// that an invalid token does not cause a request for keys.
     ///
     /// Upstream: oidc.IDTokenVerifier.Verify
-    pub(super) async fn verify<'a>(&self, jwt: &'a Jwt<'_>, now: Duration) -> Result<&'a Value, String> {
-        let claims = IdToken::read(jwt.unverified_payload())
-            .map_err(|error| format!("oidc: failed to unmarshal claims: {error}"))?;
+    pub(super) async fn verify<'a>(&self, jwt: &'a Jwt<'_>, now: Duration) -> Result<&'a Value, VerifyError> {
+        let claims = IdToken::read(jwt.unverified_payload())?;
         claims.check_sources()?;
-        if issuer(jwt) != self.issuer {
-            return Err(format!(
-                "oidc: id token issued by a different provider, expected {} got {}",
-                go_quote(&self.issuer),
-                go_quote(claims.issuer)
-            ));
+        if unverified_issuer(jwt) != self.issuer {
+            return Err(VerifyError::Issuer {
+                expected: self.issuer.clone(),
+                found: claims.issuer.to_owned(),
+            });
         }
-        if !self.audiences.iter().any(|audience| claims.audiences.contains(&audience.as_str())) {
-            let (expected, found) = (quoted(&self.audiences), quoted(&claims.audiences));
-            return Err(format!("oidc: expected audience in {expected} got {found}"));
-        }
+        self.check_audiences(&claims.audiences)?;
         check_times(claims.expires, claims.not_before, now)?;
-        if !jwt.algorithm().is_some_and(|algorithm| self.algorithms.contains(&algorithm)) {
-            let names: Vec<&str> = self.algorithms.iter().copied().map(Algorithm::name).collect();
-            let expected = quoted(&names);
-            return Err(format!("oidc: id token signed with unsupported algorithm, expected {expected}"));
-        }
+
+        self.check_algorithm(jwt)?;
         self.keys.verify(jwt, &self.algorithms).await?;
+
         Ok(jwt.unverified_claims())
+    }
+
+    fn check_audiences(&self, found: &[&str]) -> Result<(), VerifyError> {
+        if self.audiences.iter().any(|audience| found.contains(&audience.as_str())) {
+            return Ok(());
+        }
+
+        let found = found.iter().copied().map(str::to_owned).collect();
+        Err(VerifyError::Audience { expected: self.audiences.clone(), found })
+    }
+
+    fn check_algorithm(&self, jwt: &Jwt<'_>) -> Result<(), VerifyError> {
+        if jwt.algorithm().is_some_and(|algorithm| self.algorithms.contains(&algorithm)) {
+            return Ok(());
+        }
+
+        let expected = self.algorithms.iter().copied().map(Algorithm::name).collect();
+        Err(VerifyError::Algorithm { expected })
     }
 }
 
-fn check_times(expires: Option<i64>, not_before: Option<i64>, now: Duration) -> Result<(), String> {
-    let expires = expires.unwrap_or_else(|| time::Time::ZERO.unix());
+fn check_times(expires: Option<i64>, not_before: Option<i64>, now: Duration) -> Result<(), VerifyError> {
+    // A token without `exp` has expired at Go's zero time.
+    let expires = expires.unwrap_or_else(|| Time::ZERO.unix());
     if is_before(expires, now) {
-        let expires = time::Time::from_unix(expires);
-        return Err(format!("oidc: token is expired (Token Expiry: {expires})"));
+        return Err(VerifyError::Expired(Time::from_unix(expires)));
     }
+
     if not_before.is_some_and(|start| is_after(start, now + LEEWAY)) {
-        return Err("oidc: current time before the nbf (not before) time".to_owned());
+        return Err(VerifyError::NotValidYet);
     }
     Ok(())
 }
@@ -73,13 +112,16 @@ mod tests {
     fn leeway_is_for_tokens_that_are_not_valid_yet() {
         let check = |expires, not_before, milliseconds| {
             check_times(expires, not_before, Duration::from_millis(milliseconds))
+                .map_err(|error| error.to_string())
         };
+
         assert_eq!(check(Some(1000), None, 1_000_000), Ok(()));
         assert_eq!(
             check(Some(1000), None, 1_000_001),
             Err("oidc: token is expired (Token Expiry: 1970-01-01T00:16:40Z)".to_owned())
         );
         assert!(check(None, None, 0).is_err());
+
         assert_eq!(check(Some(1000), Some(160), 100_000), Ok(()));
         assert!(check(Some(1000), Some(161), 100_000).is_err());
     }

@@ -39,7 +39,11 @@ impl Kind {
         if claims.has_duplicates() {
             return true;
         }
-        let (Kind::Bound, Some(private)) = (self, claims.get("kubernetes.io")) else { return false };
+        if !matches!(self, Kind::Bound) {
+            return false;
+        }
+
+        let Some(private) = claims.get("kubernetes.io") else { return false };
         let references = ["serviceaccount", "pod", "secret", "node"];
         private.has_duplicates()
             || references.iter().filter_map(|name| private.get(name)).any(Json::has_duplicates)
@@ -47,8 +51,8 @@ impl Kind {
 }
 
 impl ServiceAccountTokens {
-    /// Accepts legacy tokens, which are stored in Secrets. `lookup` is `None` if a token may be valid without its
-    /// Secret.
+    /// Accepts legacy tokens, which are stored in Secrets. `lookup` is `None` if a token may be valid without
+    /// its Secret.
     pub fn legacy(
         keys: VerificationKeys,
         audiences: Vec<String>,
@@ -77,9 +81,11 @@ impl ServiceAccountTokens {
     }
 
     async fn find(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
-        let Some(jwt) = Jwt::parse(token).filter(|jwt| self.is_issuer(jwt.unverified_issuer())) else {
+        let Some(jwt) = Jwt::parse(token) else { return Ok(None) };
+        if !jwt.unverified_issuer().is_some_and(|issuer| self.accepts_issuer(issuer)) {
             return Ok(None);
-        };
+        }
+
         let keys = self.keys.for_token(jwt.key_id()).await;
         let claims = keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
         if self.kind.has_duplicate_claims(jwt.unverified_payload()) {
@@ -88,7 +94,7 @@ impl ServiceAccountTokens {
 
         let registered = Claims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
         // Unlike the first reading of the issuer, this one respects the case of the name.
-        if !self.is_issuer(Some(&registered.issuer)) {
+        if !self.accepts_issuer(&registered.issuer) {
             return Err(TokenError(format!("token issuer {} is invalid", go_quote(&registered.issuer))));
         }
 
@@ -101,6 +107,7 @@ impl ServiceAccountTokens {
                 legacy::authenticate(&self.objects, uses.as_deref(), token, &registered, claims, now).await?
             }
         };
+
         if registered.audiences.is_empty() {
             let annotation = ("authentication.k8s.io/legacy-token".to_owned(), registered.subject);
             found.annotations.insert(0, annotation);
@@ -108,16 +115,18 @@ impl ServiceAccountTokens {
         Ok(Some(TokenUser { audiences: shared, ..found }))
     }
 
-    fn is_issuer(&self, issuer: Option<&str>) -> bool {
-        issuer.is_some_and(|issuer| self.issuers.iter().any(|accepted| accepted == issuer))
+    fn accepts_issuer(&self, issuer: &str) -> bool {
+        self.issuers.iter().any(|accepted| accepted == issuer)
     }
 
-    /// Requested audiences for which the token is valid. A token without audiences is valid for this API server, and a
-    /// request without them is for this API server.
+    /// Requested audiences for which the token is valid. A token without audiences is valid for this API
+    /// server, and a request without them is for this API server.
     fn shared_audiences(&self, token: &[String], requested: &[String]) -> Result<Vec<String>, TokenError> {
         let or_own =
             |given: &[String]| if given.is_empty() { self.audiences.clone() } else { given.to_vec() };
-        let (token, requested) = (or_own(token), or_own(requested));
+        let token = or_own(token);
+        let requested = or_own(requested);
+
         let shared = intersect_audiences(&requested, &token);
         if shared.is_empty() && !self.audiences.is_empty() {
             return Err(TokenError(format!(

@@ -1,11 +1,11 @@
-//! Bound tokens, which TokenRequests create. A token is valid as long as its service account and the object to which it
-//! is bound exist.
+//! Bound tokens, which TokenRequests create. A token is valid as long as its service account and the object
+//! to which it is bound exist.
 //!
 //! Upstream: serviceaccount.validator
 
 use super::objects::{self, Reference, TokenObjects};
 use super::user::{Extra, user};
-use crate::authentication::jwt::{Claims, InvalidClaim, TimeError, is_before};
+use crate::authentication::jwt::{self, Claims, InvalidClaim, TimeError, is_before};
 use crate::authentication::{TokenError, TokenUser};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value};
@@ -33,14 +33,15 @@ struct BoundClaims {
 
 /// Objects that a token names, as far as they exist.
 #[derive(Debug, Default)]
-struct Found {
+struct FoundObjects {
     service_account: Arc<Value>,
     secret: Option<Arc<Value>>,
     pod: Option<Arc<Value>>,
     node: Option<Arc<Value>>,
 }
 
-/// User of a bound token whose signature, issuer and audience are valid. `now` is the time since the Unix epoch.
+/// User of a bound token whose signature, issuer and audience are valid. `now` is the time since the Unix
+/// epoch.
 ///
 /// # Errors
 /// [`TokenError`] if the token is not valid now, or one of its objects does not exist any more.
@@ -52,12 +53,14 @@ pub(super) async fn authenticate(
 ) -> Result<TokenUser, TokenError> {
     let bound = BoundClaims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
     check_times(registered, now)?;
+
     // The watch cache may be behind: it may lack a new object, or have one that was replaced.
     let in_use = bound.in_use(objects);
     let cached = bound.find(objects, Freshness::Any).await;
     if let Ok(user) = cached.and_then(|found| bound.user(registered, &found, now)) {
         return Ok(TokenUser { objects: in_use, ..user });
     }
+
     let found = bound.find(objects, Freshness::Latest).await?;
     let user = bound.user(registered, &found, now)?;
     Ok(TokenUser { objects: bound.in_use(objects), ..user })
@@ -76,38 +79,26 @@ fn check_times(registered: &Claims, now: Duration) -> Result<(), TokenError> {
 
 impl BoundClaims {
     fn read(claims: &Value) -> Result<BoundClaims, InvalidClaim> {
-        let invalid = InvalidClaim("kubernetes.io");
-        let Some(claims) = claims.get("kubernetes.io").filter(|claims| !claims.is_null()) else {
-            return Ok(BoundClaims::default());
-        };
-        let text = |value: &Value, name| match value.get(name) {
-            None | Some(Value::Null) => Ok(String::new()),
-            Some(value) => value.as_str().map(str::to_owned).ok_or(invalid),
-        };
-        let reference = |name| match claims.get(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(value @ Value::Map(_)) => {
-                Ok(Some(Reference { name: text(value, "name")?, uid: text(value, "uid")? }))
-            }
-            Some(_) => Err(invalid),
-        };
+        let claims = &claims["kubernetes.io"];
         Ok(BoundClaims {
-            namespace: text(claims, "namespace")?,
-            service_account: reference("serviceaccount")?.unwrap_or_default(),
-            secret: reference("secret")?,
-            pod: reference("pod")?,
-            node: reference("node")?,
-            warn_after: crate::authentication::jwt::time(claims, "warnafter")?,
+            namespace: read_text(&claims["namespace"])?,
+            service_account: read_reference(&claims["serviceaccount"])?.unwrap_or_default(),
+            secret: read_reference(&claims["secret"])?,
+            pod: read_reference(&claims["pod"])?,
+            node: read_reference(&claims["node"])?,
+            warn_after: jwt::time(claims, "warnafter")?,
         })
     }
 
-    async fn find(&self, objects: &TokenObjects, freshness: Freshness) -> Result<Found, TokenError> {
-        let (namespace, account) = (self.namespace.as_str(), &self.service_account);
+    async fn find(&self, objects: &TokenObjects, freshness: Freshness) -> Result<FoundObjects, TokenError> {
+        let namespace = self.namespace.as_str();
+        let account = &self.service_account;
         let get = async |resource, reference: Option<&Reference>| match reference {
             Some(reference) => objects::get(resource, namespace, &reference.name, freshness).await,
             None => None,
         };
-        Ok(Found {
+
+        Ok(FoundObjects {
             service_account: objects.service_account(namespace, &account.name, freshness).await?,
             secret: get(&objects.secrets, self.secret.as_ref()).await,
             pod: get(&objects.pods, self.pod.as_ref()).await,
@@ -120,6 +111,7 @@ impl BoundClaims {
         let get = |resource: &CachedResource, reference: Option<&Reference>| {
             reference.and_then(|reference| resource.in_use(&self.namespace, &reference.name))
         };
+
         let found = [
             get(&objects.service_accounts, Some(&self.service_account)),
             get(&objects.secrets, self.secret.as_ref()),
@@ -131,24 +123,34 @@ impl BoundClaims {
 
     /// Node to which the token is bound. A token of a pod names its node, too, but does not end with it.
     fn bound_node(&self) -> Option<&Reference> {
-        self.node.as_ref().filter(|_| self.pod.is_none())
+        if self.pod.is_some() { None } else { self.node.as_ref() }
     }
 
     /// Upstream: serviceaccount.validator.Validate
-    fn user(&self, registered: &Claims, found: &Found, now: Duration) -> Result<TokenUser, TokenError> {
-        let (namespace, account) = (&self.namespace, &self.service_account);
+    fn user(
+        &self,
+        registered: &Claims,
+        found: &FoundObjects,
+        now: Duration,
+    ) -> Result<TokenUser, TokenError> {
+        let namespace = &self.namespace;
+        let account = &self.service_account;
         if found.service_account.uid() != account.uid {
-            let (uid, claim) = (found.service_account.uid(), &account.uid);
+            let uid = found.service_account.uid();
+            let claim = &account.uid;
             return Err(TokenError(format!("service account UID ({uid}) does not match claim ({claim})")));
         }
         if is_deleted(&found.service_account, now) {
             let name = &account.name;
             return Err(TokenError(format!("service account {namespace}/{name} has been deleted")));
         }
-        check("secret", self.secret.as_ref(), found.secret.as_deref(), now)?;
-        check("pod", self.pod.as_ref(), found.pod.as_deref(), now)?;
-        check("node", self.bound_node(), found.node.as_deref(), now)?;
-        let (pod, node) = (self.pod.as_ref(), self.node.as_ref());
+
+        check_reference("secret", self.secret.as_ref(), found.secret.as_deref(), now)?;
+        check_reference("pod", self.pod.as_ref(), found.pod.as_deref(), now)?;
+        check_reference("node", self.bound_node(), found.node.as_deref(), now)?;
+
+        let pod = self.pod.as_ref();
+        let node = self.node.as_ref();
         let extra = Extra {
             token_id: &registered.id,
             node_name: node.map_or("", |node| &node.name),
@@ -158,47 +160,73 @@ impl BoundClaims {
         };
         Ok(TokenUser {
             user: user(namespace, &account.name, &account.uid, &extra),
-            annotations: self.stale(&registered.subject, now).into_iter().collect(),
+            annotations: self.stale_annotation(&registered.subject, now).into_iter().collect(),
             ..TokenUser::default()
         })
     }
 
     /// Annotation for a token that its client should have renewed.
-    fn stale(&self, subject: &str, now: Duration) -> Option<(String, String)> {
-        let warn_after = self.warn_after.filter(|time| *time != 0)?;
-        if !is_before(warn_after, now) {
+    fn stale_annotation(&self, subject: &str, now: Duration) -> Option<(String, String)> {
+        let warn_after = self.warn_after?;
+        if warn_after == 0 || !is_before(warn_after, now) {
             return None;
         }
+
         let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX).saturating_sub(warn_after);
         let text = format!("subject: {subject}, seconds after warning threshold: {seconds}");
         Some(("authentication.k8s.io/stale-token".to_owned(), text))
     }
 }
 
-/// Checks that the object of `reference` exists.
-fn check(
+fn read_reference(claim: &Value) -> Result<Option<Reference>, InvalidClaim> {
+    match claim {
+        Value::Null => Ok(None),
+        Value::Map(_) => {
+            Ok(Some(Reference { name: read_text(&claim["name"])?, uid: read_text(&claim["uid"])? }))
+        }
+        _ => Err(InvalidClaim("kubernetes.io")),
+    }
+}
+
+/// As in Go, null is "".
+fn read_text(claim: &Value) -> Result<String, InvalidClaim> {
+    if claim.is_null() {
+        return Ok(String::new());
+    }
+    claim.as_str().map(str::to_owned).ok_or(InvalidClaim("kubernetes.io"))
+}
+
+/// Checks that the object of `reference` still exists, and was not replaced by one with the same name.
+fn check_reference(
     kind: &str,
     reference: Option<&Reference>,
     found: Option<&Value>,
     now: Duration,
 ) -> Result<(), TokenError> {
     let Some(reference) = reference else { return Ok(()) };
+
     let invalidated = || TokenError("service account token has been invalidated".to_owned());
     let found = found.ok_or_else(invalidated)?;
     if found.uid() != reference.uid {
-        let (uid, claim) = (found.uid(), &reference.uid);
+        let uid = found.uid();
+        let claim = &reference.uid;
         return Err(TokenError(format!(
             "{kind} UID ({uid}) does not match service account {kind} ref claim ({claim})"
         )));
     }
+
     if is_deleted(found, now) { Err(invalidated()) } else { Ok(()) }
 }
 
 /// Whether the deletionTimestamp of an object is longer ago than [`LEEWAY`].
 fn is_deleted(object: &Value, now: Duration) -> bool {
     let Some(deleted) = object.deletion_timestamp() else { return false };
-    // A time that can't be read must not keep the token valid.
-    Time::parse(deleted).map_or(true, |time| is_before(time.unix(), now.saturating_sub(LEEWAY)))
+
+    match Time::parse(deleted) {
+        Ok(time) => is_before(time.unix(), now.saturating_sub(LEEWAY)),
+        // A time that can't be read must not keep the token valid.
+        Err(_) => true,
+    }
 }
 
 #[cfg(test)]
@@ -213,7 +241,7 @@ mod tests {
         Arc::new(parse(text.as_bytes()).unwrap())
     }
 
-    fn user(claims: &str, found: &Found) -> Result<TokenUser, String> {
+    fn user(claims: &str, found: &FoundObjects) -> Result<TokenUser, String> {
         let claims = BoundClaims::read(&object(claims)).unwrap();
         let registered = Claims { id: "t".to_owned(), subject: "s".to_owned(), ..Claims::default() };
         claims.user(&registered, found, NOW).map_err(|error| error.0)
@@ -228,15 +256,18 @@ mod tests {
 
     #[test]
     fn user_has_the_pod_and_its_node() {
-        let found = Found {
+        let found = FoundObjects {
             service_account: object(r#"{"metadata":{"uid":"1"}}"#),
             pod: Some(object(r#"{"metadata":{"uid":"2"}}"#)),
-            ..Found::default()
+            ..FoundObjects::default()
         };
+
         // The node does not exist, which matters only for tokens that are bound to it alone.
         let user = user(POD, &found).unwrap().user;
-        assert_eq!((user.name.as_str(), user.uid.as_str()), ("system:serviceaccount:ns:sa", "1"));
+        assert_eq!(user.name.as_str(), "system:serviceaccount:ns:sa");
+        assert_eq!(user.uid.as_str(), "1");
         assert_eq!(user.groups, ["system:serviceaccounts", "system:serviceaccounts:ns"]);
+
         let extra = [
             ("credential-id", "JTI=t"),
             ("node-name", "n"),
@@ -247,6 +278,7 @@ mod tests {
         let extra =
             extra.map(|(key, value)| (format!("authentication.kubernetes.io/{key}"), vec![value.to_owned()]));
         assert_eq!(user.extra, extra);
+
         assert_eq!(self::user(NODE, &found).unwrap_err(), "service account token has been invalidated",);
     }
 
@@ -254,10 +286,11 @@ mod tests {
     fn token_ends_with_the_objects_that_it_names() {
         let account = || object(r#"{"metadata":{"uid":"1"}}"#);
         let invalidated = "service account token has been invalidated";
+
         for (claims, kind, uid) in [(POD, "pod", "2"), (NODE, "node", "3"), (SECRET, "secret", "4")] {
             let with = |bound: Option<String>| {
                 let bound = bound.map(|text| object(&text));
-                let mut found = Found { service_account: account(), ..Found::default() };
+                let mut found = FoundObjects { service_account: account(), ..FoundObjects::default() };
                 match kind {
                     "pod" => found.pod = bound,
                     "node" => found.node = bound,
@@ -268,10 +301,12 @@ mod tests {
             let metadata = |uid: &str, deleted: &str| {
                 Some(format!(r#"{{"metadata":{{"uid":"{uid}","deletionTimestamp":"{deleted}"}}}}"#))
             };
+
             assert_eq!(with(Some(format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#))), Ok(()));
             assert_eq!(with(None), Err(invalidated.to_owned()));
             assert_eq!(with(metadata(uid, "2025-12-31T23:59:00Z")), Ok(()));
             assert_eq!(with(metadata(uid, "2025-12-31T23:58:59Z")), Err(invalidated.to_owned()));
+
             let text = format!("{kind} UID (9) does not match service account {kind} ref claim ({uid})");
             assert_eq!(with(metadata("9", "2026-01-01T00:00:00Z")), Err(text));
         }
@@ -280,15 +315,17 @@ mod tests {
     #[test]
     fn token_ends_with_its_service_account() {
         let with = |account: &str| {
-            let found = Found {
+            let found = FoundObjects {
                 service_account: object(account),
                 secret: Some(object(r#"{"metadata":{"uid":"4"}}"#)),
-                ..Found::default()
+                ..FoundObjects::default()
             };
             user(SECRET, &found).map(drop)
         };
+
         let text = "service account UID (7) does not match claim (1)";
         assert_eq!(with(r#"{"metadata":{"uid":"7"}}"#), Err(text.to_owned()));
+
         let deleted = r#"{"metadata":{"uid":"1","deletionTimestamp":"2025-12-31T00:00:00Z"}}"#;
         assert_eq!(with(deleted), Err("service account ns/sa has been deleted".to_owned()));
     }
@@ -296,10 +333,15 @@ mod tests {
     #[test]
     fn late_use_of_an_extended_token_is_annotated() {
         let stale = |warn_after| {
-            BoundClaims { warn_after, ..BoundClaims::default() }.stale("s", NOW).map(|(_, text)| text)
+            let claims = BoundClaims { warn_after, ..BoundClaims::default() };
+            claims.stale_annotation("s", NOW).map(|(_, text)| text)
         };
+
         let now = i64::try_from(NOW.as_secs()).unwrap();
-        assert_eq!((stale(None), stale(Some(0)), stale(Some(now))), (None, None, None));
+        assert_eq!(stale(None), None);
+        assert_eq!(stale(Some(0)), None);
+        assert_eq!(stale(Some(now)), None);
+
         let text = "subject: s, seconds after warning threshold: 5";
         assert_eq!(stale(Some(now - 5)).as_deref(), Some(text));
     }
@@ -313,6 +355,7 @@ mod tests {
         ] {
             assert!(BoundClaims::read(&object(claims)).is_err(), "{claims}");
         }
+
         assert_eq!(BoundClaims::read(&object("{}")), Ok(BoundClaims::default()));
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! Upstream: serviceaccount.NewOpenIDMetadataProvider
 
-use super::keys::VerificationKeys;
-use crate::authentication::jwt::PublicKey;
+use super::keys::{PublishedKeys, VerificationKeys};
 use bytes::Bytes;
 use http::Uri;
 use http::uri::Authority;
@@ -28,9 +27,9 @@ pub struct IssuerDiscovery {
 /// Discovery documents in JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IssuerDocuments {
-    /// Discovery document.
+    /// Served at [`OPENID_CONFIGURATION_PATH`].
     pub configuration: Bytes,
-    /// JSON Web Key Set.
+    /// JSON Web Key Set, served at [`OPENID_KEYS_PATH`].
     pub keys: Bytes,
     /// Time for which others may cache them.
     pub max_age: Duration,
@@ -85,21 +84,23 @@ impl IssuerDiscovery {
 
     /// The documents with the current keys; `None` while an external signer publishes none.
     pub fn documents(&self) -> Option<IssuerDocuments> {
-        let (keys, max_age) = self.keys.published();
+        let PublishedKeys { keys, max_age } = self.keys.published();
         if keys.keys().is_empty() {
             return None;
         }
 
-        let algorithms: BTreeSet<_> =
-            keys.keys().iter().map(PublicKey::algorithm).map(|one| one.name()).collect();
+        let algorithms: BTreeSet<&str> = keys.keys().iter().map(|key| key.algorithm().name()).collect();
+        let algorithms: Vec<&str> = algorithms.into_iter().collect();
+
         let list = |texts: &[&str]| texts.iter().map(|text| Value::from(*text)).collect::<Value>();
         let configuration = Value::from([
             ("issuer", self.issuer.as_str().into()),
             ("jwks_uri", self.jwks_uri.as_str().into()),
             ("response_types_supported", list(&["id_token"])),
             ("subject_types_supported", list(&["public"])),
-            ("id_token_signing_alg_values_supported", list(&algorithms.into_iter().collect::<Vec<_>>())),
+            ("id_token_signing_alg_values_supported", list(&algorithms)),
         ]);
+
         Some(IssuerDocuments {
             configuration: to_json(&configuration).into(),
             keys: to_json(&keys.to_jwks()).into(),
@@ -112,9 +113,13 @@ fn check_issuer(issuer: &str) -> Result<(), DiscoveryError> {
     if issuer.is_empty() {
         return Err(DiscoveryError::NoIssuer);
     }
+
     let (url, fragment) = issuer.split_once('#').unwrap_or((issuer, ""));
-    let uri = url.parse::<Uri>().ok().filter(|uri| uri.scheme_str() == Some("https"));
-    let uri = uri.ok_or_else(|| DiscoveryError::Scheme(issuer.to_owned()))?;
+    let uri = match url.parse::<Uri>() {
+        Ok(uri) if uri.scheme_str() == Some("https") => uri,
+        _ => return Err(DiscoveryError::Scheme(issuer.to_owned())),
+    };
+
     if uri.query().is_some_and(|query| !query.is_empty()) {
         return Err(DiscoveryError::Query(issuer.to_owned()));
     }
@@ -140,12 +145,15 @@ mod tests {
         let documents = |issuer: &str, uri| {
             IssuerDiscovery::new(issuer, uri, address, &keys).map(|discovery| discovery.documents().unwrap())
         };
+
         let found = documents("https://a/b", None).unwrap();
         let want = r#"{"issuer":"https://a/b","jwks_uri":"https://[::1]:6443/openid/v1/jwks","response_types_supported":["id_token"],"subject_types_supported":["public"],"id_token_signing_alg_values_supported":["ES256","ES384"]}"#;
         assert_eq!(found.configuration, want);
         assert!(found.keys.starts_with(br#"{"keys":[{"use":"sig","kty":"EC","kid":""#));
+
         let other = documents("https://a", Some("https://keys/k")).unwrap().configuration;
         assert!(String::from_utf8_lossy(&other).contains(r#""jwks_uri":"https://keys/k""#));
+
         for (issuer, error) in [
             ("", DiscoveryError::NoIssuer),
             ("kubernetes", DiscoveryError::Scheme("kubernetes".to_owned())),
@@ -155,6 +163,7 @@ mod tests {
         ] {
             assert_eq!(documents(issuer, None), Err(error));
         }
+
         assert_eq!(
             IssuerDiscovery::new("https://a", None, address, &VerificationKeys::Files(Arc::default()))
                 .unwrap_err(),

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 /// Time for which others may cache keys from files.
 const FILES_MAX_AGE: Duration = Duration::from_secs(60 * 60);
 
-/// Keys of the settings.
+/// Keys that the `--service-account-*` flags name.
 #[derive(Debug)]
 pub struct ServiceAccountKeys {
     /// Keys that verify tokens.
     pub public: VerificationKeys,
-    /// What signs tokens.
+    /// `None` if this server issues no tokens.
     pub signing: Option<Signer>,
 }
 
@@ -28,6 +28,14 @@ pub enum VerificationKeys {
     Files(Arc<KeySet>),
     /// The external signer, whose keys may change.
     External(Arc<ExternalSigner>),
+}
+
+/// Keys for the discovery documents.
+#[derive(Debug, Default)]
+pub(super) struct PublishedKeys {
+    pub(super) keys: Arc<KeySet>,
+    /// Time for which others may cache them.
+    pub(super) max_age: Duration,
 }
 
 /// What signs tokens.
@@ -58,9 +66,9 @@ enum KeyProblem {
 }
 
 impl ServiceAccountKeys {
-    /// Loads the keys. As in kube-apiserver, files are loaded once. Without files for public keys, the signing key
-    /// verifies tokens. `serving_key` is the default of these files, and may be of a type that can't verify tokens.
-    /// The keys of an external signer are fetched in the background.
+    /// Loads the keys. As in kube-apiserver, files are loaded once. Without files for public keys, the
+    /// signing key verifies tokens. `serving_key` is the default of these files, and may be of a type that
+    /// can't verify tokens. The keys of an external signer are fetched in the background.
     ///
     /// # Errors
     /// [`KeyFileError`] for a file without keys.
@@ -75,9 +83,10 @@ impl ServiceAccountKeys {
         }
 
         let invalid = |path: &Path, problem| KeyFileError { path: path.to_owned(), problem };
-        let signing = config.signing_key_file.as_deref();
-        let signing =
-            signing.map(|path| signing_key(path).map_err(|problem| invalid(path, problem))).transpose()?;
+        let signing = match &config.signing_key_file {
+            Some(path) => Some(signing_key(path).map_err(|problem| invalid(path, problem))?),
+            None => None,
+        };
 
         let mut public = Vec::new();
         for path in &config.key_files {
@@ -89,9 +98,12 @@ impl ServiceAccountKeys {
                 Err(problem) => return Err(invalid(path, problem)),
             }
         }
-        if config.key_files.is_empty() {
-            public.extend(signing.as_ref().map(|key| key.public_key().clone()));
+        if config.key_files.is_empty()
+            && let Some(key) = &signing
+        {
+            public.push(key.public_key().clone());
         }
+
         Ok(ServiceAccountKeys {
             public: VerificationKeys::Files(Arc::new(KeySet::new(public))),
             signing: signing.map(|key| Signer::Key(Box::new(key))),
@@ -109,21 +121,22 @@ impl VerificationKeys {
     pub(super) async fn for_token(&self, id: &str) -> Arc<KeySet> {
         match self {
             VerificationKeys::Files(keys) => Arc::clone(keys),
-            VerificationKeys::External(signer) => {
-                signer.keys_with(id).await.map(|keys| Arc::clone(&keys.all)).unwrap_or_default()
-            }
+            VerificationKeys::External(signer) => match signer.keys_with(id).await {
+                Some(keys) => Arc::clone(&keys.all),
+                None => Arc::default(),
+            },
         }
     }
 
-    /// Keys for the discovery documents, and the time for which others may cache them.
-    pub(super) fn published(&self) -> (Arc<KeySet>, Duration) {
+    pub(super) fn published(&self) -> PublishedKeys {
         match self {
-            VerificationKeys::Files(keys) => (Arc::clone(keys), FILES_MAX_AGE),
+            VerificationKeys::Files(keys) => PublishedKeys { keys: Arc::clone(keys), max_age: FILES_MAX_AGE },
             VerificationKeys::External(signer) => match signer.keys() {
-                Some(keys) => {
-                    (Arc::clone(&keys.published), keys.refresh_at.saturating_duration_since(Instant::now()))
-                }
-                None => (Arc::default(), Duration::ZERO),
+                Some(keys) => PublishedKeys {
+                    keys: Arc::clone(&keys.published),
+                    max_age: keys.refresh_at.saturating_duration_since(Instant::now()),
+                },
+                None => PublishedKeys::default(),
             },
         }
     }
@@ -161,28 +174,34 @@ mod tests {
         let directory =
             std::env::temp_dir().join(format!("pintle-service-account-keys-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
+
         let write = |name: &str, text: &str| {
             std::fs::write(directory.join(name), text).unwrap();
             directory.join(name)
         };
         let key = || rcgen::KeyPair::generate().unwrap().serialize_pem();
-        let (one, two) = (write("one", &key()), write("two", &(key() + &key())));
+        let one = write("one", &key());
+        let two = write("two", &(key() + &key()));
         let none = write("none", "text");
+
         let load = |key_files: &[&PathBuf], signing: Option<&PathBuf>, serving: &str| {
             let key_files = key_files.iter().map(|path| path.to_path_buf()).collect();
             let signing_key_file = signing.cloned();
             let config = ServiceAccountConfig { key_files, signing_key_file, ..Default::default() };
             let keys = ServiceAccountKeys::load(&config, &directory.join(serving));
-            keys.map(|keys| keys.public.published().0.keys().len()).map_err(|error| error.to_string())
+            keys.map(|keys| keys.public.published().keys.keys().len()).map_err(|error| error.to_string())
         };
+
         assert_eq!(load(&[&one, &two], None, ""), Ok(3));
         assert_eq!(load(&[], Some(&one), ""), Ok(1));
         assert_eq!(load(&[&none], None, "none"), Ok(0));
+
         let error = load(&[&one, &none], None, "").unwrap_err();
         assert!(error.contains("does not contain any valid RSA or ECDSA public keys"), "{error}");
         let error = load(&[], Some(&none), "").unwrap_err();
         assert!(error.contains("does not contain a valid RSA or ECDSA private key"), "{error}");
         assert!(load(&[&directory.join("missing")], None, "").unwrap_err().contains("cannot be read"));
+
         std::fs::remove_dir_all(&directory).unwrap();
     }
 }

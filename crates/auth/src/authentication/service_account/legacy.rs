@@ -30,13 +30,13 @@ struct LegacyClaims<'a> {
 
 /// Service account and Secret of a valid token.
 #[derive(Debug)]
-struct Found {
+struct FoundObjects {
     service_account: Arc<Value>,
     secret: Arc<Value>,
 }
 
-/// User of a legacy token whose signature and issuer are valid. With `lookup`, the token must exist in its Secret.
-/// `now` is in Unix time.
+/// User of a legacy token whose signature and issuer are valid. With `lookup`, the token must exist in its
+/// Secret. `now` is in Unix time.
 ///
 /// # Errors
 /// [`TokenError`].
@@ -51,23 +51,23 @@ pub(super) async fn authenticate(
     let legacy = LegacyClaims::read(&registered.subject, claims)?;
     let user = user(legacy.namespace, legacy.service_account, legacy.uid, &Extra::default());
     let mut authenticated = TokenUser { user, ..TokenUser::default() };
-    if let Some(uses) = lookup {
-        authenticated.objects = legacy.in_use(objects);
-        // The watch cache may be behind.
-        let found = match legacy.find(objects, token, Freshness::Any).await {
-            Ok(found) => found,
-            Err(_) => legacy.find(objects, token, Freshness::Latest).await?,
-        };
-        uses.add(&found.secret, now);
-        legacy.check_not_disabled(&found.secret)?;
-        note_origin(&mut authenticated, &found);
-    }
+    let Some(uses) = lookup else { return Ok(authenticated) };
+
+    authenticated.objects = legacy.in_use(objects);
+    // The watch cache may be behind.
+    let found = match legacy.find(objects, token, Freshness::Any).await {
+        Ok(found) => found,
+        Err(_) => legacy.find(objects, token, Freshness::Latest).await?,
+    };
+
+    uses.add(&found.secret, now);
+    legacy.check_not_disabled(&found.secret)?;
+    note_origin(&mut authenticated, &found);
     Ok(authenticated)
 }
 
 impl LegacyClaims<'_> {
     fn read<'a>(subject: &str, claims: &'a Value) -> Result<LegacyClaims<'a>, TokenError> {
-        let missing = |name: &str| Err(TokenError(format!("{name} claim is missing")));
         let claim = |name: &str| claims.text_at(&[&format!("kubernetes.io/serviceaccount/{name}")]);
         let legacy = LegacyClaims {
             namespace: claim("namespace"),
@@ -75,6 +75,7 @@ impl LegacyClaims<'_> {
             service_account: claim("service-account.name"),
             uid: claim("service-account.uid"),
         };
+
         for (name, value) in [
             ("sub", subject),
             ("namespace", legacy.namespace),
@@ -83,9 +84,10 @@ impl LegacyClaims<'_> {
             ("serviceAccountUID", legacy.uid),
         ] {
             if value.is_empty() {
-                return missing(name);
+                return Err(TokenError(format!("{name} claim is missing")));
             }
         }
+
         if split_user_name(subject) != Some((legacy.namespace, legacy.service_account)) {
             return Err(TokenError("sub claim is invalid".to_owned()));
         }
@@ -95,7 +97,8 @@ impl LegacyClaims<'_> {
     /// Service account and Secret, as far as the watch cache has them.
     fn in_use(&self, objects: &TokenObjects) -> Vec<ObjectInUse> {
         let account = objects.service_accounts.in_use(self.namespace, self.service_account);
-        account.into_iter().chain(objects.secrets.in_use(self.namespace, self.secret)).collect()
+        let secret = objects.secrets.in_use(self.namespace, self.secret);
+        account.into_iter().chain(secret).collect()
     }
 
     async fn find(
@@ -103,16 +106,18 @@ impl LegacyClaims<'_> {
         objects: &TokenObjects,
         token: &str,
         freshness: Freshness,
-    ) -> Result<Found, TokenError> {
+    ) -> Result<FoundObjects, TokenError> {
         let secret = objects::get(&objects.secrets, self.namespace, self.secret, freshness).await;
         let secret = check_secret(secret, token)?;
+
         let account = objects.service_account(self.namespace, self.service_account, freshness).await?;
         self.check_service_account(&account)?;
-        Ok(Found { service_account: account, secret })
+
+        Ok(FoundObjects { service_account: account, secret })
     }
 
     fn check_service_account(&self, account: &Value) -> Result<(), TokenError> {
-        let (namespace, name, claim) = (self.namespace, self.service_account, self.uid);
+        let LegacyClaims { namespace, service_account: name, uid: claim, .. } = *self;
         if account.deletion_timestamp().is_some() {
             return Err(TokenError(format!("ServiceAccount {namespace}/{name} has been deleted")));
         }
@@ -128,7 +133,8 @@ impl LegacyClaims<'_> {
         if label.is_none_or(str::is_empty) {
             return Ok(());
         }
-        let (namespace, name, account) = (self.namespace, self.secret, self.service_account);
+
+        let LegacyClaims { namespace, secret: name, service_account: account, .. } = *self;
         Err(TokenError(format!(
             "the token in secret {namespace}/{name} for service account {namespace}/{account} has been marked \
              invalid. Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the \
@@ -141,6 +147,7 @@ impl LegacyClaims<'_> {
 fn check_secret(secret: Option<Arc<Value>>, token: &str) -> Result<Arc<Value>, TokenError> {
     let invalidated = || TokenError("Token has been invalidated".to_owned());
     let secret = secret.filter(|secret| secret.deletion_timestamp().is_none()).ok_or_else(invalidated)?;
+
     let stored = base64::decode(secret.text_at(&["data", "token"]).as_bytes()).unwrap_or_default();
     if verify_slices_are_equal(&stored, token.as_bytes()).is_err() {
         return Err(TokenError("Token does not match server's copy".to_owned()));
@@ -149,12 +156,14 @@ fn check_secret(secret: Option<Arc<Value>>, token: &str) -> Result<Arc<Value>, T
 }
 
 /// Notes whether a controller or a user created the Secret.
-fn note_origin(authenticated: &mut TokenUser, found: &Found) {
+fn note_origin(authenticated: &mut TokenUser, found: &FoundObjects) {
     let secret = found.secret.name();
     let secrets = found.service_account.items_at(&["secrets"]);
     let is_generated = secrets.iter().any(|reference| reference.text_at(&["name"]) == secret);
+
     let key = if is_generated { "autogenerated-secret" } else { "manual-secret" };
     authenticated.annotations.push((format!("authentication.k8s.io/legacy-token-{key}"), secret.to_owned()));
+
     if is_generated {
         authenticated.warnings.push(
             "Use tokens from the TokenRequest API or manually created secret-based tokens instead of \
@@ -185,12 +194,15 @@ mod tests {
     fn all_claims_are_required_and_agree() {
         let read =
             |subject: &str, claims: &Value| LegacyClaims::read(subject, claims).map(drop).map_err(|e| e.0);
+
         let subject = "system:serviceaccount:ns:sa";
         assert_eq!(read(subject, &claims()), Ok(()));
         assert_eq!(read("", &claims()).unwrap_err(), "sub claim is missing");
+
         for other in ["system:serviceaccount:ns:other", "system:serviceaccount:ns", "ns:sa", "admin"] {
             assert_eq!(read(other, &claims()).unwrap_err(), "sub claim is invalid");
         }
+
         for (name, text) in [
             ("namespace", "namespace claim is missing"),
             ("secret.name", "secretName claim is missing"),
@@ -207,10 +219,12 @@ mod tests {
     fn token_must_be_the_one_in_its_secret() {
         let check = |secret: Option<&str>| check_secret(secret.map(object), "abc").map(drop).map_err(|e| e.0);
         assert_eq!(check(Some(r#"{"data":{"token":"YWJj"}}"#)), Ok(()));
+
         let invalidated = Err("Token has been invalidated".to_owned());
         assert_eq!(check(None), invalidated);
         let deleted = r#"{"metadata":{"deletionTimestamp":"2999-01-01T00:00:00Z"},"data":{"token":"YWJj"}}"#;
         assert_eq!(check(Some(deleted)), invalidated);
+
         for other in [r#"{"data":{"token":"YWJk"}}"#, r#"{"data":{}}"#, r#"{"data":{"token":"!"}}"#] {
             assert_eq!(check(Some(other)), Err("Token does not match server's copy".to_owned()));
         }
@@ -221,11 +235,14 @@ mod tests {
         let claims = claims();
         let legacy = LegacyClaims::read("system:serviceaccount:ns:sa", &claims).unwrap();
         let check = |account: &str| legacy.check_service_account(&object(account)).map_err(|error| error.0);
+
         assert_eq!(check(r#"{"metadata":{"uid":"1"}}"#), Ok(()));
         let text = "ServiceAccount UID (2) does not match claim (1)";
         assert_eq!(check(r#"{"metadata":{"uid":"2"}}"#), Err(text.to_owned()));
+
         let deleted = r#"{"metadata":{"uid":"1","deletionTimestamp":"2999-01-01T00:00:00Z"}}"#;
         assert_eq!(check(deleted), Err("ServiceAccount ns/sa has been deleted".to_owned()));
+
         let label = r#"{"metadata":{"labels":{"kubernetes.io/legacy-token-invalid-since":"2026-01-01"}}}"#;
         let text = legacy.check_not_disabled(&object(label)).unwrap_err().0;
         assert!(
@@ -242,9 +259,10 @@ mod tests {
         let note = |account: &str| {
             let mut user = TokenUser::default();
             let secret = object(r#"{"metadata":{"name":"s"}}"#);
-            note_origin(&mut user, &Found { service_account: object(account), secret });
+            note_origin(&mut user, &FoundObjects { service_account: object(account), secret });
             (user.annotations, user.warnings.len())
         };
+
         let annotation = |key: &str| vec![(format!("authentication.k8s.io/{key}"), "s".to_owned())];
         let generated = annotation("legacy-token-autogenerated-secret");
         assert_eq!(note(r#"{"secrets":[{"name":"a"},{"name":"s"}]}"#), (generated, 1));

@@ -1,5 +1,5 @@
-//! Secrets whose legacy token was used today. A background loop labels them, so that the controller manager can remove
-//! tokens that nobody uses.
+//! Secrets whose legacy token was used today. A background loop labels them, so that the controller manager
+//! can remove tokens that nobody uses.
 
 use parking_lot::Mutex;
 use pintle_meta::time::Time;
@@ -23,11 +23,11 @@ pub struct LegacyTokenUses {
 /// Secret whose token was used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UsedSecret {
-    /// Namespace of the Secret.
+    /// Namespace of the Secret and of its service account.
     pub namespace: String,
-    /// Name of the Secret.
+    /// Name within the namespace.
     pub name: String,
-    /// UID of the Secret.
+    /// Tells the Secret from a later one with the same name.
     pub uid: String,
     /// Date of the use.
     date: String,
@@ -38,19 +38,22 @@ impl LegacyTokenUses {
     ///
     /// Upstream: serviceaccount.legacyValidator.patchSecretWithLastUsedDate
     pub(super) fn add(&self, secret: &Value, now: i64) {
-        let date = |time| Time::from_unix(time).to_string().split('T').next().unwrap_or_default().to_owned();
-        let (today, tomorrow) = (date(now), date(now + DAY));
+        let today = date(now);
+        let tomorrow = date(now + DAY);
+
         let label = secret.labels().and_then(|labels| labels.get(LAST_USED)).and_then(Value::as_str);
         // Another server may have a clock that is ahead.
         if label.is_some_and(|label| label == today || label == tomorrow) {
             return;
         }
+
         let used = UsedSecret {
             namespace: secret.namespace().to_owned(),
             name: secret.name().to_owned(),
             uid: secret.uid().to_owned(),
             date: today,
         };
+
         let mut waiting = self.waiting.lock();
         if waiting.len() < WAITING_MAX && !waiting.contains(&used) {
             waiting.push_back(used);
@@ -73,12 +76,21 @@ impl LegacyTokenUses {
 impl UsedSecret {
     /// The Secret with the label. `None` if it is another object with the same name.
     pub fn labelled(&self, secret: &Value) -> Option<Value> {
+        if secret.uid() != self.uid {
+            return None;
+        }
+
         let mut secret = secret.clone();
-        let is_same = secret.uid() == self.uid;
-        *secret.entry_at(&["metadata", "labels", LAST_USED]).filter(|_| is_same)? = self.date.as_str().into();
+        *secret.entry_at(&["metadata", "labels", LAST_USED])? = self.date.as_str().into();
         secret.entry_at(&["metadata", "labels"])?.as_map_mut()?.sort();
         Some(secret)
     }
+}
+
+/// `2006-01-02` of a Unix time.
+fn date(time: i64) -> String {
+    let timestamp = Time::from_unix(time).to_string();
+    timestamp.split('T').next().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
@@ -101,12 +113,15 @@ mod tests {
             uses.add(&secret(&format!(r#"{{"{LAST_USED}":"{date}"}}"#)), NOW);
             assert!(uses.waiting.lock().is_empty());
         }
+
         let old = secret(&format!(r#"{{"{LAST_USED}":"2025-12-31","z":"1"}}"#));
         uses.add(&old, NOW);
         uses.add(&old, NOW);
+
         let used = uses.next().await;
         assert!(uses.waiting.lock().is_empty());
         assert_eq!(used.labelled(&old), Some(secret(&format!(r#"{{"{LAST_USED}":"2026-01-01","z":"1"}}"#))));
+
         let mut other = secret("{}");
         pintle_meta::ObjectMut::set_meta(&mut other, "uid", "2");
         assert_eq!(used.labelled(&other), None);

@@ -34,33 +34,39 @@ impl TokenObjects {
         }
     }
 
-    /// The service account.
+    /// Reads a service account.
     ///
     /// # Errors
-    /// The error of a client that gets it, also if it does not exist.
+    /// The message that a client would get for it, also if it does not exist.
     pub(super) async fn service_account(
         &self,
         namespace: &str,
         name: &str,
         freshness: Freshness,
     ) -> Result<Arc<Value>, TokenError> {
-        let found = self.service_accounts.get(namespace, name, freshness).await;
-        let missing = || Status::not_found(&GroupResource::new("", "serviceaccounts"), name);
-        found.and_then(|found| found.ok_or_else(missing)).map_err(|status| TokenError(status.message))
+        let status = match self.service_accounts.get(namespace, name, freshness).await {
+            Ok(Some(account)) => return Ok(account),
+            Ok(None) => Status::not_found(&GroupResource::new("", "serviceaccounts"), name),
+            Err(status) => status,
+        };
+        Err(TokenError(status.message))
     }
 }
 
-/// An object, or `None` if it does not exist or can't be read. The reason is logged, because the error for clients does
-/// not have it.
+/// An object, or `None` if it does not exist or can't be read. The reason is logged, because the error for
+/// clients does not have it.
 pub(super) async fn get(
     resource: &CachedResource,
     namespace: &str,
     name: &str,
     freshness: Freshness,
 ) -> Option<Arc<Value>> {
-    resource.get(namespace, name, freshness).await.unwrap_or_else(|status| {
-        let kind = &resource.resource().names.plural;
-        tracing::debug!(%kind, namespace, name, %status, "object of a service account token can't be read");
-        None
-    })
+    match resource.get(namespace, name, freshness).await {
+        Ok(object) => object,
+        Err(status) => {
+            let kind = &resource.resource().names.plural;
+            tracing::debug!(%kind, namespace, name, %status, "object of a service account token can't be read");
+            None
+        }
+    }
 }

@@ -13,8 +13,8 @@ use pintle_meta::{FieldError, Map, Object, Value};
 pub(super) const EXPIRATION_MIN: i64 = 10 * 60;
 /// Longest lifetime that can be requested, in seconds.
 const EXPIRATION_MAX: i64 = 1 << 32;
-/// Lifetime that admission requests for the tokens of pods, in seconds. It marks tokens whose clients may not read
-/// renewed ones.
+/// Lifetime that admission requests for the tokens of pods, in seconds. It marks tokens whose clients may not
+/// read renewed ones.
 ///
 /// Upstream: serviceaccount.WarnOnlyBoundTokenExpirationSeconds
 const POD_EXPIRATION: i64 = 60 * 60 + 7;
@@ -53,19 +53,19 @@ pub enum SignError {
 /// Object to which a token is bound besides its service account.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum BoundObject<'a> {
-    /// None.
+    /// The token ends only with its service account.
     #[default]
     None,
     /// A pod. The token also names its node, if the pod has one.
     Pod {
-        /// The pod.
+        /// The token ends with it.
         pod: &'a Value,
         /// Its node, or only the name of one that does not exist.
         node: Option<&'a Value>,
     },
-    /// A Secret.
+    /// The token ends with this Secret.
     Secret(&'a Value),
-    /// A node.
+    /// The token ends with this node.
     Node(&'a Value),
 }
 
@@ -83,15 +83,15 @@ pub struct Lifetime {
 /// Values of a new token.
 #[derive(Clone, Copy, Debug)]
 pub struct NewToken<'a> {
-    /// Service account.
+    /// Subject of the token.
     pub service_account: &'a Value,
-    /// Object to which the token is bound.
+    /// Object with which the token ends.
     pub bound_to: BoundObject<'a>,
-    /// Audiences.
+    /// `aud`, which is left out if there are none.
     pub audiences: &'a [String],
-    /// Lifetime.
+    /// Result of [`TokenIssuer::lifetime`].
     pub lifetime: Lifetime,
-    /// Unique ID.
+    /// `jti`, by which audit events identify the token.
     pub id: &'a str,
     /// Current Unix time in seconds.
     pub now: i64,
@@ -107,6 +107,7 @@ pub fn validate_token_request(request: &Value) -> Vec<FieldError> {
         EXPIRATION_MIN..=EXPIRATION_MAX => return Vec::new(),
         _ => "may not specify a duration larger than 2^32 seconds",
     };
+
     vec![FieldError::invalid("spec.expirationSeconds", &Value::Int(seconds), why)]
 }
 
@@ -180,6 +181,7 @@ impl TokenIssuer {
     /// [`SignError`].
     pub fn sign_legacy(&self, account: &Value, secret: &Value) -> Result<String, SignError> {
         let Signer::Key(key) = &self.signer else { return Err(SignError::Legacy) };
+
         let claims = Value::from([
             ("iss", legacy::ISSUER.into()),
             ("kubernetes.io/serviceaccount/namespace", account.namespace().into()),
@@ -188,6 +190,7 @@ impl TokenIssuer {
             ("kubernetes.io/serviceaccount/service-account.uid", account.uid().into()),
             ("sub", user_name(account.namespace(), account.name()).into()),
         ]);
+
         key.sign(&claims).map_err(|_| SignError::Key)
     }
 
@@ -196,6 +199,7 @@ impl TokenIssuer {
     /// Upstream: serviceaccount.Claims
     fn claims(&self, token: &NewToken<'_>) -> Value {
         let account = token.service_account;
+
         let mut claims = Map::new();
         if !token.audiences.is_empty() {
             let audiences = token.audiences.iter().map(|audience| Value::from(audience.as_str()));
@@ -205,38 +209,48 @@ impl TokenIssuer {
         claims.insert("iat", token.now);
         claims.insert("iss", self.issuer.as_str());
         claims.insert("jti", token.id);
-        claims.insert("kubernetes.io", objects(token));
+        claims.insert("kubernetes.io", bound_claims(token));
         claims.insert("nbf", token.now);
         claims.insert("sub", user_name(account.namespace(), account.name()));
         Value::Map(claims)
     }
 }
 
-fn objects(token: &NewToken<'_>) -> Value {
-    let (pod, secret, node) = match token.bound_to {
-        BoundObject::None => (None, None, None),
-        BoundObject::Pod { pod, node } => (Some(pod), None, node),
-        BoundObject::Secret(secret) => (None, Some(secret), None),
-        BoundObject::Node(node) => (None, None, Some(node)),
-    };
-    let mut objects = Map::new();
-    objects.insert("namespace", token.service_account.namespace());
-    for (kind, object) in
-        [("node", node), ("pod", pod), ("secret", secret), ("serviceaccount", Some(token.service_account))]
-    {
-        if let Some(object) = object {
-            let mut reference = Map::new();
-            reference.insert("name", object.name());
-            if !object.uid().is_empty() {
-                reference.insert("uid", object.uid());
+/// Claims below `kubernetes.io`, sorted by name.
+fn bound_claims(token: &NewToken<'_>) -> Value {
+    let mut claims = Map::new();
+    claims.insert("namespace", token.service_account.namespace());
+
+    match token.bound_to {
+        BoundObject::None => {}
+        BoundObject::Pod { pod, node } => {
+            if let Some(node) = node {
+                claims.insert("node", reference(node));
             }
-            objects.insert(kind, reference);
+            claims.insert("pod", reference(pod));
+        }
+        BoundObject::Secret(secret) => {
+            claims.insert("secret", reference(secret));
+        }
+        BoundObject::Node(node) => {
+            claims.insert("node", reference(node));
         }
     }
+
+    claims.insert("serviceaccount", reference(token.service_account));
     if let Some(seconds) = token.lifetime.warn_after {
-        objects.insert("warnafter", token.now + seconds);
+        claims.insert("warnafter", token.now + seconds);
     }
-    Value::Map(objects)
+    Value::Map(claims)
+}
+
+fn reference(object: &Value) -> Map {
+    let mut reference = Map::new();
+    reference.insert("name", object.name());
+    if !object.uid().is_empty() {
+        reference.insert("uid", object.uid());
+    }
+    reference
 }
 
 #[cfg(test)]
@@ -254,23 +268,27 @@ mod tests {
             ..Default::default()
         };
         change(&mut config);
+
         let key = SigningKey::from_pem(key.as_bytes()).unwrap();
         TokenIssuer::new(Signer::Key(Box::new(key)), &config, &["api".to_owned()])
     }
 
     #[test]
     fn only_pods_with_the_marked_lifetime_get_a_year() {
-        let (pod, issuer) = (Value::map(), issuer(|_| {}));
+        let pod = Value::map();
+        let issuer = issuer(|_| {});
         let pod = BoundObject::Pod { pod: &pod, node: None };
         let lifetime = |seconds, audience: &str, bound_to: &BoundObject<'_>| {
             issuer.lifetime(seconds, &[audience.to_owned()], bound_to).unwrap()
         };
+
         let year = Lifetime { reported: 3607, actual: 31_536_000, warn_after: Some(3607) };
         let plain = |seconds| Lifetime { reported: seconds, actual: seconds, warn_after: None };
         assert_eq!(lifetime(3607, "api", &pod), year);
         assert_eq!(lifetime(3600, "api", &pod), plain(3600));
         assert_eq!(lifetime(3607, "vault", &pod), plain(3607));
         assert_eq!(lifetime(3607, "api", &BoundObject::None), plain(3607));
+
         let exact = self::issuer(|config| config.extend_expiration = false);
         assert_eq!(exact.lifetime(3607, &["api".to_owned()], &pod).unwrap(), plain(3607));
     }
@@ -279,7 +297,10 @@ mod tests {
     fn lifetime_is_limited() {
         let issuer = issuer(|config| config.max_expiration = Some(Duration::from_secs(7200)));
         let lifetime = |seconds| issuer.lifetime(seconds, &[], &BoundObject::None).unwrap().actual;
-        assert_eq!((lifetime(600), lifetime(7200), lifetime(7201)), (600, 7200, 7200));
+
+        assert_eq!(lifetime(600), 600);
+        assert_eq!(lifetime(7200), 7200);
+        assert_eq!(lifetime(7201), 7200);
     }
 
     #[test]
@@ -289,7 +310,10 @@ mod tests {
             let errors = validate_token_request(&Value::from([("spec", spec)]));
             errors.first().map(ToString::to_string)
         };
-        assert_eq!((errors(600), errors(1 << 32)), (None, None));
+
+        assert_eq!(errors(600), None);
+        assert_eq!(errors(1 << 32), None);
+
         let text =
             "spec.expirationSeconds: Invalid value: 599: may not specify a duration less than 10 minutes";
         assert_eq!(errors(599).as_deref(), Some(text));
@@ -301,10 +325,13 @@ mod tests {
     #[test]
     fn claims_name_the_objects() {
         let object = |name: &str, uid: &str| {
-            parse(format!(r#"{{"metadata":{{"name":"{name}","namespace":"ns","uid":"{uid}"}}}}"#).as_bytes())
+            let text = format!(r#"{{"metadata":{{"name":"{name}","namespace":"ns","uid":"{uid}"}}}}"#);
+            parse(text.as_bytes()).unwrap()
         };
-        let (account, pod, node) = (object("sa", "1"), object("p", "2"), object("n", ""));
-        let (account, pod, node) = (account.unwrap(), pod.unwrap(), node.unwrap());
+        let account = object("sa", "1");
+        let pod = object("p", "2");
+        let node = object("n", "");
+
         let token = NewToken {
             service_account: &account,
             bound_to: BoundObject::Pod { pod: &pod, node: Some(&node) },
@@ -313,12 +340,14 @@ mod tests {
             id: "x",
             now: 1000,
         };
+
         let issuer = issuer(|_| {});
         let claims = String::from_utf8(to_json(&issuer.claims(&token))).unwrap();
         let want = r#"{"aud":["a"],"exp":1020,"iat":1000,"iss":"i","jti":"x","kubernetes.io":{"namespace":"ns",
             "node":{"name":"n"},"pod":{"name":"p","uid":"2"},"serviceaccount":{"name":"sa","uid":"1"},
             "warnafter":1010},"nbf":1000,"sub":"system:serviceaccount:ns:sa"}"#;
         assert_eq!(claims, want.replace(char::is_whitespace, ""));
+
         for (bound_to, kind) in [(BoundObject::Secret(&pod), "secret"), (BoundObject::Node(&pod), "node")] {
             let claims = issuer.claims(&NewToken { bound_to, ..token });
             assert_eq!(claims.text_at(&["kubernetes.io", kind, "uid"]), "2");

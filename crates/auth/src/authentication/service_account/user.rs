@@ -12,35 +12,41 @@ pub(super) struct Extra<'a> {
     pub(super) pod_uid: &'a str,
 }
 
-/// ID of a token in audit events.
-///
-/// Upstream: jwt.CredentialIDForJTI
-fn credential_id(token_id: &str) -> String {
-    if token_id.is_empty() { String::new() } else { format!("JTI={token_id}") }
-}
-
-/// User of a service account.
-///
 /// Upstream: serviceaccount.ServiceAccountInfo.UserInfo
 pub(super) fn user(namespace: &str, name: &str, uid: &str, extra: &Extra<'_>) -> User {
-    let credential_id = credential_id(extra.token_id);
-    let has_pod = !extra.pod_name.is_empty() && !extra.pod_uid.is_empty();
-    let has_node = !extra.node_name.is_empty();
-    let attributes = [
-        ("credential-id", credential_id.as_str(), true),
-        ("node-name", extra.node_name, has_node),
-        ("node-uid", extra.node_uid, has_node),
-        ("pod-name", extra.pod_name, has_pod),
-        ("pod-uid", extra.pod_uid, has_pod),
-    ];
     User {
         name: service_account::user_name(namespace, name),
         uid: uid.to_owned(),
         groups: service_account::groups(namespace),
-        extra: attributes
-            .into_iter()
-            .filter(|(_, value, is_set)| *is_set && !value.is_empty())
-            .map(|(key, value, _)| (format!("authentication.kubernetes.io/{key}"), vec![value.to_owned()]))
-            .collect(),
+        extra: extra.attributes(),
+    }
+}
+
+impl Extra<'_> {
+    /// The attributes that are set, sorted by key.
+    fn attributes(&self) -> Vec<(String, Vec<String>)> {
+        let mut attributes = Vec::new();
+        let mut add = |key: &str, value: String| {
+            attributes.push((format!("authentication.kubernetes.io/{key}"), vec![value]));
+        };
+
+        // Upstream: jwt.CredentialIDForJTI
+        if !self.token_id.is_empty() {
+            add("credential-id", format!("JTI={}", self.token_id));
+        }
+
+        if !self.node_name.is_empty() {
+            add("node-name", self.node_name.to_owned());
+            if !self.node_uid.is_empty() {
+                add("node-uid", self.node_uid.to_owned());
+            }
+        }
+
+        if !self.pod_name.is_empty() && !self.pod_uid.is_empty() {
+            add("pod-name", self.pod_name.to_owned());
+            add("pod-uid", self.pod_uid.to_owned());
+        }
+
+        attributes
     }
 }

@@ -35,6 +35,7 @@ impl<A: TokenAuthenticator> TokenAuthenticator for AudienceAgnostic<A> {
             if !audiences.is_empty() && shared.is_empty() {
                 return Ok(None);
             }
+
             let found = self.authenticator.authenticate(token, audiences).await?;
             Ok(found.map(|user| TokenUser { audiences: shared, ..user }))
         })
@@ -62,6 +63,7 @@ mod tests {
     async fn tokens_are_valid_for_the_audiences_of_the_server() {
         let texts = |texts: &[&str]| texts.iter().map(ToString::to_string).collect::<Vec<_>>();
         let tokens = AudienceAgnostic::new(Any, texts(&["api", "other"]));
+
         for (requested, found) in [(&[][..], Some(&[][..])), (&["api", "x"], Some(&["api"])), (&["x"], None)]
         {
             let user = tokens.authenticate("t", &texts(requested)).await.unwrap();

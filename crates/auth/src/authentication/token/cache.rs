@@ -18,11 +18,10 @@ const TTL: Duration = Duration::from_secs(10);
 /// Maximum number of cached tokens: twice that of a cluster with 5000 nodes and 10,000 namespaces.
 const TOKENS_MAX: usize = 32 * 1024;
 /// Maximum duration of a shared lookup.
-const LOOKUP_MAX: Duration = Duration::from_secs(30);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of lookups from which abandoned ones are removed.
-const LOOKUPS: usize = 1024;
+const LOOKUPS_BEFORE_CLEANUP: usize = 1024;
 
-/// Result of a lookup.
 pub(super) type Outcome = Result<Arc<TokenUser>, TokenError>;
 type Lookup = BoxFuture<'static, Outcome>;
 
@@ -46,8 +45,8 @@ impl Default for TokenCache {
 }
 
 impl TokenCache {
-    /// User of a token for `audiences`: a cached one, or the outcome of `lookup`. If another request already waits for
-    /// the same lookup, its outcome is used, even if that request ends earlier.
+    /// User of a token for `audiences`: a cached one, or the outcome of `lookup`. If another request already
+    /// waits for the same lookup, its outcome is used, even if that request ends earlier.
     pub(super) async fn get_or(
         &self,
         token: &str,
@@ -69,6 +68,7 @@ impl TokenCache {
         {
             self.users.insert(key, Arc::clone(user), TTL);
         }
+
         self.lookups.lock().remove(&key);
         outcome
     }
@@ -78,19 +78,23 @@ impl TokenCache {
         if let Some(running) = lookups.get(&key).and_then(WeakShared::upgrade) {
             return running;
         }
-        if lookups.len() >= LOOKUPS {
+
+        if lookups.len() >= LOOKUPS_BEFORE_CLEANUP {
             lookups.retain(|_, lookup| lookup.upgrade().is_some());
         }
-        let lookup = lookup();
-        let bounded = async move {
-            let timeout = |_| Err(TokenError("context deadline exceeded".to_owned()));
-            tokio::time::timeout(LOOKUP_MAX, lookup).await.unwrap_or_else(timeout)
-        };
-        let shared = bounded.boxed().shared();
+
+        let shared = with_timeout(lookup()).boxed().shared();
         if let Some(weak) = shared.downgrade() {
             lookups.insert(key, weak);
         }
         shared
+    }
+}
+
+async fn with_timeout(lookup: Lookup) -> Outcome {
+    match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
+        Ok(outcome) => outcome,
+        Err(_) => Err(TokenError("context deadline exceeded".to_owned())),
     }
 }
 
@@ -102,7 +106,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_valid_tokens_are_cached_for_ten_seconds() {
-        let (cache, lookups) = (TokenCache::default(), Arc::new(AtomicUsize::new(0)));
+        let cache = TokenCache::default();
+        let lookups = Arc::new(AtomicUsize::new(0));
         let find = async |is_valid: bool| {
             let lookups = Arc::clone(&lookups);
             let lookup = move || {
@@ -112,19 +117,27 @@ mod tests {
             };
             cache.get_or(if is_valid { "valid" } else { "invalid" }, &[], lookup).await.is_ok()
         };
-        assert!(find(true).await && find(true).await);
+
+        assert!(find(true).await);
+        assert!(find(true).await);
         assert_eq!(lookups.load(Ordering::SeqCst), 1);
-        assert!(!find(false).await && !find(false).await);
+
+        assert!(!find(false).await);
+        assert!(!find(false).await);
         assert_eq!(lookups.load(Ordering::SeqCst), 3);
+
         tokio::time::advance(TTL).await;
-        assert!(find(true).await && find(true).await);
+        assert!(find(true).await);
+        assert!(find(true).await);
         assert_eq!(lookups.load(Ordering::SeqCst), 4);
         assert!(cache.lookups.lock().is_empty());
     }
 
     #[tokio::test]
     async fn shared_lookup_goes_on_when_its_first_caller_leaves() {
-        let (cache, release, lookups) = (TokenCache::default(), Arc::new(Notify::new()), AtomicUsize::new(0));
+        let cache = TokenCache::default();
+        let release = Arc::new(Notify::new());
+        let lookups = AtomicUsize::new(0);
         let find = || {
             cache.get_or("a", &[], || {
                 lookups.fetch_add(1, Ordering::SeqCst);
@@ -136,20 +149,24 @@ mod tests {
                 .boxed()
             })
         };
-        let (mut first, mut second) = (Box::pin(find()), Box::pin(find()));
-        assert!(
-            futures_util::poll!(&mut first).is_pending() && futures_util::poll!(&mut second).is_pending()
-        );
+
+        let mut first = Box::pin(find());
+        let mut second = Box::pin(find());
+        assert!(futures_util::poll!(&mut first).is_pending());
+        assert!(futures_util::poll!(&mut second).is_pending());
+
         drop(first);
         release.notify_one();
         assert!(second.await.is_ok());
         assert_eq!(lookups.load(Ordering::SeqCst), 1);
+
         // Without any caller it ends, and the next caller starts a new one.
         tokio::time::pause();
         tokio::time::advance(TTL).await;
         let mut third = Box::pin(find());
         assert!(futures_util::poll!(&mut third).is_pending());
         drop(third);
+
         release.notify_one();
         assert!(find().await.is_ok());
         assert_eq!(lookups.load(Ordering::SeqCst), 3);
@@ -169,6 +186,7 @@ mod tests {
             let lookup = || std::future::ready(Ok(Arc::default())).boxed();
             assert!(cache.get_or(&number.to_string(), &[], lookup).await.is_ok());
         }
+
         assert_eq!(format!("{:?}", cache.users), format!("TtlCache({TOKENS_MAX} entries)"));
     }
 }

@@ -1,5 +1,5 @@
-//! Keys of cached tokens: message authentication codes with a random secret, so that tokens are not kept in memory, and a
-//! client can't choose tokens whose keys collide.
+//! Keys of cached tokens: message authentication codes with a random secret, so that tokens are not kept in
+//! memory, and a client can't choose tokens whose keys collide.
 //!
 //! Upstream: cache.keyFunc
 
@@ -28,6 +28,7 @@ impl CacheSecret {
             context.update(&text.len().to_be_bytes());
             context.update(text.as_bytes());
         }
+
         context.sign().as_ref().try_into().expect("HMAC-SHA256 has 32 bytes")
     }
 }
@@ -51,6 +52,7 @@ mod tests {
             ("a", &["c", "b"]),
             ("", &["ab"]),
         ];
+
         let keys: BTreeSet<CacheKey> =
             inputs.iter().map(|(token, audiences)| key(token, audiences)).collect();
         assert_eq!(keys.len(), inputs.len());

@@ -37,8 +37,8 @@ pub(super) fn quoted(texts: &[impl AsRef<str>]) -> String {
 ///
 /// Upstream: authenticator.Token
 pub trait TokenAuthenticator: Debug + Send + Sync {
-    /// User of a token; `None` if the token is of another kind. The token must be for one of `audiences`, unless there are
-    /// none.
+    /// User of a token; `None` if the token is of another kind. The token must be for one of `audiences`,
+    /// unless there are none.
     fn authenticate<'a>(
         &'a self,
         token: &'a str,
@@ -56,7 +56,7 @@ pub trait TokenAuthenticator: Debug + Send + Sync {
 /// Upstream: authenticator.Response
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TokenUser {
-    /// The user.
+    /// Without the group `system:authenticated`, which is added later.
     pub user: User,
     /// Requested audiences for which the token is valid.
     pub audiences: Vec<String>,
@@ -97,7 +97,7 @@ impl Tokens {
         Tokens { authenticators: authenticators.into(), audiences, cache: TokenCache::default() }
     }
 
-    /// Audiences of this API server.
+    /// `--api-audiences`, or the issuers of service account tokens without it.
     pub fn audiences(&self) -> &[String] {
         &self.audiences
     }
@@ -117,9 +117,11 @@ impl Tokens {
     pub async fn review(&self, token: &str, audiences: &[String]) -> Result<Arc<TokenUser>, TokenError> {
         let lookup = || {
             let authenticators = Arc::clone(&self.authenticators);
-            let (token, audiences) = (token.to_owned(), audiences.to_vec());
+            let token = token.to_owned();
+            let audiences = audiences.to_vec();
             async move { find(&authenticators, &token, &audiences).await }.boxed()
         };
+
         self.cache.get_or(token, audiences, lookup).await
     }
 }
@@ -143,6 +145,7 @@ async fn find(
             Err(error) => errors.push(error.0),
         }
     }
+
     Err(TokenError(pintle_meta::field::aggregate(errors)))
 }
 
@@ -152,7 +155,10 @@ mod tests {
 
     /// Accepts one token, rejects one, and ignores all others.
     #[derive(Debug)]
-    struct One(&'static str, &'static str);
+    struct One {
+        valid: &'static str,
+        invalid: &'static str,
+    }
 
     impl TokenAuthenticator for One {
         fn authenticate<'a>(
@@ -160,10 +166,10 @@ mod tests {
             token: &'a str,
             _: &'a [String],
         ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
-            let outcome = if token == self.0 {
+            let outcome = if token == self.valid {
                 Ok(Some(TokenUser::default()))
-            } else if token == self.1 {
-                Err(TokenError(format!("{} is bad", self.1)))
+            } else if token == self.invalid {
+                Err(TokenError(format!("{} is bad", self.invalid)))
             } else {
                 Ok(None)
             };
@@ -173,8 +179,13 @@ mod tests {
 
     #[tokio::test]
     async fn later_success_wins_over_an_error() {
-        let tokens = Tokens::new(vec![Box::new(One("a", "b")), Box::new(One("b", "c"))], Vec::new());
-        assert!(tokens.authenticate("a").await.is_ok() && tokens.authenticate("b").await.is_ok());
+        let first = One { valid: "a", invalid: "b" };
+        let second = One { valid: "b", invalid: "c" };
+        let tokens = Tokens::new(vec![Box::new(first), Box::new(second)], Vec::new());
+
+        assert!(tokens.authenticate("a").await.is_ok());
+        assert!(tokens.authenticate("b").await.is_ok());
+
         let error = |text: &str| Err(TokenError(text.to_owned()));
         assert_eq!(tokens.authenticate("c").await, error("[invalid bearer token, c is bad]"));
         assert_eq!(tokens.authenticate("d").await, error("invalid bearer token"));

@@ -1,5 +1,5 @@
-//! `--authentication-token-webhook-config-file`: a server that reviews tokens which no other authenticator accepts. It gets a
-//! TokenReview.
+//! `--authentication-token-webhook-config-file`: a server that reviews tokens which no other authenticator
+//! accepts. It gets a TokenReview.
 //!
 //! Upstream: webhook.WebhookTokenAuthenticator
 
@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use pintle_config::{EgressSelector, Network, Sources, TokenWebhookConfig, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
-use review::ReviewStatus;
+use review::{ReviewError, ReviewStatus};
 use std::time::Duration;
 
 /// Time limit for one response.
@@ -63,20 +63,28 @@ impl TokenWebhook {
         if let Some(user) = self.responses.peek(&key) {
             return Ok(user);
         }
-        let body = Bytes::from(to_json(&review::question(&self.api_version, token, audiences)));
-        let post = || self.client.post_bytes(body.clone(), TIMEOUT);
-        let response =
-            WebhookRetry::default().retry(self.sources, post).await.map_err(|error| error.to_string());
-        let status =
-            response.and_then(|review| ReviewStatus::read(&review, &self.api_version)).map_err(|error| {
+
+        let status = match self.request(token, audiences).await {
+            Ok(status) => status,
+            Err(error) => {
                 // The webhook may repeat the request in its error.
-                let error = error.replace(token, "[token]");
+                let error = error.to_string().replace(token, "[token]");
                 tracing::error!(error, "token webhook request failed; rejecting the token");
-                TokenError(error)
-            })?;
+                return Err(TokenError(error));
+            }
+        };
+
         let user = status.user(audiences, &self.implicit)?;
         self.responses.insert(key, user.clone(), self.cache_ttl);
         Ok(user)
+    }
+
+    async fn request(&self, token: &str, audiences: &[String]) -> Result<ReviewStatus, ReviewError> {
+        let body = Bytes::from(to_json(&review::request(&self.api_version, token, audiences)));
+        let post = || self.client.post_bytes(body.clone(), TIMEOUT);
+
+        let response = WebhookRetry::default().retry(self.sources, post).await?;
+        ReviewStatus::read(&response, &self.api_version)
     }
 }
 

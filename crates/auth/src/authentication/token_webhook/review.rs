@@ -4,6 +4,7 @@ use crate::authentication::token::intersect_audiences;
 use crate::authentication::{TokenError, TokenUser};
 use pintle_config::User;
 use pintle_meta::{Map, Value};
+use pintle_transport::WebhookError;
 
 const KIND: &str = "TokenReview";
 
@@ -16,14 +17,28 @@ pub(super) struct ReviewStatus {
     error: String,
 }
 
-/// Review of a token.
-pub(super) fn question(api_version: &str, token: &str, audiences: &[String]) -> Value {
+/// Webhook call without a valid TokenReview as its response.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(super) enum ReviewError {
+    #[error(transparent)]
+    Call(#[from] WebhookError),
+    #[error("the response of the webhook is not a TokenReview")]
+    NotObject,
+    #[error("the response of the webhook must have {field} {expected:?}")]
+    OtherType { field: &'static str, expected: String },
+    #[error("the response of the webhook has an invalid field {0}")]
+    InvalidField(String),
+}
+
+/// TokenReview that asks for the user of a token.
+pub(super) fn request(api_version: &str, token: &str, audiences: &[String]) -> Value {
     let mut spec = Map::new();
     spec.insert("token", token);
     if !audiences.is_empty() {
         let audiences: Value = audiences.iter().map(|audience| Value::from(audience.as_str())).collect();
         spec.insert("audiences", audiences);
     }
+
     Value::from([
         ("kind", KIND.into()),
         ("apiVersion", api_version.into()),
@@ -38,28 +53,19 @@ impl ReviewStatus {
     ///
     /// # Errors
     /// If it is no TokenReview of this version.
-    pub(super) fn read(review: &Value, api_version: &str) -> Result<ReviewStatus, String> {
-        let review = Fields::of(Some(review), "").ok().flatten();
-        let review = review.ok_or("the response of the webhook is not a TokenReview")?;
+    pub(super) fn read(review: &Value, api_version: &str) -> Result<ReviewStatus, ReviewError> {
+        let Value::Map(map) = review else { return Err(ReviewError::NotObject) };
+        let review = Fields { map, prefix: String::new() };
+
         for (field, expected) in [("apiVersion", api_version), ("kind", KIND)] {
             let found = review.text(field)?;
             if !found.is_empty() && found != expected {
-                return Err(format!("the response of the webhook must have {field} {expected:?}"));
+                return Err(ReviewError::OtherType { field, expected: expected.to_owned() });
             }
         }
+
         let Some(status) = review.object("status")? else { return Ok(ReviewStatus::default()) };
-        let user = match status.object("user")? {
-            None => User::default(),
-            Some(user) => User {
-                name: user.text("username")?,
-                uid: user.text("uid")?,
-                groups: user.texts("groups")?,
-                extra: match user.object("extra")? {
-                    None => Vec::new(),
-                    Some(extra) => extra.lists()?,
-                },
-            },
-        };
+        let user = read_user(&status)?;
         Ok(ReviewStatus {
             is_authenticated: status.flag("authenticated")?,
             user,
@@ -79,62 +85,80 @@ impl ReviewStatus {
         if !audiences.is_empty() && shared.is_empty() {
             return Ok(None);
         }
-        match (self.is_authenticated, self.error) {
-            (true, _) => Ok(Some(TokenUser { user: self.user, audiences: shared, ..TokenUser::default() })),
-            (false, error) if error.is_empty() => Ok(None),
-            (false, error) => Err(TokenError(error)),
+
+        if self.is_authenticated {
+            Ok(Some(TokenUser { user: self.user, audiences: shared, ..TokenUser::default() }))
+        } else if self.error.is_empty() {
+            Ok(None)
+        } else {
+            Err(TokenError(self.error))
         }
     }
+}
+
+fn read_user(status: &Fields<'_>) -> Result<User, ReviewError> {
+    let Some(user) = status.object("user")? else { return Ok(User::default()) };
+
+    Ok(User {
+        name: user.text("username")?,
+        uid: user.text("uid")?,
+        groups: user.texts("groups")?,
+        extra: match user.object("extra")? {
+            Some(extra) => extra.lists()?,
+            None => Vec::new(),
+        },
+    })
 }
 
 /// Fields of an object in the response. Missing ones and null are Go's zero values.
 struct Fields<'a> {
     map: &'a Map,
-    /// Path with a dot at its end, or "".
-    path: String,
+    /// Path of the object with a dot at its end, or "".
+    prefix: String,
 }
 
 impl<'a> Fields<'a> {
-    fn of(value: Option<&'a Value>, path: &str) -> Result<Option<Fields<'a>>, String> {
-        match value {
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::Map(map)) => Ok(Some(Fields { map, path: path.to_owned() })),
-            Some(_) => Err(invalid(path.trim_end_matches('.'))),
-        }
-    }
-
-    fn object(&self, field: &str) -> Result<Option<Fields<'a>>, String> {
-        Fields::of(self.map.get(field), &format!("{}{field}.", self.path))
-    }
-
-    fn read<T: Default>(&self, field: &str, read: impl FnOnce(&'a Value) -> Option<T>) -> Result<T, String> {
+    fn object(&self, field: &str) -> Result<Option<Fields<'a>>, ReviewError> {
         match self.map.get(field) {
-            None | Some(Value::Null) => Ok(T::default()),
-            Some(value) => read(value).ok_or_else(|| invalid(&format!("{}{field}", self.path))),
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::Map(map)) => Ok(Some(Fields { map, prefix: format!("{}{field}.", self.prefix) })),
+            Some(_) => Err(self.invalid(field)),
         }
     }
 
-    fn text(&self, field: &str) -> Result<String, String> {
+    fn text(&self, field: &str) -> Result<String, ReviewError> {
         self.read(field, |value| value.as_str().map(str::to_owned))
     }
 
-    fn flag(&self, field: &str) -> Result<bool, String> {
+    fn flag(&self, field: &str) -> Result<bool, ReviewError> {
         self.read(field, Value::as_bool)
     }
 
-    fn texts(&self, field: &str) -> Result<Vec<String>, String> {
+    fn texts(&self, field: &str) -> Result<Vec<String>, ReviewError> {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         self.read(field, |value| value.as_list()?.iter().map(text).collect())
     }
 
     /// All fields, which are lists of texts.
-    fn lists(&self) -> Result<Vec<(String, Vec<String>)>, String> {
+    fn lists(&self) -> Result<Vec<(String, Vec<String>)>, ReviewError> {
         self.map.keys().map(|key| Ok((key.to_string(), self.texts(key)?))).collect()
     }
-}
 
-fn invalid(path: &str) -> String {
-    format!("the response of the webhook has an invalid field {path}")
+    /// `convert` returns `None` for a value of another type.
+    fn read<T: Default>(
+        &self,
+        field: &str,
+        convert: impl FnOnce(&'a Value) -> Option<T>,
+    ) -> Result<T, ReviewError> {
+        match self.map.get(field) {
+            None | Some(Value::Null) => Ok(T::default()),
+            Some(value) => convert(value).ok_or_else(|| self.invalid(field)),
+        }
+    }
+
+    fn invalid(&self, field: &str) -> ReviewError {
+        ReviewError::InvalidField(format!("{}{field}", self.prefix))
+    }
 }
 
 #[cfg(test)]
@@ -149,11 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn question_has_token_and_audiences() {
+    fn request_has_token_and_audiences() {
         let json =
-            |audiences: &[&str]| String::from_utf8(to_json(&question(V1, "t", &texts(audiences)))).unwrap();
+            |audiences: &[&str]| String::from_utf8(to_json(&request(V1, "t", &texts(audiences)))).unwrap();
         let start = r#"{"kind":"TokenReview","apiVersion":"authentication.k8s.io/v1","metadata":{},"#;
         let end = r#""status":{"user":{}}}"#;
+
         assert_eq!(json(&["a"]), format!(r#"{start}"spec":{{"token":"t","audiences":["a"]}},{end}"#));
         assert_eq!(json(&[]), format!(r#"{start}"spec":{{"token":"t"}},{end}"#));
     }
@@ -161,6 +186,7 @@ mod tests {
     #[test]
     fn only_valid_reviews_are_read() {
         let read = |text: &str| ReviewStatus::read(&parse(text.as_bytes()).unwrap(), V1);
+
         let whole = r#"{"apiVersion":"authentication.k8s.io/v1","kind":"TokenReview","status":{"authenticated":true,
             "user":{"username":"me","uid":"7","groups":["a"],"extra":{"k":["v"]}},"audiences":["x"]}}"#;
         let user = User {
@@ -171,8 +197,10 @@ mod tests {
         };
         let expected =
             ReviewStatus { is_authenticated: true, user, audiences: texts(&["x"]), error: String::new() };
+
         assert_eq!(read(whole), Ok(expected));
         assert_eq!(read("{}"), Ok(ReviewStatus::default()));
+
         for (text, error) in [
             ("null", "is not a TokenReview"),
             ("[]", "is not a TokenReview"),
@@ -186,7 +214,7 @@ mod tests {
             (r#"{"status":{"user":{"groups":"a"}}}"#, "invalid field status.user.groups"),
             (r#"{"status":{"user":{"extra":{"k":"v"}}}}"#, "invalid field status.user.extra.k"),
         ] {
-            let found = read(text).unwrap_err();
+            let found = read(text).unwrap_err().to_string();
             assert!(found.ends_with(error), "{text}: {found}");
         }
     }
@@ -199,9 +227,11 @@ mod tests {
             let user = status.user(&texts(requested), &texts(&["own"])).unwrap();
             user.map(|user| user.audiences)
         };
+
         assert_eq!(user(&[], &["own", "x"]), Some(texts(&["own"])));
         assert_eq!(user(&["x"], &["own", "x"]), Some(texts(&["x"])));
-        assert_eq!((user(&["x"], &["own"]), user(&[], &["x"])), (None, None));
+        assert_eq!(user(&["x"], &["own"]), None);
+        assert_eq!(user(&[], &["x"]), None);
         assert_eq!(user(&["x"], &[]), Some(vec![]));
     }
 
@@ -212,6 +242,8 @@ mod tests {
                 .user(&[], &[])
                 .map(|user| user.is_some())
         };
-        assert_eq!((rejected(""), rejected("locked")), (Ok(false), Err(TokenError("locked".to_owned()))));
+
+        assert_eq!(rejected(""), Ok(false));
+        assert_eq!(rejected("locked"), Err(TokenError("locked".to_owned())));
     }
 }

@@ -83,6 +83,7 @@ impl SignerClient {
     pub(super) async fn sign(&self, claims: &str) -> Result<SignResponse, SignerError> {
         let deadline = Instant::now() + RECONNECT_TIMEOUT;
         let mut backoff = RECONNECT_BACKOFF;
+
         loop {
             match self.call(SIGN, SignRequest { claims: claims.to_owned() }).await {
                 // A status from the signer has no source.
@@ -100,8 +101,9 @@ impl SignerClient {
 
     /// Longest lifetime of a token, in seconds.
     pub(super) async fn max_expiration(&self) -> Result<i64, SignerError> {
-        let response: Result<MetadataResponse, Status> = self.call(METADATA, ()).await;
-        Ok(response.map_err(|status| failed("fetching metadata", &status))?.max_token_expiration_seconds)
+        let metadata: MetadataResponse =
+            self.call(METADATA, ()).await.map_err(|status| failed("fetching metadata", &status))?;
+        Ok(metadata.max_token_expiration_seconds)
     }
 
     async fn call<Q, R>(&self, method: &'static str, request: Q) -> Result<R, Status>
@@ -112,7 +114,10 @@ impl SignerClient {
         let started = Instant::now();
         let response = self.0.call(method, request).await;
 
-        let code = code_name(response.as_ref().map_or_else(Status::code, |_| Code::Ok));
+        let code = match &response {
+            Ok(_) => code_name(Code::Ok),
+            Err(status) => code_name(status.code()),
+        };
         histogram!("apiserver_externaljwt_request_duration_seconds", "code" => code, "method" => method)
             .record(started.elapsed());
         response

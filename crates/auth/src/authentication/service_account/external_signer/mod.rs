@@ -116,7 +116,8 @@ impl ExternalSigner {
         }
 
         let (request, fetched) = oneshot::channel();
-        if self.fetch_requests.send(request).await.is_ok() {
+        let is_requested = self.fetch_requests.send(request).await.is_ok();
+        if is_requested {
             let _dropped_after_the_fetch = fetched.await;
         }
         self.keys()
@@ -126,7 +127,9 @@ impl ExternalSigner {
     ///
     /// Upstream: plugin.Plugin.GenerateToken
     pub(super) async fn sign(&self, claims: &Value) -> Result<String, SignerError> {
-        let token = self.assemble(&encode(&to_json(claims))).await;
+        let payload = encode(&to_json(claims));
+        let token = self.assemble(&payload).await;
+
         counter!("apiserver_externaljwt_sign_request_total", "code" => code_label(&token)).increment(1);
         token
     }
@@ -136,7 +139,8 @@ impl ExternalSigner {
 
         // Others could not verify such a token.
         let id = responses::key_id(&signed.header)?;
-        if self.keys_with(&id).await.is_some_and(|keys| keys.excluded.has(&id)) {
+        let keys = self.keys_with(&id).await;
+        if keys.is_some_and(|keys| keys.excluded.has(&id)) {
             let why = format!("key used for signing JWT (kid: {id}) is excluded from OIDC discovery docs");
             return Err(SignerError::Header(why));
         }

@@ -36,20 +36,12 @@ impl Refresh {
         let mut backoff = RETRY_BACKOFF;
         let mut outage = Outage::default();
         let mut waiting = Vec::new();
+
         loop {
             let fetched = timeout(FETCH_TIMEOUT, self.fetch()).await.unwrap_or(Err(SignerError::TimedOut));
             counter!("apiserver_externaljwt_fetch_keys_request_total", "code" => code_label(&fetched))
                 .increment(1);
-            match outage.record(&fetched) {
-                Some(OutageChange::Began(error)) => tracing::warn!(
-                    %error,
-                    "fetching keys from --service-account-signing-endpoint failed; keeping the last ones and retrying"
-                ),
-                Some(OutageChange::Ended(after)) => {
-                    tracing::info!(?after, "keys from --service-account-signing-endpoint are fetched again");
-                }
-                None => {}
-            }
+            log_outage(outage.record(&fetched));
 
             let next_fetch = match fetched {
                 Ok(keys) => {
@@ -60,6 +52,8 @@ impl Refresh {
                 }
                 Err(_) => Instant::now() + backoff.next_delay(),
             };
+
+            // Dropping the senders wakes the requests that waited for this fetch.
             waiting.clear();
 
             sleep(PAUSE).await;
@@ -91,13 +85,26 @@ impl Refresh {
             return Err(SignerError::ShortLifetime(seconds));
         }
 
-        if self.configured_expiration.is_some_and(|configured| configured.as_secs() > seconds.unsigned_abs())
-        {
+        let configured = self.configured_expiration;
+        if configured.is_some_and(|configured| configured.as_secs() > seconds.unsigned_abs()) {
             tracing::warn!(
                 seconds,
                 "--service-account-max-token-expiration is longer than the external signer supports; using its limit"
             );
         }
         Ok(seconds)
+    }
+}
+
+fn log_outage(change: Option<OutageChange<'_, SignerError>>) {
+    match change {
+        Some(OutageChange::Began(error)) => tracing::warn!(
+            %error,
+            "fetching keys from --service-account-signing-endpoint failed; keeping the last ones and retrying"
+        ),
+        Some(OutageChange::Ended(after)) => {
+            tracing::info!(?after, "keys from --service-account-signing-endpoint are fetched again");
+        }
+        None => {}
     }
 }

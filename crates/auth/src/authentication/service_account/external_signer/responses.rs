@@ -22,9 +22,9 @@ const REFRESH_MAX: u64 = 365 * 24 * 60 * 60;
 pub(super) fn keys(response: &KeysResponse, max_expiration: i64) -> Result<SignerKeys, SignerError> {
     let invalid = SignerError::Keys;
     let hint = response.refresh_hint_seconds;
-    let Ok(refresh_seconds @ 1..) = u64::try_from(hint) else {
+    if hint <= 0 {
         return Err(invalid(format!("found invalid refresh hint ({hint}s)")));
-    };
+    }
     if response.keys.is_empty() {
         return Err(invalid("found no keys".to_owned()));
     }
@@ -50,7 +50,7 @@ pub(super) fn keys(response: &KeysResponse, max_expiration: i64) -> Result<Signe
         all: Arc::new(KeySet::new([published.as_slice(), excluded.as_slice()].concat())),
         published: Arc::new(KeySet::new(published)),
         excluded: KeySet::new(excluded),
-        refresh_at: Instant::now() + Duration::from_secs(refresh_seconds.min(REFRESH_MAX)),
+        refresh_at: Instant::now() + Duration::from_secs(hint.unsigned_abs().min(REFRESH_MAX)),
         max_expiration,
     })
 }
@@ -71,6 +71,7 @@ pub(super) fn key_id(header: &str) -> Result<String, SignerError> {
             )));
         }
     }
+
     let [Some(algorithm), Some(id), Some(token_type)] = HEADER_FIELDS.map(|name| header.text_field(name))
     else {
         return Err(invalid("while parsing header JSON: a field is not a string"));
@@ -115,8 +116,10 @@ mod tests {
             ("{", "invalid JSON"),
         ] {
             let found = read(header).unwrap_err();
-            assert!(found.starts_with("while validating header: ") && found.ends_with(error), "{found}");
+            assert!(found.starts_with("while validating header: "), "{found}");
+            assert!(found.ends_with(error), "{found}");
         }
+
         assert!(key_id("a.b").is_err());
     }
 
@@ -133,9 +136,12 @@ mod tests {
             data_timestamp: Some(Timestamp::default()),
             refresh_hint_seconds: i64::MAX,
         };
+
         let found = keys(&valid, 600).unwrap();
-        assert!(found.all.has("old") && found.all.has("new"));
-        assert!(found.published.has("new") && !found.published.has("old"));
+        assert!(found.all.has("old"));
+        assert!(found.all.has("new"));
+        assert!(found.published.has("new"));
+        assert!(!found.published.has("old"));
 
         for invalid in [
             KeysResponse { refresh_hint_seconds: 0, ..valid.clone() },
