@@ -1,6 +1,7 @@
 //! Attributes of an authorization check.
 
 use pintle_config::User;
+use pintle_meta::field::go_quote;
 use pintle_meta::selector::{FieldRequirement, FieldSelector, LabelRequirement, LabelSelector};
 use pintle_meta::{GroupResource, Status};
 use pintle_resources::RequestInfo;
@@ -10,28 +11,28 @@ use pintle_resources::RequestInfo;
 /// Upstream: authorizer.AttributesRecord
 #[derive(Clone, Debug)]
 pub struct Attributes<'a> {
-    /// The user.
+    /// User as whom the request acts, after any impersonation.
     pub user: &'a User,
     /// `get`, `list`, `create`, ...; for non-resource paths, the HTTP method in lower case.
     pub verb: &'a str,
     /// Whether a resource is requested. If not, only `path` is set.
     pub is_resource: bool,
-    /// URL path.
+    /// URL path, without the query.
     pub path: &'a str,
     /// API group, "" for core.
     pub group: &'a str,
-    /// Version within the group.
+    /// API version; `*` for a check that applies to all.
     pub version: &'a str,
-    /// Namespace, or "".
+    /// "" for cluster-scoped resources, and for requests to all namespaces.
     pub namespace: &'a str,
-    /// URL plural.
+    /// Plural, as in the URL.
     pub resource: &'a str,
-    /// Subresource, or "".
+    /// `status`, `log`, ...; "" for the object itself.
     pub subresource: &'a str,
-    /// Object name, or "".
+    /// Name of the object; "" for a collection.
     pub name: &'a str,
-    /// Requirements of the field selector. Empty if there is none or if it can't be parsed: a selector can only narrow a
-    /// request.
+    /// Requirements of the field selector. Empty if there is none or if it can't be parsed: a selector can
+    /// only narrow a request.
     pub field_selector: Vec<FieldRequirement>,
     /// Requirements of the label selector, as `field_selector`.
     pub label_selector: Vec<LabelRequirement>,
@@ -42,8 +43,6 @@ impl<'a> Attributes<'a> {
     ///
     /// Upstream: filters.GetAuthorizerAttributes
     pub fn of_request(user: &'a User, info: &'a RequestInfo) -> Attributes<'a> {
-        let fields = (!info.field_selector.is_empty()).then(|| FieldSelector::parse(&info.field_selector));
-        let labels = (!info.label_selector.is_empty()).then(|| LabelSelector::parse(&info.label_selector));
         Attributes {
             user,
             verb: &info.verb,
@@ -55,8 +54,8 @@ impl<'a> Attributes<'a> {
             resource: &info.resource,
             subresource: &info.subresource,
             name: &info.name,
-            field_selector: fields.and_then(Result::ok).map_or(Vec::new(), |all| all.requirements().to_vec()),
-            label_selector: labels.and_then(Result::ok).map_or(Vec::new(), |all| all.requirements().to_vec()),
+            field_selector: field_requirements(&info.field_selector),
+            label_selector: label_requirements(&info.label_selector),
         }
     }
 
@@ -100,21 +99,40 @@ impl<'a> Attributes<'a> {
     }
 
     fn denial(&self) -> String {
-        let quote = pintle_meta::field::go_quote;
-        let (user, verb) = (quote(&self.user.name), self.verb);
-        let text = if !self.is_resource {
-            format!("User {user} cannot {verb} path {}", quote(self.path))
-        } else {
-            let (resource, group) = (quote(&self.combined_resource()), quote(self.group));
-            let scope = match self.namespace {
-                "" => "at the cluster scope".to_owned(),
-                namespace => format!("in the namespace {}", quote(namespace)),
-            };
-            format!("User {user} cannot {verb} resource {resource} in API group {group} {scope}")
-        };
+        let user = go_quote(&self.user.name);
+        let text = format!("User {user} cannot {} {}", self.verb, self.target());
+
         // A client may show the message as HTML.
         text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     }
+
+    fn target(&self) -> String {
+        if !self.is_resource {
+            return format!("path {}", go_quote(self.path));
+        }
+
+        let resource = go_quote(&self.combined_resource());
+        let group = go_quote(self.group);
+        let scope = match self.namespace {
+            "" => "at the cluster scope".to_owned(),
+            namespace => format!("in the namespace {}", go_quote(namespace)),
+        };
+        format!("resource {resource} in API group {group} {scope}")
+    }
+}
+
+fn field_requirements(selector: &str) -> Vec<FieldRequirement> {
+    if selector.is_empty() {
+        return Vec::new();
+    }
+    FieldSelector::parse(selector).map(|parsed| parsed.requirements().to_vec()).unwrap_or_default()
+}
+
+fn label_requirements(selector: &str) -> Vec<LabelRequirement> {
+    if selector.is_empty() {
+        return Vec::new();
+    }
+    LabelSelector::parse(selector).map(|parsed| parsed.requirements().to_vec()).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -133,8 +151,10 @@ mod tests {
             pods.forbidden("").message,
             "pods is forbidden: User \"b&lt;ob\" cannot get resource \"pods/log\" in API group \"\" in the namespace \"a\""
         );
+
         let roles = Attributes::of_resource(&bob, "list", "rbac.authorization.k8s.io", "roles");
         assert!(roles.forbidden("why").message.ends_with("at the cluster scope: why"));
+
         let path = Attributes { is_resource: false, path: "/metrics", ..pods };
         assert!(path.forbidden("").message.ends_with("User \"b&lt;ob\" cannot get path \"/metrics\""));
     }
@@ -144,7 +164,9 @@ mod tests {
         let bob = User::default();
         let info =
             RequestInfo { field_selector: "a=b".into(), label_selector: "a in".into(), ..Default::default() };
+
         let attributes = Attributes::of_request(&bob, &info);
-        assert_eq!((attributes.field_selector.len(), attributes.label_selector.len()), (1, 0));
+        assert_eq!(attributes.field_selector.len(), 1);
+        assert_eq!(attributes.label_selector.len(), 0);
     }
 }

@@ -21,7 +21,7 @@ pub enum Decision {
 /// Decision with its reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evaluation {
-    /// The decision.
+    /// A request that no authorizer allows is rejected.
     pub decision: Decision,
     /// Reason for the client and the audit event, or "".
     pub reason: String,
@@ -32,12 +32,12 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// Allows the request.
+    /// Allows the request. `reason` is for the audit event.
     pub fn allow(reason: impl Into<String>) -> Evaluation {
         Evaluation { decision: Decision::Allow, reason: reason.into(), ..Evaluation::default() }
     }
 
-    /// Has no opinion.
+    /// Leaves the decision to the next authorizer. If none allows the request, the client gets `reason`.
     pub fn no_opinion(reason: impl Into<String>) -> Evaluation {
         Evaluation { reason: reason.into(), ..Evaluation::default() }
     }
@@ -71,7 +71,7 @@ impl Evaluation {
 /// Upstream: authorizer.RuleResolver
 #[derive(Clone, Debug, Default)]
 pub struct UserRules {
-    /// The rules.
+    /// In the order of the authorizers; they may overlap.
     pub rules: Vec<PolicyRule>,
     /// Whether there may be others, which the authorizer can't list.
     pub is_incomplete: bool,
@@ -86,7 +86,7 @@ impl UserRules {
     }
 }
 
-/// Authorizer: allows or denies requests.
+/// One entry of `--authorization-mode` or `--authorization-config`.
 ///
 /// Upstream: authorizer.Authorizer
 pub trait Authorizer: std::fmt::Debug + Send + Sync {
@@ -96,14 +96,14 @@ pub trait Authorizer: std::fmt::Debug + Send + Sync {
     /// Rules that apply to a user in a namespace.
     fn rules<'a>(&'a self, user: &'a User, namespace: &'a str) -> BoxFuture<'a, UserRules>;
 
-    /// Catches up with storage, if the authorizer uses objects of the cluster for this request. Returns whether its decision
-    /// may change.
+    /// Catches up with storage, if the authorizer uses objects of the cluster for this request. Returns
+    /// whether its decision may change.
     fn catch_up<'a>(&'a self, _: &'a Attributes<'a>) -> BoxFuture<'a, bool> {
         Box::pin(std::future::ready(false))
     }
 
-    /// Adds to a trace what the authorizer knows about the final `evaluation` of a request. Returns whether that replaces
-    /// its reason.
+    /// Adds to a trace what the authorizer knows about the final `evaluation` of a request. Returns whether
+    /// that replaces its reason.
     fn explain(&self, _: &Attributes<'_>, _evaluation: &Evaluation, _: &mut Step<'_>) -> bool {
         false
     }
@@ -127,6 +127,7 @@ impl Authorizer for AlwaysAllow {
         let resources =
             PolicyRule { verbs: all(), api_groups: all(), resources: all(), ..PolicyRule::default() };
         let paths = PolicyRule { verbs: all(), non_resource_urls: all(), ..PolicyRule::default() };
+
         Box::pin(std::future::ready(UserRules { rules: vec![resources, paths], ..UserRules::default() }))
     }
 }

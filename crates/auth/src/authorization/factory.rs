@@ -5,10 +5,11 @@ use pintle_config::{AuthorizationMode, EgressSelector, Sources};
 use pintle_transport::KubeconfigError;
 use std::sync::Arc;
 
-/// Creates authorizers, again after each change of the configuration. Those with a state, such as RBAC, are created once.
+/// Creates authorizers, again after each change of the configuration. Those with a state, such as RBAC, are
+/// created once.
 #[derive(Debug)]
 pub struct AuthorizerFactory {
-    lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+    stateful: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
     egress: EgressSelector,
     sources: Sources,
 }
@@ -25,13 +26,13 @@ pub enum AuthorizerError {
 }
 
 impl AuthorizerFactory {
-    /// Factory with the authorizers that last as long as the server.
+    /// The `stateful` authorizers last as long as the server.
     pub fn new(
-        lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+        stateful: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
         egress: EgressSelector,
         sources: Sources,
     ) -> AuthorizerFactory {
-        AuthorizerFactory { lasting, egress, sources }
+        AuthorizerFactory { stateful, egress, sources }
     }
 
     /// Authorizers of a configuration, in order.
@@ -55,10 +56,10 @@ impl AuthorizerFactory {
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysAllow) => Ok(Arc::new(AlwaysAllow)),
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysDeny) => Ok(Arc::new(AlwaysDeny)),
             ConfiguredAuthorizer::BuiltIn(mode) => {
-                let lasting = self.lasting.iter().find(|(lasting, _)| lasting == mode);
-                lasting
-                    .map(|(_, authorizer)| Arc::clone(authorizer))
-                    .ok_or(AuthorizerError::NotEnabled(mode.name()))
+                match self.stateful.iter().find(|(known, _)| known == mode) {
+                    Some((_, authorizer)) => Ok(Arc::clone(authorizer)),
+                    None => Err(AuthorizerError::NotEnabled(mode.name())),
+                }
             }
         }
     }

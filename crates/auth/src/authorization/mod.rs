@@ -1,11 +1,11 @@
 //! Authorization: runs after authentication, before the request reads any object.
 //!
-//! The first authorizer in the list that allows or denies a request decides. If none has an opinion, the request is
-//! denied. Members of `system:masters` are allowed before the authorizers run.
+//! The first authorizer in the list that allows or denies a request decides. If none has an opinion, the
+//! request is denied. Members of `system:masters` are allowed before the authorizers run.
 //!
-//! Authorizers that use objects of the cluster read the watch cache, which may be behind. They may allow a request by that
-//! state, as in kube-apiserver, but a request is only rejected by current state: the authorizers first catch
-//! up with storage, and decide again.
+//! Authorizers that use objects of the cluster read the watch cache, which may be behind. They may allow a
+//! request by that state, as in kube-apiserver, but a request is only rejected by current state: the
+//! authorizers first catch up with storage, and decide again.
 
 mod abac;
 mod attributes;
@@ -48,7 +48,7 @@ const REASON: &str = "authorization.k8s.io/reason";
 pub struct Authorization(RwLock<Arc<Vec<Arc<dyn Authorizer>>>>);
 
 impl Authorization {
-    /// Asks these authorizers, in order.
+    /// The first of `authorizers` that has an opinion decides.
     pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Authorization {
         Authorization(RwLock::new(Arc::new(authorizers)))
     }
@@ -63,38 +63,45 @@ impl Authorization {
         if attributes.user.is_in(MASTERS) {
             return Evaluation::allow("");
         }
+
         let authorizers = Arc::clone(&self.0.read());
-        let first = ask(&authorizers, attributes, |_| true).await;
+        let first = ask(&authorizers, attributes).await;
         // Anonymous users must not cause reads of storage.
         if first.decision != Decision::NoOpinion || attributes.user.name == ANONYMOUS {
             return first;
         }
-        let mut is_behind = Vec::with_capacity(authorizers.len());
+
+        let mut updated = Vec::with_capacity(authorizers.len());
         for authorizer in authorizers.iter() {
-            is_behind.push(authorizer.catch_up(attributes).await);
+            let may_differ = authorizer.catch_up(attributes).await;
+            if may_differ {
+                updated.push(Arc::clone(authorizer));
+            }
         }
-        if !is_behind.contains(&true) {
+        if updated.is_empty() {
             return first;
         }
-        let second = ask(&authorizers, attributes, |at| is_behind[at]).await;
+
+        let second = ask(&updated, attributes).await;
         if second.decision == Decision::NoOpinion { first } else { second }
     }
 
-    /// Whether an action is allowed by what the authorizers know now. Unlike [`evaluate`](Self::evaluate), a denial
-    /// causes no read of storage, so a right that was just granted may be missed.
+    /// Whether an action is allowed by what the authorizers know now. Unlike [`evaluate`](Self::evaluate), a
+    /// denial causes no read of storage, so a right that was just granted may be missed.
     pub async fn allows_now(&self, attributes: &Attributes<'_>) -> bool {
         if attributes.user.is_in(MASTERS) {
             return true;
         }
 
         let authorizers = Arc::clone(&self.0.read());
-        ask(&authorizers, attributes, |_| true).await.decision == Decision::Allow
+        ask(&authorizers, attributes).await.decision == Decision::Allow
     }
 
     /// Rules of all authorizers that apply to a user in a namespace.
     pub async fn rules(&self, user: &User, namespace: &str) -> UserRules {
         let mut all = UserRules::default();
         let authorizers = Arc::clone(&self.0.read());
+
         for authorizer in authorizers.iter() {
             let UserRules { rules, is_incomplete, errors } = authorizer.rules(user, namespace).await;
             all.rules.extend(rules);
@@ -145,23 +152,28 @@ impl Authorization {
     }
 }
 
-/// Asks the authorizers at the positions `includes`.
-async fn ask(
-    authorizers: &[Arc<dyn Authorizer>],
-    attributes: &Attributes<'_>,
-    includes: impl Fn(usize) -> bool,
-) -> Evaluation {
-    let (mut reasons, mut errors, mut is_loading) = (Vec::new(), Vec::new(), false);
-    for (_, authorizer) in authorizers.iter().enumerate().filter(|(at, _)| includes(*at)) {
+/// The first opinion of an authorizer, or else the reasons and errors of all.
+async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -> Evaluation {
+    let mut reasons = Vec::new();
+    let mut errors = Vec::new();
+    let mut is_loading = false;
+
+    for authorizer in authorizers {
         let evaluation = authorizer.authorize(attributes).await;
         if evaluation.decision != Decision::NoOpinion {
             return evaluation;
         }
-        reasons.extend(Some(evaluation.reason).filter(|reason| !reason.is_empty()));
+
+        if !evaluation.reason.is_empty() {
+            reasons.push(evaluation.reason);
+        }
+        if let Some(error) = evaluation.error {
+            errors.push(error);
+        }
         is_loading |= evaluation.is_loading;
-        errors.extend(evaluation.error);
     }
-    let error = (!errors.is_empty()).then(|| pintle_meta::field::aggregate(errors));
+
+    let error = if errors.is_empty() { None } else { Some(pintle_meta::field::aggregate(errors)) };
     Evaluation { decision: Decision::NoOpinion, reason: reasons.join("\n"), error, is_loading }
 }
 
@@ -169,9 +181,9 @@ async fn ask(
 #[derive(Debug)]
 #[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Authorized {
-    /// The request.
+    /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
-    /// User who sent the request.
+    /// User as whom the request acts, after any impersonation.
     pub user: User,
     _proof: (),
 }
@@ -185,17 +197,19 @@ pub enum Unauthorized {
     Error(String),
 }
 
-/// Authorizes a request.
+/// Asks the authorizers about a request. Records their decision in its metrics, trace and audit event.
 ///
 /// # Errors
 /// [`Unauthorized`].
 pub async fn authorize(authorization: &Authorization, request: Acting) -> Result<Authorized, Unauthorized> {
     let Acting { received, user, .. } = request;
     let attributes = Attributes::of_request(&user, &received.info);
+
     let begun = Instant::now();
     let evaluation = authorization.evaluate(&attributes).await;
-    record_authorization(result(&evaluation), begun.elapsed());
+    record_authorization(metric_result(&evaluation), begun.elapsed());
     authorization.trace(received.stages.tracer(), &attributes, &evaluation);
+
     match evaluation {
         Evaluation { decision: Decision::Allow, reason, .. } => {
             received.annotations.add(DECISION, || "allow");
@@ -219,8 +233,7 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     }
 }
 
-/// Result of an evaluation, for metrics.
-fn result(evaluation: &Evaluation) -> AuthorizationResult {
+fn metric_result(evaluation: &Evaluation) -> AuthorizationResult {
     match evaluation {
         Evaluation { decision: Decision::Allow, .. } => AuthorizationResult::Allowed,
         Evaluation { error: Some(_), .. } => AuthorizationResult::Error,

@@ -1,3 +1,5 @@
+//! How the decisions of several authorizers are combined.
+
 use super::*;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -37,16 +39,18 @@ fn user(name: &str, group: &str) -> User {
 
 #[tokio::test]
 async fn first_opinion_decides() {
-    let (alice, allow, deny) = (
-        user("alice", "dev"),
-        Evaluation::allow("a"),
-        Evaluation { decision: Decision::Deny, ..Evaluation::default() },
-    );
-    let (failed, unsure) = (Evaluation::failed("e"), Evaluation::no_opinion("r"));
+    let alice = user("alice", "dev");
+    let allow = Evaluation::allow("a");
+    let deny = Evaluation { decision: Decision::Deny, ..Evaluation::default() };
+    let failed = Evaluation::failed("e");
+    let unsure = Evaluation::no_opinion("r");
+
     assert_eq!(evaluate(&alice, &[once(&unsure), once(&allow), once(&deny)]).await, allow);
     assert_eq!(evaluate(&alice, &[once(&failed), once(&deny), once(&allow)]).await, deny);
+
     let neither = evaluate(&alice, &[once(&failed), once(&unsure), once(&unsure)]).await;
     assert_eq!(neither, Evaluation { reason: "r\nr".to_owned(), ..failed });
+
     assert_eq!(evaluate(&user("root", MASTERS), &[once(&deny)]).await.decision, Decision::Allow);
 }
 
@@ -63,17 +67,21 @@ async fn check_of_what_is_known_now_does_not_catch_up() {
 
 #[tokio::test]
 async fn requests_are_rejected_by_current_state_only() {
-    let (unsure, allow) = (Evaluation::no_opinion(""), Evaluation::allow("now"));
+    let unsure = Evaluation::no_opinion("");
+    let allow = Evaluation::allow("now");
     let planned: [&[Evaluation]; 2] = [&[unsure.clone(), allow.clone()], once(&unsure)];
+
     assert_eq!(evaluate(&user("alice", "dev"), &planned).await, allow);
     assert_eq!(evaluate(&user(ANONYMOUS, "dev"), &planned).await.decision, Decision::NoOpinion);
 }
 
 #[tokio::test]
 async fn authorizers_can_be_replaced() {
-    let (alice, authorization) = (user("alice", "dev"), Authorization::new(vec![Arc::new(AlwaysDeny)]));
+    let alice = user("alice", "dev");
+    let authorization = Authorization::new(vec![Arc::new(AlwaysDeny)]);
     let attributes = Attributes::of_resource(&alice, "get", "", "pods");
     assert_eq!(authorization.evaluate(&attributes).await.reason, "Everything is forbidden.");
+
     authorization.replace(vec![Arc::new(AlwaysAllow)]);
     assert_eq!(authorization.evaluate(&attributes).await.decision, Decision::Allow);
 }

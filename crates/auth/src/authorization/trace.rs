@@ -25,7 +25,9 @@ impl Authorization {
         }
 
         let authorizers = Arc::clone(&self.0.read());
-        if authorizers.iter().any(|authorizer| authorizer.explain(attributes, evaluation, &mut step)) {
+        let is_explained =
+            authorizers.iter().any(|authorizer| authorizer.explain(attributes, evaluation, &mut step));
+        if is_explained {
             return;
         }
 

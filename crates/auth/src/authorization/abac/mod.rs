@@ -1,4 +1,5 @@
-//! `--authorization-mode=ABAC`: attribute-based access control with the policies of a file. The file is read once, at start.
+//! `--authorization-mode=ABAC`: attribute-based access control with the policies of a file. The file is read
+//! once, at start.
 //!
 //! Upstream: abac.PolicyList
 

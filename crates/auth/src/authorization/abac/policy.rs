@@ -8,14 +8,14 @@ use pintle_resources::path_matches;
 /// Matches every value.
 const ALL: &str = "*";
 /// Verbs that a policy with `readonly` allows.
-const READ: [&str; 3] = ["get", "list", "watch"];
+const READ_VERBS: [&str; 3] = ["get", "list", "watch"];
 
 /// Policy of version v1beta1. All fields are texts, "" if not set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Policy {
     /// User name. If both this and `group` are set, both must match.
     pub(super) user: Str,
-    /// Group of the user.
+    /// One of the user's groups, or "" for any.
     pub(super) group: Str,
     /// Allows only reads.
     pub(super) readonly: bool,
@@ -29,14 +29,20 @@ pub(super) struct Policy {
     pub(super) non_resource_path: Str,
 }
 
+/// Field with a value of another type.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FieldTypeError {
+    #[error("{0} must be a string")]
+    NotString(&'static str),
+    #[error("{0} must be true or false")]
+    NotBool(&'static str),
+}
+
 impl Policy {
     /// Reads the fields of version v1beta1.
     ///
     /// Upstream: v1beta1.Convert_v1beta1_Policy_To_abac_Policy
-    ///
-    /// # Errors
-    /// The name of a field with another type.
-    pub(super) fn v1beta1(spec: &Value) -> Result<Policy, String> {
+    pub(super) fn v1beta1(spec: &Value) -> Result<Policy, FieldTypeError> {
         let policy = Policy {
             user: text(spec, "user")?,
             group: text(spec, "group")?,
@@ -46,21 +52,24 @@ impl Policy {
             namespace: text(spec, "namespace")?,
             non_resource_path: text(spec, "nonResourcePath")?,
         };
-        Ok(if policy.user == ALL || policy.group == ALL { policy.of_all_users() } else { policy })
+
+        let is_for_all = policy.user == ALL || policy.group == ALL;
+        Ok(if is_for_all { policy.of_all_users() } else { policy })
     }
 
     /// Reads the fields of version v0, in which a missing field matches everything.
     ///
     /// Upstream: v0.Convert_v0_Policy_To_abac_Policy
-    ///
-    /// # Errors
-    /// The name of a field with another type.
-    pub(super) fn v0(policy: &Value) -> Result<Policy, String> {
+    pub(super) fn v0(policy: &Value) -> Result<Policy, FieldTypeError> {
+        let user = text(policy, "user")?;
+        let group = text(policy, "group")?;
+        let resource = text(policy, "resource")?;
+        let namespace = text(policy, "namespace")?;
+
         let or_all = |text: Str| if text.is_empty() { Str::from(ALL) } else { text };
-        let (user, group) = (text(policy, "user")?, text(policy, "group")?);
-        let (resource, namespace) = (text(policy, "resource")?, text(policy, "namespace")?);
         let has_paths = resource.is_empty() && namespace.is_empty();
         let is_for_all = (user.is_empty() && group.is_empty()) || user == ALL || group == ALL;
+
         let policy = Policy {
             user,
             group,
@@ -82,24 +91,32 @@ impl Policy {
     ///
     /// Upstream: abac.matches
     pub(super) fn allows(&self, request: &Attributes<'_>) -> bool {
-        let matches = |own: &str, other: &str| own == ALL || own == other;
-        self.is_for(request.user)
-            && (!self.readonly || READ.contains(&request.verb))
-            && if request.is_resource {
-                matches(&self.namespace, request.namespace)
-                    && matches(&self.resource, request.resource)
-                    && matches(&self.api_group, request.group)
-            } else {
-                path_matches(&self.non_resource_path, request.path)
-            }
+        if !self.is_for(request.user) {
+            return false;
+        }
+        if self.readonly && !READ_VERBS.contains(&request.verb) {
+            return false;
+        }
+        if !request.is_resource {
+            return path_matches(&self.non_resource_path, request.path);
+        }
+
+        let matches = |allowed: &str, requested: &str| allowed == ALL || allowed == requested;
+        matches(&self.namespace, request.namespace)
+            && matches(&self.resource, request.resource)
+            && matches(&self.api_group, request.group)
     }
 
+    /// A policy without a user and a group is for nobody.
+    ///
     /// Upstream: abac.subjectMatches
     fn is_for(&self, user: &User) -> bool {
-        let is_limited = !self.user.is_empty() || !self.group.is_empty();
-        is_limited
-            && (self.user.is_empty() || self.user == user.name)
-            && (self.group.is_empty() || user.is_in(&self.group))
+        if self.user.is_empty() && self.group.is_empty() {
+            return false;
+        }
+
+        let matches_user = self.user.is_empty() || self.user == user.name;
+        matches_user && (self.group.is_empty() || user.is_in(&self.group))
     }
 
     /// Rules for a user in a namespace: for resources, and for paths.
@@ -109,31 +126,38 @@ impl Policy {
         if !self.is_for(user) || (self.namespace != ALL && self.namespace != namespace) {
             return Vec::new();
         }
-        let verbs: &[&str] = if self.readonly { &READ } else { &[ALL] };
-        let rule =
+
+        let verbs: &[&str] = if self.readonly { &READ_VERBS } else { &[ALL] };
+        let with_verbs =
             || PolicyRule { verbs: verbs.iter().copied().map(Str::from).collect(), ..PolicyRule::default() };
-        let resources = (!self.resource.is_empty()).then(|| PolicyRule {
-            api_groups: vec![self.api_group.clone()],
-            resources: vec![self.resource.clone()],
-            ..rule()
-        });
-        let paths = (!self.non_resource_path.is_empty())
-            .then(|| PolicyRule { non_resource_urls: vec![self.non_resource_path.clone()], ..rule() });
-        resources.into_iter().chain(paths).collect()
+
+        let mut rules = Vec::new();
+        if !self.resource.is_empty() {
+            rules.push(PolicyRule {
+                api_groups: vec![self.api_group.clone()],
+                resources: vec![self.resource.clone()],
+                ..with_verbs()
+            });
+        }
+        if !self.non_resource_path.is_empty() {
+            rules
+                .push(PolicyRule { non_resource_urls: vec![self.non_resource_path.clone()], ..with_verbs() });
+        }
+        rules
     }
 }
 
-fn text(policy: &Value, field: &str) -> Result<Str, String> {
-    match policy.get(field) {
-        None | Some(Value::Null) => Ok(Str::new()),
-        Some(value) => value.as_str().map(Str::from).ok_or_else(|| format!("{field} must be a string")),
+fn text(policy: &Value, field: &'static str) -> Result<Str, FieldTypeError> {
+    match &policy[field] {
+        Value::Null => Ok(Str::new()),
+        value => value.as_str().map(Str::from).ok_or(FieldTypeError::NotString(field)),
     }
 }
 
-fn flag(policy: &Value, field: &str) -> Result<bool, String> {
-    match policy.get(field) {
-        None | Some(Value::Null) => Ok(false),
-        Some(value) => value.as_bool().ok_or_else(|| format!("{field} must be true or false")),
+fn flag(policy: &Value, field: &'static str) -> Result<bool, FieldTypeError> {
+    match &policy[field] {
+        Value::Null => Ok(false),
+        value => value.as_bool().ok_or(FieldTypeError::NotBool(field)),
     }
 }
 
@@ -154,6 +178,7 @@ mod tests {
     #[test]
     fn user_and_group_must_both_match() {
         let alice = user("alice", &["dev", AUTHENTICATED]);
+
         for (subject, is_for) in [
             (r#""user":"alice""#, true),
             (r#""user":"bob""#, false),
@@ -168,6 +193,7 @@ mod tests {
         ] {
             assert_eq!(v1beta1(&format!("{{{subject}}}")).is_for(&alice), is_for, "{subject}");
         }
+
         // `*` does not include anonymous users.
         assert!(!v1beta1(r#"{"user":"*"}"#).is_for(&user("system:anonymous", &["system:unauthenticated"])));
     }
@@ -180,9 +206,14 @@ mod tests {
             let resource = Attributes::of_resource(&alice, verb, group, resource);
             policy.allows(&Attributes { namespace, subresource, ..resource })
         };
-        assert!(request("get", "", "pods", "a", "") && request("get", "", "pods", "a", "log"));
-        assert!(!request("create", "", "pods", "a", "") && !request("get", "apps", "pods", "a", ""));
-        assert!(!request("get", "", "pods", "", "") && !request("get", "", "secrets", "a", ""));
+
+        assert!(request("get", "", "pods", "a", ""));
+        assert!(request("get", "", "pods", "a", "log"));
+        assert!(!request("create", "", "pods", "a", ""));
+        assert!(!request("get", "apps", "pods", "a", ""));
+        assert!(!request("get", "", "pods", "", ""));
+        assert!(!request("get", "", "secrets", "a", ""));
+
         let path =
             Attributes { is_resource: false, path: "/", ..Attributes::of_resource(&alice, "get", "", "") };
         assert!(!policy.allows(&path));
@@ -191,6 +222,7 @@ mod tests {
     #[test]
     fn paths_are_exact_or_prefixes() {
         let alice = user("alice", &[]);
+
         for (own, path, is_allowed) in [
             ("/metrics", "/metrics", true),
             ("/metrics", "/metrics/slis", false),
@@ -202,6 +234,7 @@ mod tests {
             let request =
                 Attributes { is_resource: false, path, ..Attributes::of_resource(&alice, "post", "", "") };
             assert_eq!(policy.allows(&request), is_allowed, "{own} {path}");
+
             let pods = Attributes::of_resource(&alice, "get", "", "pods");
             assert!(!policy.allows(&pods), "{own}");
         }
@@ -218,8 +251,10 @@ mod tests {
             non_resource_path: ALL.into(),
             ..Policy::default()
         };
+
         assert_eq!(read("{}"), all);
         assert_eq!(read(r#"{"user":"*","group":"dev"}"#), all);
+
         let pods = read(r#"{"user":"bob","resource":"pods","readonly":true}"#);
         let expected = Policy {
             user: "bob".into(),
@@ -237,8 +272,12 @@ mod tests {
         let alice = user("alice", &[]);
         let policy =
             v1beta1(r#"{"user":"alice","namespace":"a","resource":"pods","apiGroup":"*","readonly":true}"#);
+
         let rules = policy.rules(&alice, "a");
-        assert_eq!((rules.len(), &rules[0].verbs[..]), (1, &READ.map(Str::from)[..]));
-        assert!(policy.rules(&alice, "b").is_empty() && policy.rules(&user("bob", &[]), "a").is_empty());
+        assert_eq!(rules.len(), 1);
+        assert_eq!(rules[0].verbs, READ_VERBS.map(Str::from));
+
+        assert!(policy.rules(&alice, "b").is_empty());
+        assert!(policy.rules(&user("bob", &[]), "a").is_empty());
     }
 }

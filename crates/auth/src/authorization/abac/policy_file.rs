@@ -1,11 +1,14 @@
 //! Policy file: one JSON object per line. Empty lines and lines that begin with `#` are ignored.
 
-use super::Policy;
+use super::policy::{FieldTypeError, Policy};
 use pintle_config::{after_json_object, unknown_fields, warn_ignored};
+use pintle_meta::Value;
 use pintle_schema::{decode, yaml};
 use std::path::{Path, PathBuf};
 
-/// Maximum length of a line, in bytes. Upstream: bufio.MaxScanTokenSize
+/// Maximum length of a line, in bytes.
+///
+/// Upstream: bufio.MaxScanTokenSize
 const LINE_MAX: usize = 64 * 1024;
 
 const V0: &str = "abac.authorization.kubernetes.io/v0";
@@ -21,15 +24,15 @@ pub enum PolicyFileError {
     /// The file can't be read.
     #[error("error reading policy file {}: {error}", path.display())]
     Unreadable {
-        /// Path of the file.
+        /// Value of `--authorization-policy-file`.
         path: PathBuf,
-        /// Why.
+        /// Error of the operating system.
         error: std::io::Error,
     },
     /// A line is invalid.
     #[error("error reading policy file {}, line {line}: {problem}", path.display())]
     Line {
-        /// Path of the file.
+        /// Value of `--authorization-policy-file`.
         path: PathBuf,
         /// Number of the line; the first one is 1.
         line: usize,
@@ -38,24 +41,48 @@ pub enum PolicyFileError {
     },
 }
 
+/// First line of a file that is no valid policy.
+#[derive(Debug)]
+struct InvalidLine {
+    number: usize,
+    problem: Problem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error("the line is longer than {LINE_MAX} bytes")]
+    TooLong,
+    #[error("{0}")]
+    Syntax(String),
+    #[error("a policy must be a JSON object")]
+    NotObject,
+    #[error("more fields follow the end of the JSON object")]
+    TrailingFields,
+    #[error("no kind \"{kind}\" is registered for version \"{version}\"")]
+    UnknownKind { kind: String, version: String },
+    #[error(transparent)]
+    Field(#[from] FieldTypeError),
+}
+
 /// Upstream: abac.NewFromFile
 pub(super) fn load(path: &Path) -> Result<Vec<Policy>, PolicyFileError> {
     let read = std::fs::read(path);
     let text = read.map_err(|error| PolicyFileError::Unreadable { path: path.to_owned(), error })?;
 
     let mut warnings = Vec::new();
-    let policies = read_lines(&text, &mut warnings).map_err(|(line, problem)| PolicyFileError::Line {
+    let policies = read_lines(&text, &mut warnings).map_err(|invalid| PolicyFileError::Line {
         path: path.to_owned(),
-        line,
-        problem,
+        line: invalid.number,
+        problem: invalid.problem.to_string(),
     })?;
+
     for warning in warnings {
         warn_ignored(path, &warning);
     }
     Ok(policies)
 }
 
-fn read_lines(text: &[u8], warnings: &mut Vec<String>) -> Result<Vec<Policy>, (usize, String)> {
+fn read_lines(text: &[u8], warnings: &mut Vec<String>) -> Result<Vec<Policy>, InvalidLine> {
     let mut policies = Vec::new();
     for (number, line) in (1..).zip(lines(text)) {
         if line.is_empty() || line.starts_with(b"#") {
@@ -64,7 +91,9 @@ fn read_lines(text: &[u8], warnings: &mut Vec<String>) -> Result<Vec<Policy>, (u
             }
             continue;
         }
-        let (policy, ignored) = read(line).map_err(|problem| (number, problem))?;
+
+        let mut ignored = Vec::new();
+        let policy = read_line(line, &mut ignored).map_err(|problem| InvalidLine { number, problem })?;
         policies.push(policy);
         warnings.extend(ignored.iter().map(|what| format!("line {number}: {what}")));
     }
@@ -78,16 +107,7 @@ fn lines(text: &[u8]) -> Vec<&[u8]> {
 
     let mut lines = Vec::new();
     for line in text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii) {
-        let is_one_line = if !line.contains(&b'\r') {
-            true
-        } else if line.starts_with(b"#") {
-            // In a file that works with kube-apiserver, no part of a comment may begin to allow something.
-            !has_only_cr
-        } else {
-            // Within one policy, CR is white space.
-            yaml::first_document(line).is_ok_and(|first| first.warning.is_none())
-        };
-        if is_one_line {
+        if is_one_line(line, has_only_cr) {
             lines.push(line);
         } else {
             lines.extend(line.split(|byte| *byte == b'\r').map(<[u8]>::trim_ascii));
@@ -96,49 +116,67 @@ fn lines(text: &[u8]) -> Vec<&[u8]> {
     lines
 }
 
-/// The policy of a line, and what it ignores of the line.
-fn read(line: &[u8]) -> Result<(Policy, Vec<String>), String> {
-    if line.len() > LINE_MAX {
-        return Err(format!("the line is longer than {LINE_MAX} bytes"));
-    }
-    let first = yaml::first_document(line).map_err(|error| error.to_string())?;
-    let document = first.parsed.value;
-    if document.as_map().is_none() {
-        return Err("a policy must be a JSON object".to_owned());
+/// Whether the text between two LF has no CR that ends a line.
+fn is_one_line(text: &[u8], file_has_only_cr: bool) -> bool {
+    if !text.contains(&b'\r') {
+        return true;
     }
 
-    let mut ignored = first.parsed.duplicates;
+    // In a file that works with kube-apiserver, no part of a comment may begin to allow something.
+    if text.starts_with(b"#") {
+        return !file_has_only_cr;
+    }
+
+    // Within one policy, CR is white space.
+    yaml::first_document(text).is_ok_and(|first| first.warning.is_none())
+}
+
+/// Reads the policy of a line. Adds the parts that have no effect to `ignored`.
+fn read_line(line: &[u8], ignored: &mut Vec<String>) -> Result<Policy, Problem> {
+    if line.len() > LINE_MAX {
+        return Err(Problem::TooLong);
+    }
+
+    let first = yaml::first_document(line).map_err(|error| Problem::Syntax(error.to_string()))?;
+    let document = first.parsed.value;
+    if document.as_map().is_none() {
+        return Err(Problem::NotObject);
+    }
+
+    ignored.extend(first.parsed.duplicates);
     if first.warning.is_some() {
         // Without a further policy, less is allowed. Without further fields, such as `readonly`, more.
-        let rest = after_json_object(line);
-        if rest.iter().take_while(|byte| **byte != b'{').any(|byte| *byte == b':') {
-            return Err("more fields follow the end of the JSON object".to_owned());
+        let mut before_next_policy = after_json_object(line).iter().take_while(|byte| **byte != b'{');
+        if before_next_policy.any(|byte| *byte == b':') {
+            return Err(Problem::TrailingFields);
         }
         ignored.push("text after the first policy of the line".to_owned());
     }
 
-    let types = decode::type_meta_of(&document).map_err(|error| error.to_string())?;
-    let policy = match (types.api_version.as_str(), types.kind.as_str()) {
+    read_policy(&document, ignored)
+}
+
+fn read_policy(document: &Value, ignored: &mut Vec<String>) -> Result<Policy, Problem> {
+    let types = decode::type_meta_of(document).map_err(|error| Problem::Syntax(error.to_string()))?;
+
+    match (types.api_version.as_str(), types.kind.as_str()) {
         (V1BETA1, "Policy") => {
             let spec = &document["spec"];
             if spec.as_map().is_none() {
                 ignored.push("a policy without an object in spec".to_owned());
             }
-            ignored.extend(unknown_fields(&document, "", &V1BETA1_FIELDS));
+            ignored.extend(unknown_fields(document, "", &V1BETA1_FIELDS));
             ignored.extend(unknown_fields(spec, "spec.", &SPEC_FIELDS));
-            Policy::v1beta1(spec)?
+            Ok(Policy::v1beta1(spec)?)
         }
         (V0, "Policy") | ("", "" | "Policy") => {
-            let unknown = unknown_fields(&document, "", &V0_FIELDS).into_iter();
-            ignored.extend(
-                unknown
-                    .map(|field| format!("{field} of version v0, where a missing field matches everything")),
-            );
-            Policy::v0(&document)?
+            for field in unknown_fields(document, "", &V0_FIELDS) {
+                ignored.push(format!("{field} of version v0, where a missing field matches everything"));
+            }
+            Ok(Policy::v0(document)?)
         }
-        (version, kind) => return Err(format!("no kind \"{kind}\" is registered for version \"{version}\"")),
-    };
-    Ok((policy, ignored))
+        (version, kind) => Err(Problem::UnknownKind { kind: kind.to_owned(), version: version.to_owned() }),
+    }
 }
 
 #[cfg(test)]
@@ -152,9 +190,11 @@ mod tests {
              {{\"apiVersion\":\"{V0}\",\"kind\":\"Policy\",\"user\":\"c\"}}"
         );
         let policies = read_lines(text.as_bytes(), &mut Vec::new()).unwrap();
+
         let users: Vec<&str> = policies.iter().map(|policy| policy.user.as_str()).collect();
         assert_eq!(users, ["a", "b", "c"]);
-        assert_eq!((policies[0].resource.as_str(), policies[1].resource.as_str()), ("", "*"));
+        assert_eq!(policies[0].resource.as_str(), "");
+        assert_eq!(policies[1].resource.as_str(), "*");
     }
 
     #[test]
@@ -166,14 +206,17 @@ mod tests {
         ] {
             let mut warnings = Vec::new();
             let policies = read_lines(text.as_bytes(), &mut warnings).unwrap();
+
             let users: Vec<&str> = policies.iter().map(|policy| policy.user.as_str()).collect();
-            assert_eq!((users, warnings), (vec!["a", "b"], Vec::new()), "{text:?}");
+            assert_eq!(users, ["a", "b"], "{text:?}");
+            assert_eq!(warnings, [""; 0], "{text:?}");
         }
     }
 
     #[test]
     fn ignored_parts_of_a_line_are_named() {
         let head = format!(r#""apiVersion":"{V1BETA1}","kind":"Policy""#);
+
         for (line, warning) in [
             (
                 format!(r#"{{{head},"spec":{{"user":"a","readOnly":true}}}}"#),
@@ -195,7 +238,8 @@ mod tests {
     #[test]
     fn version_and_kind_are_found_in_any_case() {
         let line = format!(r#"{{"APIVersion":"{V1BETA1}","Kind":"Policy","spec":{{"user":"a"}}}}"#);
-        assert_eq!(read(line.as_bytes()).unwrap().0, Policy { user: "a".into(), ..Policy::default() });
+        let policy = read_line(line.as_bytes(), &mut Vec::new()).unwrap();
+        assert_eq!(policy, Policy { user: "a".into(), ..Policy::default() });
     }
 
     #[test]
@@ -215,9 +259,11 @@ mod tests {
             ),
             (format!("{{\"user\":\"{}\"}}", "a".repeat(LINE_MAX)), "the line is longer than 65536 bytes"),
         ] {
-            let read = read_lines(format!("{{}}\n{line}\n").as_bytes(), &mut Vec::new());
-            assert_eq!(read, Err((2, problem.to_owned())), "{problem}");
+            let invalid = read_lines(format!("{{}}\n{line}\n").as_bytes(), &mut Vec::new()).unwrap_err();
+            assert_eq!(invalid.number, 2, "{problem}");
+            assert_eq!(invalid.problem.to_string(), problem);
         }
-        assert!(matches!(read_lines(b"{", &mut Vec::new()), Err((1, _))));
+
+        assert_eq!(read_lines(b"{", &mut Vec::new()).unwrap_err().number, 1);
     }
 }

@@ -1,8 +1,9 @@
 //! The file of `--authorization-config`, which is read again when it changes.
 
-use super::{ConfiguredAuthorizer, read};
+use super::{ConfigurationError, ConfiguredAuthorizer, read};
 use crate::authorization::{Authorizer, AuthorizerFactory};
 use pintle_config::{AuthorizationMode, check_single_document};
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,6 +13,12 @@ use std::sync::Arc;
 pub struct AuthorizationFileError {
     path: PathBuf,
     reason: String,
+}
+
+impl AuthorizationFileError {
+    fn new(path: &Path, reason: impl Display) -> AuthorizationFileError {
+        AuthorizationFileError { path: path.to_owned(), reason: reason.to_string() }
+    }
 }
 
 /// File with an AuthorizationConfiguration.
@@ -32,21 +39,22 @@ impl AuthorizationFile {
     /// # Errors
     /// [`AuthorizationFileError`].
     pub fn load(path: &Path) -> Result<AuthorizationFile, AuthorizationFileError> {
-        let failed = |reason| AuthorizationFileError { path: path.to_owned(), reason };
-        let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
-        check_single_document(path, &text).map_err(failed)?;
-        let configured = read(&text, &[]).map_err(failed)?;
-        let built_in = configured.iter().map(ConfiguredAuthorizer::mode);
-        let required = built_in.filter(|mode| *mode != AuthorizationMode::Webhook).collect();
+        let text = std::fs::read(path).map_err(|error| AuthorizationFileError::new(path, error))?;
+        let configured =
+            read_file(path, &text, &[]).map_err(|error| AuthorizationFileError::new(path, error))?;
+
+        let modes = configured.iter().map(ConfiguredAuthorizer::mode);
+        let required = modes.filter(|mode| *mode != AuthorizationMode::Webhook).collect();
         Ok(AuthorizationFile { path: path.to_owned(), text, configured, required })
     }
 
-    /// The configuration that is used.
+    /// The last configuration that was valid.
     pub fn configured(&self) -> &[ConfiguredAuthorizer] {
         &self.configured
     }
 
-    /// Reads the file again. New authorizers if the configuration has changed. Each invalid text is one error.
+    /// Reads the file again. New authorizers if the configuration has changed. Each invalid text is one
+    /// error.
     ///
     /// Upstream: authorizer.reloadableAuthorizerResolver.checkFile
     ///
@@ -56,20 +64,33 @@ impl AuthorizationFile {
         &mut self,
         factory: &AuthorizerFactory,
     ) -> Result<Option<Vec<Arc<dyn Authorizer>>>, AuthorizationFileError> {
-        let failed = |path: &Path, reason| AuthorizationFileError { path: path.to_owned(), reason };
-        let text = std::fs::read(&self.path).map_err(|error| failed(&self.path, error.to_string()))?;
+        let text = std::fs::read(&self.path).map_err(|error| self.error(error))?;
         if text == self.text {
             return Ok(None);
         }
-        let configured = check_single_document(&self.path, &text).and_then(|()| read(&text, &self.required));
         self.text = text;
-        let configured = configured.map_err(|reason| failed(&self.path, reason))?;
+
+        let configured =
+            read_file(&self.path, &self.text, &self.required).map_err(|error| self.error(error))?;
         if configured == self.configured {
             return Ok(None);
         }
-        let authorizers = factory.authorizers(&configured);
-        let authorizers = authorizers.map_err(|error| failed(&self.path, error.to_string()))?;
+
+        let authorizers = factory.authorizers(&configured).map_err(|error| self.error(error))?;
         self.configured = configured;
         Ok(Some(authorizers))
     }
+
+    fn error(&self, reason: impl Display) -> AuthorizationFileError {
+        AuthorizationFileError::new(&self.path, reason)
+    }
+}
+
+fn read_file(
+    path: &Path,
+    text: &[u8],
+    required: &[AuthorizationMode],
+) -> Result<Vec<ConfiguredAuthorizer>, ConfigurationError> {
+    check_single_document(path, text).map_err(ConfigurationError::TrailingSettings)?;
+    read(text, required)
 }

@@ -8,6 +8,7 @@ pub use file::{AuthorizationFile, AuthorizationFileError};
 use pintle_cel::Program;
 use pintle_config::{AuthorizationMode, AuthorizationWebhookConfig, ConfigurationKind, FailurePolicy};
 use pintle_meta::Value;
+use pintle_meta::field::{FieldError, aggregate};
 use pintle_meta::time;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,15 +20,15 @@ const KIND: ConfigurationKind = ConfigurationKind {
     kind: "AuthorizationConfiguration",
 };
 
-/// Default cache times: for allowed requests, and for others.
-const DEFAULT_TTL: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(30));
+const DEFAULT_AUTHORIZED_TTL: Duration = Duration::from_secs(300);
+const DEFAULT_UNAUTHORIZED_TTL: Duration = Duration::from_secs(30);
 
 /// One authorizer of the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfiguredAuthorizer {
     /// Authorizer without settings of its own.
     BuiltIn(AuthorizationMode),
-    /// Webhook.
+    /// The only type that a configuration may have several times.
     Webhook(AuthorizationWebhookConfig),
 }
 
@@ -41,50 +42,60 @@ impl ConfiguredAuthorizer {
     }
 }
 
+/// Invalid configuration, with kube-apiserver's texts.
+#[derive(Debug, thiserror::Error)]
+enum ConfigurationError {
+    #[error("{0}")]
+    TrailingSettings(String),
+    #[error("failed to load AuthorizationConfiguration from file: {0}")]
+    Decode(String),
+    #[error("{}", aggregate(.0))]
+    Invalid(Vec<FieldError>),
+    #[error("{}", aggregate(.0))]
+    NamesAndTypes(Vec<String>),
+}
+
 /// Reads a configuration, which must have at least the types `required`.
 ///
 /// Upstream: authorizer.LoadAndValidateData
-///
-/// # Errors
-/// kube-apiserver's text with all errors.
-fn read(text: &[u8], required: &[AuthorizationMode]) -> Result<Vec<ConfiguredAuthorizer>, String> {
-    let document = if text.is_empty() { Value::map() } else { decode(text)? };
+fn read(
+    text: &[u8],
+    required: &[AuthorizationMode],
+) -> Result<Vec<ConfiguredAuthorizer>, ConfigurationError> {
+    let document =
+        if text.is_empty() { Value::map() } else { KIND.decode(text).map_err(ConfigurationError::Decode)? };
     let authorizers = document.items_at(&["authorizers"]);
-    let conditions =
-        validation::validate(authorizers).map_err(|errors| pintle_meta::field::aggregate(&errors))?;
+
+    let conditions = validation::validate(authorizers)?;
+    validation::validate_names_and_types(authorizers, required)?;
+
     let entries = authorizers.iter().zip(conditions);
-    let configured: Vec<_> =
-        entries.filter_map(|(entry, conditions)| configured(entry, conditions)).collect();
-    let errors = validation::names_and_types(authorizers, required);
-    if errors.is_empty() { Ok(configured) } else { Err(pintle_meta::field::aggregate(errors)) }
+    Ok(entries.filter_map(|(entry, conditions)| read_authorizer(entry, conditions)).collect())
 }
 
-fn decode(text: &[u8]) -> Result<Value, String> {
-    KIND.decode(text).map_err(|error| format!("failed to load AuthorizationConfiguration from file: {error}"))
-}
-
-/// Mode with this name.
-fn mode(name: &str) -> Option<AuthorizationMode> {
+fn parse_mode(name: &str) -> Option<AuthorizationMode> {
     AuthorizationMode::ALL.into_iter().find(|mode| mode.name() == name)
 }
 
 /// Settings of a valid entry with these match conditions.
-fn configured(entry: &Value, match_conditions: Vec<Arc<Program>>) -> Option<ConfiguredAuthorizer> {
-    let mode = mode(entry.text_at(&["type"]))?;
-    let Some(webhook) = entry.get("webhook").filter(|_| mode == AuthorizationMode::Webhook) else {
+fn read_authorizer(entry: &Value, match_conditions: Vec<Arc<Program>>) -> Option<ConfiguredAuthorizer> {
+    let mode = parse_mode(entry.text_at(&["type"]))?;
+    if mode != AuthorizationMode::Webhook {
         return Some(ConfiguredAuthorizer::BuiltIn(mode));
-    };
-    let ttl = |field: &str, default: Duration, switch: &str| {
-        let is_cached = webhook.get(switch).and_then(Value::as_bool).unwrap_or(true);
-        let ttl = Some(duration(webhook, field)).filter(|ttl| !ttl.is_zero()).unwrap_or(default);
-        if is_cached { ttl } else { Duration::ZERO }
-    };
+    }
+
+    let webhook = &entry["webhook"];
     Some(ConfiguredAuthorizer::Webhook(AuthorizationWebhookConfig {
         name: entry.text_at(&["name"]).to_owned(),
         config_file: PathBuf::from(webhook.text_at(&["connectionInfo", "kubeConfigFile"])),
         version: webhook.text_at(&["subjectAccessReviewVersion"]).to_owned(),
-        authorized_ttl: ttl("authorizedTTL", DEFAULT_TTL.0, "cacheAuthorizedRequests"),
-        unauthorized_ttl: ttl("unauthorizedTTL", DEFAULT_TTL.1, "cacheUnauthorizedRequests"),
+        authorized_ttl: ttl(webhook, "cacheAuthorizedRequests", "authorizedTTL", DEFAULT_AUTHORIZED_TTL),
+        unauthorized_ttl: ttl(
+            webhook,
+            "cacheUnauthorizedRequests",
+            "unauthorizedTTL",
+            DEFAULT_UNAUTHORIZED_TTL,
+        ),
         timeout: duration(webhook, "timeout"),
         failure_policy: match webhook.text_at(&["failurePolicy"]) {
             "NoOpinion" => FailurePolicy::NoOpinion,
@@ -92,6 +103,16 @@ fn configured(entry: &Value, match_conditions: Vec<Arc<Program>>) -> Option<Conf
         },
         match_conditions,
     }))
+}
+
+/// Cache time in `field`; zero if the field `switch` turns the cache off.
+fn ttl(webhook: &Value, switch: &str, field: &str, default: Duration) -> Duration {
+    if webhook[switch].as_bool() == Some(false) {
+        return Duration::ZERO;
+    }
+
+    let ttl = duration(webhook, field);
+    if ttl.is_zero() { default } else { ttl }
 }
 
 /// Duration in nanoseconds; 0 if it is not set.

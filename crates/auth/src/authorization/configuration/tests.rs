@@ -1,9 +1,11 @@
+//! Valid and invalid configurations.
+
 use super::*;
 
 const HEAD: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\n";
 
 fn parse(authorizers: &str) -> Result<Vec<ConfiguredAuthorizer>, String> {
-    read(format!("{HEAD}authorizers: {authorizers}").as_bytes(), &[])
+    read(format!("{HEAD}authorizers: {authorizers}").as_bytes(), &[]).map_err(|error| error.to_string())
 }
 
 /// Webhook with `fields` besides the required ones. The kubeconfig file is one that exists.
@@ -21,12 +23,18 @@ fn webhooks_have_defaults() {
         [ConfiguredAuthorizer::Webhook(config)] => config.clone(),
         other => panic!("{other:?}"),
     };
+
     let found = config("");
-    assert_eq!((found.name.as_str(), found.version.as_str()), ("a.b", "v1"));
-    assert_eq!((found.timeout, found.failure_policy), (Duration::from_secs(3), FailurePolicy::Deny));
-    assert_eq!((found.authorized_ttl, found.unauthorized_ttl), DEFAULT_TTL);
+    assert_eq!(found.name.as_str(), "a.b");
+    assert_eq!(found.version.as_str(), "v1");
+    assert_eq!(found.timeout, Duration::from_secs(3));
+    assert_eq!(found.failure_policy, FailurePolicy::Deny);
+    assert_eq!(found.authorized_ttl, DEFAULT_AUTHORIZED_TTL);
+    assert_eq!(found.unauthorized_ttl, DEFAULT_UNAUTHORIZED_TTL);
+
     let found = config(", authorizedTTL: 1m, unauthorizedTTL: 2s, cacheUnauthorizedRequests: false");
-    assert_eq!((found.authorized_ttl, found.unauthorized_ttl), (Duration::from_secs(60), Duration::ZERO));
+    assert_eq!(found.authorized_ttl, Duration::from_secs(60));
+    assert_eq!(found.unauthorized_ttl, Duration::ZERO);
 }
 
 #[test]
@@ -39,6 +47,7 @@ fn order_is_kept() {
 #[test]
 fn invalid_authorizers_are_errors() {
     let types = r#""ABAC", "AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook""#;
+
     for (text, error) in [
         ("[]", "authorizers: Required value: at least one authorization mode must be defined"),
         ("[{name: a}]", "authorizers[0].type: Required value"),
@@ -67,16 +76,15 @@ fn invalid_authorizers_are_errors() {
     ] {
         assert_eq!(parse(text).unwrap_err(), error);
     }
-    assert!(
-        parse("[{type: RBAC, name: _}]")
-            .unwrap_err()
-            .contains("authorizer name is invalid: a lowercase RFC 1123")
-    );
+
+    let error = parse("[{type: RBAC, name: _}]").unwrap_err();
+    assert!(error.contains("authorizer name is invalid: a lowercase RFC 1123"));
 }
 
 #[test]
 fn invalid_webhooks_are_errors() {
     let replaced = |from: &str, to: &str| parse(&webhook("").replace(from, to)).unwrap_err();
+
     assert_eq!(
         replaced("timeout: 3s", "timeout: 31s"),
         "authorizers[0].timeout: Invalid value: \"31s\": must be > 0s and <= 30s"
@@ -93,6 +101,7 @@ fn invalid_webhooks_are_errors() {
         replaced("Policy: Deny", "Policy: Allow"),
         "authorizers[0].failurePolicy: Unsupported value: \"Allow\": supported values: \"NoOpinion\", \"Deny\""
     );
+
     let file = std::env::current_exe().unwrap();
     let file = format!("{file:?}");
     for (path, error) in [
@@ -107,6 +116,7 @@ fn invalid_webhooks_are_errors() {
             "{found}"
         );
     }
+
     assert!(
         replaced("type: KubeConfigFile", "type: InClusterConfig").contains("can not use InClusterConfig")
     );
@@ -123,6 +133,7 @@ fn match_conditions_are_compiled() {
             ", matchConditionSubjectAccessReviewVersion: v1, matchConditions: [{conditions}]"
         )))
     };
+
     let valid = "{expression: \"request.user != 'a'\"}";
     match &parse_conditions(valid).unwrap()[..] {
         [ConfiguredAuthorizer::Webhook(config)] => {
@@ -130,12 +141,14 @@ fn match_conditions_are_compiled() {
         }
         other => panic!("{other:?}"),
     }
+
     assert_eq!(
         parse_conditions(&format!("{valid}, {valid}, {{expression: '1'}}, {{expression: ''}}")).unwrap_err(),
         "[authorizers[0].matchConditions[1].expression: Duplicate value: \"request.user != 'a'\", \
          authorizers[0].matchConditions[2].expression: Invalid value: \"1\": must evaluate to bool but got int, \
          authorizers[0].matchConditions[3].expression: Required value]"
     );
+
     assert!(
         parse(&webhook(", matchConditions: [{expression: a}]"))
             .unwrap_err()
@@ -147,5 +160,7 @@ fn match_conditions_are_compiled() {
 fn built_in_types_can_not_be_removed() {
     let text = format!("{HEAD}authorizers: [{{type: AlwaysAllow, name: alwaysallow}}]");
     let required = [AuthorizationMode::Rbac, AuthorizationMode::Node, AuthorizationMode::AlwaysAllow];
-    assert_eq!(read(text.as_bytes(), &required).unwrap_err(), "missing required types: [Node RBAC]");
+
+    let error = read(text.as_bytes(), &required).unwrap_err();
+    assert_eq!(error.to_string(), "missing required types: [Node RBAC]");
 }

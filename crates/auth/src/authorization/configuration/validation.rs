@@ -1,6 +1,6 @@
 //! Validation of an AuthorizationConfiguration.
 
-use super::{mode, nanos};
+use super::{ConfigurationError, nanos, parse_mode};
 use crate::authorization::webhook::match_conditions;
 use pintle_cel::Program;
 use pintle_config::AuthorizationMode;
@@ -15,182 +15,236 @@ const TIMEOUT_MAX: i64 = 30_000_000_000;
 /// Maximum number of match conditions of a webhook.
 const CONDITIONS_MAX: usize = 64;
 
-/// Checks the authorizers. Returns the match conditions of each.
+/// Checks the authorizers. Returns the match conditions of each, or all errors.
 ///
 /// Upstream: validation.ValidateAuthorizationConfiguration
-///
-/// # Errors
-/// All errors of the authorizers.
-pub(super) fn validate(authorizers: &[Value]) -> Result<Vec<Vec<Arc<Program>>>, Vec<FieldError>> {
-    let (mut errors, mut conditions) = (Vec::new(), Vec::new());
+pub(super) fn validate(authorizers: &[Value]) -> Result<Vec<Vec<Arc<Program>>>, ConfigurationError> {
+    let mut errors = Vec::new();
     if authorizers.is_empty() {
         errors.push(FieldError::required("authorizers", "at least one authorization mode must be defined"));
     }
-    let (mut types, mut names) = (Vec::new(), Vec::new());
-    for (at, entry) in authorizers.iter().enumerate() {
-        let path = |field: &str| format!("authorizers[{at}].{field}");
-        let (type_name, name) = (entry.text_at(&["type"]), entry.text_at(&["name"]));
-        if type_name.is_empty() {
-            errors.push(FieldError::required(path("type"), ""));
-            continue;
-        }
-        let Some(mode) = mode(type_name) else {
-            let known = AuthorizationMode::ALL.map(AuthorizationMode::name);
-            errors.push(FieldError::not_supported(path("type"), &type_name.into(), &known));
-            continue;
+
+    let mut seen_modes = Vec::new();
+    let mut seen_names = Vec::new();
+    let mut conditions = Vec::new();
+    for (index, entry) in authorizers.iter().enumerate() {
+        let path = format!("authorizers[{index}]");
+
+        let mode = match validate_type(entry.text_at(&["type"]), &seen_modes, &path) {
+            Ok(mode) => mode,
+            Err(error) => {
+                errors.push(error);
+                continue;
+            }
         };
-        if types.contains(&mode) && mode != AuthorizationMode::Webhook {
-            errors.push(FieldError::duplicate(path("type"), &type_name.into()));
-            continue;
-        }
-        types.push(mode);
-        let invalid = dns1123_subdomain(name);
-        if name.is_empty() {
-            errors.push(FieldError::required(path("name"), ""));
-        } else if names.contains(&name) {
-            errors.push(FieldError::duplicate(path("name"), &name.into()));
-        } else if !invalid.is_empty() {
-            let detail = format!("authorizer name is invalid: {}", invalid.join(", "));
-            errors.push(FieldError::invalid(path("name"), &name.into(), detail));
-        }
-        names.push(name);
-        let settings = entry.get("webhook").filter(|webhook| !webhook.is_null());
-        conditions.push(match (mode, settings) {
-            (AuthorizationMode::Webhook, Some(settings)) => webhook(settings, &path, &mut errors),
-            (AuthorizationMode::Webhook, None) => {
-                errors.push(FieldError::required(path("webhook"), "required when type=Webhook"));
-                Vec::new()
-            }
-            (_, Some(_)) => {
-                let detail = "may only be specified when type=Webhook";
-                errors.push(FieldError::invalid(path("webhook"), &"non-null".into(), detail));
-                Vec::new()
-            }
-            (_, None) => Vec::new(),
-        });
+        seen_modes.push(mode);
+
+        let name = entry.text_at(&["name"]);
+        validate_name(name, &seen_names, &path, &mut errors);
+        seen_names.push(name);
+
+        conditions.push(validate_settings(mode, &entry["webhook"], &path, &mut errors));
     }
-    if errors.is_empty() { Ok(conditions) } else { Err(errors) }
+
+    if errors.is_empty() { Ok(conditions) } else { Err(ConfigurationError::Invalid(errors)) }
 }
 
-/// Errors of names, which only webhooks can choose, and of missing types.
+/// Checks the names, which only webhooks can choose, and that no required type is missing.
 ///
 /// Upstream: authorizer.LoadAndValidateData
-pub(super) fn names_and_types(authorizers: &[Value], required: &[AuthorizationMode]) -> Vec<String> {
-    let built_in = |entry: &&Value| entry.text_at(&["type"]) != AuthorizationMode::Webhook.name();
+pub(super) fn validate_names_and_types(
+    authorizers: &[Value],
+    required: &[AuthorizationMode],
+) -> Result<(), ConfigurationError> {
     let mut errors = Vec::new();
-    for entry in authorizers.iter().filter(built_in) {
-        let (mode, name) = (entry.text_at(&["type"]), entry.text_at(&["name"]));
+    for entry in authorizers {
+        let mode = entry.text_at(&["type"]);
+        let name = entry.text_at(&["name"]);
         let expected = mode.to_lowercase();
-        if name != expected {
+        if mode != AuthorizationMode::Webhook.name() && name != expected {
             errors.push(format!("expected name {expected} for authorizer {mode} instead of {name}"));
         }
     }
-    let is_there =
-        |mode: &AuthorizationMode| authorizers.iter().any(|entry| entry.text_at(&["type"]) == mode.name());
+
+    let has_type = |mode: &str| authorizers.iter().any(|entry| entry.text_at(&["type"]) == mode);
     let mut missing: Vec<&str> =
-        required.iter().filter(|mode| !is_there(mode)).map(|mode| mode.name()).collect();
+        required.iter().map(|mode| mode.name()).filter(|mode| !has_type(mode)).collect();
     missing.sort_unstable();
     if !missing.is_empty() {
         errors.push(format!("missing required types: [{}]", missing.join(" ")));
     }
-    errors
+
+    if errors.is_empty() { Ok(()) } else { Err(ConfigurationError::NamesAndTypes(errors)) }
 }
 
-/// Checks the settings of a webhook. Returns its match conditions. The paths of the errors omit `webhook`.
-///
-/// Upstream: validation.ValidateWebhookConfiguration
-fn webhook(
+fn validate_type(
+    name: &str,
+    seen: &[AuthorizationMode],
+    path: &str,
+) -> Result<AuthorizationMode, FieldError> {
+    let path = format!("{path}.type");
+    if name.is_empty() {
+        return Err(FieldError::required(path, ""));
+    }
+
+    let Some(mode) = parse_mode(name) else {
+        let known = AuthorizationMode::ALL.map(AuthorizationMode::name);
+        return Err(FieldError::not_supported(path, &name.into(), &known));
+    };
+
+    if mode != AuthorizationMode::Webhook && seen.contains(&mode) {
+        return Err(FieldError::duplicate(path, &name.into()));
+    }
+    Ok(mode)
+}
+
+fn validate_name(name: &str, seen: &[&str], path: &str, errors: &mut Vec<FieldError>) {
+    let path = format!("{path}.name");
+    let problems = dns1123_subdomain(name);
+
+    if name.is_empty() {
+        errors.push(FieldError::required(path, ""));
+    } else if seen.contains(&name) {
+        errors.push(FieldError::duplicate(path, &name.into()));
+    } else if !problems.is_empty() {
+        let detail = format!("authorizer name is invalid: {}", problems.join(", "));
+        errors.push(FieldError::invalid(path, &name.into(), detail));
+    }
+}
+
+/// Checks the field `webhook`, which only webhooks have. Returns its match conditions.
+fn validate_settings(
+    mode: AuthorizationMode,
     webhook: &Value,
-    path: &dyn Fn(&str) -> String,
+    path: &str,
     errors: &mut Vec<FieldError>,
 ) -> Vec<Arc<Program>> {
-    let shown = |nanos| Value::from(time::Duration::from_nanos(nanos).to_string());
-    match nanos(webhook, "timeout") {
-        0 => errors.push(FieldError::required(path("timeout"), "")),
-        timeout if !(0..=TIMEOUT_MAX).contains(&timeout) => {
-            errors.push(FieldError::invalid(path("timeout"), &shown(timeout), "must be > 0s and <= 30s"));
+    if mode != AuthorizationMode::Webhook {
+        if !webhook.is_null() {
+            let detail = "may only be specified when type=Webhook";
+            errors.push(FieldError::invalid(format!("{path}.webhook"), &"non-null".into(), detail));
         }
-        _ => {}
+        return Vec::new();
     }
+
+    if webhook.is_null() {
+        errors.push(FieldError::required(format!("{path}.webhook"), "required when type=Webhook"));
+        return Vec::new();
+    }
+    validate_webhook(webhook, path, errors)
+}
+
+/// Returns the match conditions. As in kube-apiserver, the paths of the errors omit `webhook`.
+///
+/// Upstream: validation.ValidateWebhookConfiguration
+fn validate_webhook(webhook: &Value, path: &str, errors: &mut Vec<FieldError>) -> Vec<Arc<Program>> {
+    validate_durations(webhook, path, errors);
+    validate_choice(webhook, "subjectAccessReviewVersion", &["v1", "v1beta1"], path, errors);
+
+    let conditions = webhook.items_at(&["matchConditions"]);
+    let version_field = "matchConditionSubjectAccessReviewVersion";
+    if !webhook.text_at(&[version_field]).is_empty() {
+        validate_choice(webhook, version_field, &["v1"], path, errors);
+    } else if !conditions.is_empty() {
+        let detail = "required if match conditions are specified";
+        errors.push(FieldError::required(format!("{path}.{version_field}"), detail));
+    }
+
+    validate_choice(webhook, "failurePolicy", &["NoOpinion", "Deny"], path, errors);
+    validate_connection(&webhook["connectionInfo"], &format!("{path}.connectionInfo"), errors);
+    validate_match_conditions(conditions, &format!("{path}.matchConditions"), errors)
+}
+
+fn validate_durations(webhook: &Value, path: &str, errors: &mut Vec<FieldError>) {
+    let shown = |nanos| Value::from(time::Duration::from_nanos(nanos).to_string());
+
+    let timeout = nanos(webhook, "timeout");
+    if timeout == 0 {
+        errors.push(FieldError::required(format!("{path}.timeout"), ""));
+    } else if !(0..=TIMEOUT_MAX).contains(&timeout) {
+        let detail = "must be > 0s and <= 30s";
+        errors.push(FieldError::invalid(format!("{path}.timeout"), &shown(timeout), detail));
+    }
+
     for field in ["authorizedTTL", "unauthorizedTTL"] {
         let ttl = nanos(webhook, field);
         if ttl < 0 {
-            errors.push(FieldError::invalid(path(field), &shown(ttl), "must be > 0s"));
+            errors.push(FieldError::invalid(format!("{path}.{field}"), &shown(ttl), "must be > 0s"));
         }
     }
-    let conditions = webhook.items_at(&["matchConditions"]);
-    choice(webhook, "subjectAccessReviewVersion", &["v1", "v1beta1"], Some(""), path, errors);
-    let why = (!conditions.is_empty()).then_some("required if match conditions are specified");
-    choice(webhook, "matchConditionSubjectAccessReviewVersion", &["v1"], why, path, errors);
-    choice(webhook, "failurePolicy", &["NoOpinion", "Deny"], Some(""), path, errors);
-    connection(webhook, path, errors);
-    match_conditions(conditions, path, errors)
 }
 
-/// Checks a field with these allowed values. `required` is the detail of the error for an empty field, or `None` if it
-/// may be empty.
-fn choice(
-    webhook: &Value,
-    field: &str,
-    allowed: &[&str],
-    required: Option<&str>,
-    path: &dyn Fn(&str) -> String,
-    errors: &mut Vec<FieldError>,
-) {
+/// Checks a required field with these allowed values.
+fn validate_choice(webhook: &Value, field: &str, allowed: &[&str], path: &str, errors: &mut Vec<FieldError>) {
     let value = webhook.text_at(&[field]);
     if value.is_empty() {
-        errors.extend(required.map(|why| FieldError::required(path(field), why)));
+        errors.push(FieldError::required(format!("{path}.{field}"), ""));
     } else if !allowed.contains(&value) {
-        errors.push(FieldError::not_supported(path(field), &value.into(), allowed));
+        errors.push(FieldError::not_supported(format!("{path}.{field}"), &value.into(), allowed));
     }
 }
 
-fn connection(webhook: &Value, path: &dyn Fn(&str) -> String, errors: &mut Vec<FieldError>) {
-    let (type_path, file_path) = (path("connectionInfo.type"), path("connectionInfo.kubeConfigFile"));
-    let file = webhook.at(&["connectionInfo", "kubeConfigFile"]).filter(|file| !file.is_null());
-    let invalid =
-        |detail: &str| FieldError::invalid(file_path.as_str(), file.unwrap_or(&Value::Null), detail);
-    match webhook.text_at(&["connectionInfo", "type"]) {
+fn validate_connection(connection: &Value, path: &str, errors: &mut Vec<FieldError>) {
+    let type_path = format!("{path}.type");
+    let file_path = format!("{path}.kubeConfigFile");
+    let file = &connection["kubeConfigFile"];
+
+    match connection.text_at(&["type"]) {
         "" => errors.push(FieldError::required(type_path, "")),
         // kube-apiserver passes the validation and panics.
         "InClusterConfig" => {
             errors.push(FieldError::forbidden(type_path, "an API server can not use InClusterConfig"));
-            errors.extend(file.map(|_| invalid("can only be set when type=KubeConfigFile")));
+            if !file.is_null() {
+                errors.push(FieldError::invalid(file_path, file, "can only be set when type=KubeConfigFile"));
+            }
         }
-        "KubeConfigFile" => match file.and_then(Value::as_str).filter(|file| !file.is_empty()) {
-            None => errors.push(FieldError::required(file_path, "")),
-            Some(name) if !Path::new(name).is_absolute() => errors.push(invalid("must be an absolute path")),
-            Some(name) => match std::fs::metadata(name) {
-                Err(error) => errors.push(invalid(&format!("error loading file: {error}"))),
-                Ok(found) if !found.is_file() => errors.push(invalid("must be a regular file")),
-                Ok(_) => {}
-            },
-        },
+        "KubeConfigFile" => {
+            let name = file.as_str().unwrap_or_default();
+            if name.is_empty() {
+                errors.push(FieldError::required(file_path, ""));
+            } else if let Some(detail) = file_problem(Path::new(name)) {
+                errors.push(FieldError::invalid(file_path, file, detail));
+            }
+        }
         other => {
-            let shown = Value::from([
-                ("Type", other.into()),
-                ("KubeConfigFile", file.cloned().unwrap_or(Value::Null)),
-            ]);
+            // kube-apiserver prints its Go struct.
+            let shown = Value::from([("Type", other.into()), ("KubeConfigFile", file.clone())]);
             let allowed = ["InClusterConfig", "KubeConfigFile"];
             errors.push(FieldError::not_supported(type_path, &shown, &allowed));
         }
     }
 }
 
+/// Why a path can't be that of a kubeconfig file.
+fn file_problem(file: &Path) -> Option<String> {
+    if !file.is_absolute() {
+        return Some("must be an absolute path".to_owned());
+    }
+
+    match std::fs::metadata(file) {
+        Ok(metadata) if metadata.is_file() => None,
+        Ok(_) => Some("must be a regular file".to_owned()),
+        Err(error) => Some(format!("error loading file: {error}")),
+    }
+}
+
 /// Upstream: validation.compileMatchConditions
-fn match_conditions(
+fn validate_match_conditions(
     conditions: &[Value],
-    path: &dyn Fn(&str) -> String,
+    path: &str,
     errors: &mut Vec<FieldError>,
 ) -> Vec<Arc<Program>> {
     if conditions.len() > CONDITIONS_MAX {
-        errors.push(FieldError::too_many(path("matchConditions"), conditions.len(), CONDITIONS_MAX));
+        errors.push(FieldError::too_many(path, conditions.len(), CONDITIONS_MAX));
         return Vec::new();
     }
-    let (mut seen, mut programs) = (Vec::new(), Vec::new());
-    for (at, condition) in conditions.iter().enumerate() {
-        let path = path(&format!("matchConditions[{at}].expression"));
+
+    let mut seen = Vec::new();
+    let mut programs = Vec::new();
+    for (index, condition) in conditions.iter().enumerate() {
+        let path = format!("{path}[{index}].expression");
         let expression = condition.text_at(&["expression"]);
+
         if expression.trim().is_empty() {
             errors.push(FieldError::required(path, ""));
         } else if seen.contains(&expression) {
@@ -199,7 +253,7 @@ fn match_conditions(
             seen.push(expression);
             match match_conditions::compile(expression) {
                 Ok(program) => programs.push(program),
-                Err(why) => errors.push(FieldError::invalid(path, &expression.into(), why)),
+                Err(error) => errors.push(FieldError::invalid(path, &expression.into(), error.to_string())),
             }
         }
     }

@@ -21,8 +21,10 @@ pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
     let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for name in headers.keys() {
         let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) else { continue };
-        extra.entry(unescaped_extra_key(key)).or_default().extend(headers.get_all(name).iter().map(text));
+        let values = extra.entry(unescaped_extra_key(key)).or_default();
+        values.extend(headers.get_all(name).iter().map(text));
     }
+
     let user = User {
         name: first("impersonate-user"),
         uid: first("impersonate-uid"),
@@ -30,31 +32,38 @@ pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
         extra: extra.into_iter().collect(),
     };
 
-    let has_others = !user.uid.is_empty() || !user.groups.is_empty() || !user.extra.is_empty();
-    match (user.name.is_empty(), has_others) {
-        (true, false) => Ok(None),
-        (false, _) => Ok(Some(user)),
-        (true, true) => {
-            Err(Status::bad_request(format!("requested {} without impersonating a user name", in_go(&user))))
-        }
+    if !user.name.is_empty() {
+        return Ok(Some(user));
     }
+    if user.uid.is_empty() && user.groups.is_empty() && user.extra.is_empty() {
+        return Ok(None);
+    }
+    Err(Status::bad_request(format!("requested {} without impersonating a user name", go_user(&user))))
 }
 
-/// The user as kube-apiserver prints it.
-fn in_go(user: &User) -> String {
-    let list = |texts: &[String]| {
-        let texts: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
-        format!("[]string{{{}}}", texts.join(", "))
-    };
-    let groups = if user.groups.is_empty() { "[]string(nil)".to_owned() } else { list(&user.groups) };
-    let extra: Vec<String> =
-        user.extra.iter().map(|(key, values)| format!("{}:{}", go_quote(key), list(values))).collect();
-    let extra = match &extra[..] {
-        [] => "map[string][]string(nil)".to_owned(),
-        _ => format!("map[string][]string{{{}}}", extra.join(", ")),
-    };
-    let (name, uid) = (go_quote(&user.name), go_quote(&user.uid));
+/// The user as Go prints it with `%#v`.
+fn go_user(user: &User) -> String {
+    let name = go_quote(&user.name);
+    let uid = go_quote(&user.uid);
+    let groups = if user.groups.is_empty() { "[]string(nil)".to_owned() } else { go_slice(&user.groups) };
+    let extra = go_map(&user.extra);
+
     format!("&user.DefaultInfo{{Name:{name}, UID:{uid}, Groups:{groups}, Extra:{extra}}}")
+}
+
+fn go_slice(texts: &[String]) -> String {
+    let items: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
+    format!("[]string{{{}}}", items.join(", "))
+}
+
+fn go_map(extra: &[(String, Vec<String>)]) -> String {
+    if extra.is_empty() {
+        return "map[string][]string(nil)".to_owned();
+    }
+
+    let entries: Vec<String> =
+        extra.iter().map(|(key, values)| format!("{}:{}", go_quote(key), go_slice(values))).collect();
+    format!("map[string][]string{{{}}}", entries.join(", "))
 }
 
 #[cfg(test)]
@@ -78,12 +87,16 @@ mod tests {
             ("Impersonate-Extra-Scopes", "1"),
             ("Impersonate-Extra-Scopes", "2"),
         ]));
+
         let user = user.unwrap().unwrap();
-        assert_eq!((user.name.as_str(), &user.groups[..]), ("jane", &["b".to_owned(), "a".to_owned()][..]));
+        assert_eq!(user.name.as_str(), "jane");
+        assert_eq!(&user.groups[..], &["b".to_owned(), "a".to_owned()][..]);
+
         let extra = [("acme.com/project", vec!["x"]), ("scopes", vec!["1", "2"])];
         let extra =
             extra.map(|(key, values)| (key.to_owned(), values.into_iter().map(str::to_owned).collect()));
         assert_eq!(user.extra, extra);
+
         assert_eq!(wanted_user(&headers(&[("authorization", "x")])), Ok(None));
     }
 

@@ -1,8 +1,8 @@
 //! Impersonation: a client acts as another user, which the `Impersonate-*` headers name.
 //!
-//! Constrained modes let a client act as a user for some requests only. They are tried first, then the legacy mode, which
-//! allows every request. Unlike kube-apiserver, successes are not cached: the decisions are cheap here, and webhooks have a
-//! cache of their own.
+//! Constrained modes let a client act as a user for some requests only. They are tried first, then the legacy
+//! mode, which allows every request. Unlike kube-apiserver, successes are not cached: the decisions are cheap
+//! here, and webhooks have a cache of their own.
 //!
 //! Upstream: impersonation.WithConstrainedImpersonation
 
@@ -18,8 +18,7 @@ use crate::authentication::Authenticated;
 use crate::authentication::trace::describe_user;
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
-use pintle_config::{FeatureGates, Gate};
-use pintle_config::{MASTERS, User};
+use pintle_config::{FeatureGates, Gate, MASTERS, User};
 use pintle_meta::Status;
 use pintle_resources::{Received, Sensitivity, Verdict};
 use std::collections::HashMap;
@@ -31,7 +30,7 @@ const CLIENTS_MAX: usize = 10_000;
 /// Request with the user as whom it acts. Only [`impersonate`] creates it.
 #[derive(Debug)]
 pub struct Acting {
-    /// The request.
+    /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User as whom the request acts.
     pub user: User,
@@ -90,13 +89,15 @@ pub async fn impersonate(
     let Some(wanted) = wanted_user(&received.head.headers)? else {
         return Ok(Acting { received, user: client, _proof: () });
     };
+
     let attributes = Attributes::of_request(&client, &received.info);
-    let mut rejected = None;
+    let mut first_rejection = None;
     for mode in modes(last_modes, &client, gates) {
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
                 last_modes.set(&client, mode);
                 drop(attributes);
+
                 trace(&received, &wanted, Ok(&user));
                 if let Some(audit) = &received.audit {
                     audit.record_impersonation(&user, mode.constraint());
@@ -104,11 +105,12 @@ pub async fn impersonate(
                 return Ok(Acting { received, user, _proof: () });
             }
             Ok(None) => {}
-            Err(status) => drop(rejected.get_or_insert(status)),
+            Err(status) if first_rejection.is_none() => first_rejection = Some(status),
+            Err(_) => {}
         }
     }
 
-    let status = rejected.unwrap_or_else(|| Status::internal("all impersonation modes failed"));
+    let status = first_rejection.unwrap_or_else(|| Status::internal("all impersonation modes failed"));
     trace(&received, &wanted, Err(&status));
     Err(status)
 }
@@ -117,6 +119,7 @@ pub async fn impersonate(
 fn trace(received: &Received, wanted: &User, outcome: Result<&User, &Status>) {
     let tracer = received.stages.tracer();
     let mut step = tracer.report("impersonation", format_args!("act as {}", wanted.name));
+
     match outcome {
         Ok(user) => {
             tracer.acts_as(&user.name);

@@ -43,16 +43,19 @@ impl Mode {
         if !self.applies(request.user, wanted) {
             return Ok(None);
         }
+
         // For a pod that acts as its own node, the decision is the same on all nodes.
         let client = match self {
             Mode::AssociatedNode => User { extra: associated_keys(request.user), ..request.user.clone() },
             _ => request.user.clone(),
         };
+
         if let Some(prefix) = self.verb_prefix() {
             let verb = format!("{prefix}{}", request.verb);
             let allowed = Attributes { user: &client, verb: &verb, ..request.clone() };
             rights::check(authorization, &allowed).await?;
         }
+
         let rights = Rights {
             authorization,
             client: &client,
@@ -65,7 +68,9 @@ impl Mode {
 
     fn applies(self, client: &User, wanted: &User) -> bool {
         let has_only_name = wanted.uid.is_empty() && wanted.groups.is_empty() && wanted.extra.is_empty();
-        let (node, account) = (node_name(&wanted.name), service_account::split_user_name(&wanted.name));
+        let node = node_name(&wanted.name);
+        let account = service_account::split_user_name(&wanted.name);
+
         match self {
             Mode::AssociatedNode => has_only_name && node.is_some() && node == associated_node(client),
             Mode::ArbitraryNode => has_only_name && node.is_some(),
@@ -113,7 +118,9 @@ pub(super) fn node_name(user: &str) -> Option<&str> {
 /// Upstream: impersonation.requesterAssociatedWithRequestedNodeUsername
 /// Upstream: resource.saAssociatedWithAllocatedNode
 pub fn associated_node(user: &User) -> Option<&str> {
+    // Only the token of a service account can name a node.
     service_account::split_user_name(&user.name)?;
+
     let (_, nodes) = user.extra.iter().find(|(key, _)| key == NODE_NAME)?;
     match &nodes[..] {
         [node] if names::name_is_dns_subdomain(node, false).is_empty() => Some(node),

@@ -10,7 +10,7 @@ use pintle_meta::{Status, names};
 
 const GROUP: &str = "authentication.k8s.io";
 /// From this number of values on, the right to all of them is checked first.
-const MANY: usize = 4;
+const WILDCARD_CHECK_MIN: usize = 4;
 
 /// Rights of a client to act as others.
 pub(super) struct Rights<'a> {
@@ -28,7 +28,10 @@ pub(super) struct Rights<'a> {
 /// # Errors
 /// 403, also if an authorizer failed.
 pub(super) async fn check(authorization: &Authorization, attributes: &Attributes<'_>) -> Result<(), Status> {
-    authorization.denial(attributes).await?.map_or(Ok(()), Err)
+    match authorization.denial(attributes).await? {
+        Some(forbidden) => Err(forbidden),
+        None => Ok(()),
+    }
 }
 
 impl Rights<'_> {
@@ -38,25 +41,24 @@ impl Rights<'_> {
     /// 403 for the first value that the client may not have.
     pub(super) async fn acting_as(&self, wanted: &User) -> Result<User, Status> {
         let mut user = wanted.clone();
-        self.name(wanted, &mut user).await?;
+
+        self.check_name(wanted, &mut user).await?;
         if !wanted.uid.is_empty() {
             self.check(&Attributes { name: &wanted.uid, ..self.attributes(GROUP, "uids") }).await?;
         }
-        self.groups(&wanted.groups).await?;
-        self.extra(&wanted.extra).await?;
-        let added = match user.name.as_str() {
-            ANONYMOUS => Some(UNAUTHENTICATED),
-            _ => (!user.is_in(UNAUTHENTICATED)).then_some(AUTHENTICATED),
-        };
-        if let Some(group) = added.filter(|group| !user.is_in(group)) {
-            user.groups.push(group.to_owned());
-        }
+        self.check_groups(&wanted.groups).await?;
+        self.check_extra(&wanted.extra).await?;
+
+        add_authentication_group(&mut user);
         Ok(user)
     }
 
-    async fn name(&self, wanted: &User, user: &mut User) -> Result<(), Status> {
+    /// Checks the right to the name of `wanted`. Gives `user` the groups of a node or service account.
+    async fn check_name(&self, wanted: &User, user: &mut User) -> Result<(), Status> {
         let of_users = Attributes { name: &wanted.name, ..self.attributes(self.group(), "users") };
-        let node = node_name(&wanted.name).filter(|_| self.is_constrained);
+        // The legacy mode treats nodes as ordinary users.
+        let node = if self.is_constrained { node_name(&wanted.name) } else { None };
+
         let attributes = match (node, service_account::split_user_name(&wanted.name)) {
             (Some(node), _) => {
                 user.groups = vec![NODES.to_owned()];
@@ -71,11 +73,13 @@ impl Rights<'_> {
             }
             (None, None) => of_users,
         };
+
         self.check(&attributes).await
     }
 
-    async fn groups(&self, groups: &[String]) -> Result<(), Status> {
+    async fn check_groups(&self, groups: &[String]) -> Result<(), Status> {
         let attributes = self.attributes(self.group(), "groups");
+
         if self.is_constrained {
             if groups.iter().any(String::is_empty) {
                 return Err(attributes.forbidden("impersonating the empty string group is not allowed"));
@@ -84,29 +88,34 @@ impl Rights<'_> {
                 let attributes = Attributes { name: MASTERS, ..attributes };
                 return Err(attributes.forbidden("impersonating the system:masters group is not allowed"));
             }
+
             let all = Attributes { name: "*", ..attributes.clone() };
-            if groups.len() >= MANY && self.check(&all).await.is_ok() {
+            if groups.len() >= WILDCARD_CHECK_MIN && self.check(&all).await.is_ok() {
                 return Ok(());
             }
         }
+
         for group in groups {
             self.check(&Attributes { name: group, ..attributes.clone() }).await?;
         }
         Ok(())
     }
 
-    async fn extra(&self, extra: &[(String, Vec<String>)]) -> Result<(), Status> {
+    async fn check_extra(&self, extra: &[(String, Vec<String>)]) -> Result<(), Status> {
         let attributes = self.attributes(GROUP, "userextras");
+
         if self.is_constrained {
             if let Some(why) = extra.iter().find_map(|(key, values)| invalid_extra(key, values)) {
                 return Err(attributes.forbidden(&why));
             }
+
             let all = Attributes { subresource: "*", name: "*", ..attributes.clone() };
             let count: usize = extra.iter().map(|(_, values)| values.len()).sum();
-            if count >= MANY && self.check(&all).await.is_ok() {
+            if count >= WILDCARD_CHECK_MIN && self.check(&all).await.is_ok() {
                 return Ok(());
             }
         }
+
         for (key, values) in extra {
             for value in values {
                 self.check(&Attributes { subresource: key, name: value, ..attributes.clone() }).await?;
@@ -129,6 +138,19 @@ impl Rights<'_> {
     }
 }
 
+/// Adds `system:authenticated` or `system:unauthenticated`, as authentication does.
+fn add_authentication_group(user: &mut User) {
+    if user.is_in(UNAUTHENTICATED) {
+        return;
+    }
+
+    if user.name == ANONYMOUS {
+        user.groups.push(UNAUTHENTICATED.to_owned());
+    } else if !user.is_in(AUTHENTICATED) {
+        user.groups.push(AUTHENTICATED.to_owned());
+    }
+}
+
 /// Upstream: impersonation.validateExtra
 fn invalid_extra(key: &str, values: &[String]) -> Option<String> {
     if key.is_empty() {
@@ -140,6 +162,8 @@ fn invalid_extra(key: &str, values: &[String]) -> Option<String> {
     if key != key.to_lowercase() {
         return Some(format!("impersonating a non-lowercase key in extra is not allowed: {}", go_quote(key)));
     }
-    let has_empty = values.iter().any(String::is_empty);
-    has_empty.then(|| "impersonating the empty string value in extra is not allowed".to_owned())
+    if values.iter().any(String::is_empty) {
+        return Some("impersonating the empty string value in extra is not allowed".to_owned());
+    }
+    None
 }

@@ -1,3 +1,5 @@
+//! Which mode lets a client act as which user.
+
 use super::super::{Authorizer, Decision, Evaluation, UserRules};
 use super::mode::{MODES, Mode};
 use super::*;
@@ -33,6 +35,7 @@ fn user(name: &str, groups: &[&str]) -> User {
 async fn mode(client: &User, wanted: &User, allowed: &[&'static str]) -> Option<(Mode, Vec<String>)> {
     let authorization = Authorization::new(vec![Arc::new(Allowed(allowed.to_vec()))]);
     let request = Attributes::of_resource(client, "list", "", "pods");
+
     for mode in MODES {
         if let Ok(Some(user)) = mode.impersonate(&authorization, &request, wanted).await {
             return Some((mode, user.groups));
@@ -43,19 +46,24 @@ async fn mode(client: &User, wanted: &User, allowed: &[&'static str]) -> Option<
 
 #[tokio::test]
 async fn constrained_modes_need_rights_to_the_request_and_to_the_user() {
-    let (client, jane) = (user("bob", &[]), user("jane", &["dev"]));
+    let client = user("bob", &[]);
+    let jane = user("jane", &["dev"]);
     let to_user = ["impersonate:user-info users jane", "impersonate:user-info groups dev"];
     let to_request = "impersonate-on:user-info:list pods";
+
     assert_eq!(mode(&client, &jane, &to_user).await, None);
     assert_eq!(mode(&client, &jane, &[to_request, to_user[0]]).await, None);
+
     let groups = ["dev", "system:authenticated"].map(str::to_owned).to_vec();
     assert_eq!(
         mode(&client, &jane, &[to_request, to_user[0], to_user[1]]).await,
         Some((Mode::UserInfo, groups))
     );
+
     let masters = user("jane", &[pintle_config::MASTERS]);
     let all = [to_request, to_user[0], "impersonate:user-info groups system:masters"];
     assert_eq!(mode(&client, &masters, &all).await, None);
+
     let legacy = ["impersonate users jane", "impersonate groups system:masters"];
     assert_eq!(mode(&client, &masters, &legacy).await.map(|(mode, _)| mode), Some(Mode::Legacy));
 }
@@ -65,6 +73,7 @@ async fn pods_can_act_as_their_own_node_only() {
     let rights = ["impersonate-on:associated-node:list pods", "impersonate:associated-node nodes *"];
     let mut pod = user("system:serviceaccount:a:agent", &[]);
     pod.extra = vec![("authentication.kubernetes.io/node-name".to_owned(), vec!["n1".to_owned()])];
+
     let groups = ["system:nodes", "system:authenticated"].map(str::to_owned).to_vec();
     assert_eq!(mode(&pod, &user("system:node:n1", &[]), &rights).await, Some((Mode::AssociatedNode, groups)));
     assert_eq!(mode(&pod, &user("system:node:n2", &[]), &rights).await, None);

@@ -5,8 +5,9 @@
 //!     -> claims -> volumes -> secrets of the volume
 //! ```
 //!
-//! The references are read from the watch cache for each request. So a kubelet can read a pod's secrets as soon as it can
-//! see the pod. This authorizer never denies; the admission plugin NodeRestriction checks what a URL does not show.
+//! The references are read from the watch cache for each request. So a kubelet can read a pod's secrets as
+//! soon as it can see the pod. This authorizer never denies; the admission plugin NodeRestriction checks what
+//! a URL does not show.
 //!
 //! Upstream: node.NodeAuthorizer
 
@@ -34,6 +35,7 @@ pub struct NodeAuthorizer {
     gates: FeatureGates,
 }
 
+/// The error is a failure of the watch cache.
 type Evaluated = Result<Evaluation, Status>;
 
 impl NodeAuthorizer {
@@ -47,9 +49,13 @@ impl NodeAuthorizer {
 ///
 /// Upstream: bootstrappolicy.NodeRules
 fn node_rules(gates: FeatureGates) -> Vec<PolicyRule> {
-    let mut objects = pintle_catalog::feature_gates::bootstrap(gates).into_iter();
-    let role = objects.find(|made| made.resource == "clusterroles" && made.object.name() == "system:node");
-    PolicyRule::of_role(&role.expect("the role is a default one").object)
+    let defaults = pintle_catalog::feature_gates::bootstrap(gates);
+    let role = defaults
+        .into_iter()
+        .find(|default| default.resource == "clusterroles" && default.object.name() == "system:node")
+        .expect("the role is a default one");
+
+    PolicyRule::of_role(&role.object)
 }
 
 impl Authorizer for NodeAuthorizer {
@@ -100,8 +106,11 @@ fn allow() -> Evaluated {
 impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.Authorize
     async fn evaluate(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
+        if !request.is_resource {
+            return no_opinion("");
+        }
+
         match (request.group, request.resource) {
-            _ if !request.is_resource => no_opinion(""),
             ("", "secrets") => self.read(node, ObjectKind::Secret, request).await,
             ("", "configmaps") => self.read(node, ObjectKind::ConfigMap, request).await,
             ("", "persistentvolumeclaims") if request.subresource == "status" => match request.verb {
@@ -139,6 +148,7 @@ impl NodeAuthorizer {
         if !request.subresource.is_empty() {
             return no_opinion("cannot get subresource");
         }
+
         self.related(node, kind, request).await
     }
 
@@ -153,6 +163,7 @@ impl NodeAuthorizer {
         if request.namespace.is_empty() {
             return no_opinion("can only read namespaced object of this type");
         }
+
         self.related(node, kind, request).await
     }
 
@@ -170,19 +181,21 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorizeServiceAccount, node.NodeAuthorizer.authorizeCreateToken
     async fn service_account(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
         if request.verb == "get" && request.subresource.is_empty() {
-            if !self.gates.is_enabled(Gate::KubeletServiceAccountTokenForCredentialProviders)
-                && !self.gates.is_enabled(Gate::PodCertificateRequest)
-            {
+            let is_enabled = self.gates.is_enabled(Gate::KubeletServiceAccountTokenForCredentialProviders)
+                || self.gates.is_enabled(Gate::PodCertificateRequest);
+            if !is_enabled {
                 return no_opinion("not allowed to get service accounts");
             }
             return self.read(node, ObjectKind::ServiceAccount, request).await;
         }
+
         if request.verb != "create" || request.name.is_empty() {
             return no_opinion("can only create tokens for individual service accounts");
         }
         if request.subresource != "token" {
             return no_opinion("can only create token subresource of serviceaccount");
         }
+
         self.related(node, ObjectKind::ServiceAccount, request).await
     }
 
@@ -196,6 +209,7 @@ impl NodeAuthorizer {
         if !request.subresource.is_empty() {
             return no_opinion("nodes may not access the status subresource of PodCertificateRequests");
         }
+
         match request.verb {
             "create" => allow(),
             "get" => self.related(node, ObjectKind::PodCertificateRequest, request).await,
@@ -214,6 +228,7 @@ impl NodeAuthorizer {
         if !request.subresource.is_empty() {
             return no_opinion("cannot authorize ResourceSlice subresources");
         }
+
         match request.verb {
             "create" => allow(),
             "get" | "update" | "patch" | "delete" => {
@@ -257,7 +272,8 @@ fn selects_node(node: &str, request: &Attributes<'_>) -> bool {
         .any(|required| required.field == "spec.nodeName" && !required.negated && required.value == node)
 }
 
-/// Nodes are compared by name, so that a kubelet can look for its node before it creates it. NodeRestriction checks writes.
+/// Nodes are compared by name, so that a kubelet can look for its node before it creates it. NodeRestriction
+/// checks writes.
 ///
 /// Upstream: node.NodeAuthorizer.authorizeNode
 fn own_node(node: &str, request: &Attributes<'_>) -> Evaluated {
@@ -285,6 +301,7 @@ fn lease(node: &str, request: &Attributes<'_>) -> Evaluated {
     if request.verb != "create" && request.name != node {
         return no_opinion("can only access node lease with the same name as the requesting node");
     }
+
     allow()
 }
 
@@ -301,6 +318,7 @@ fn csi_node(node: &str, request: &Attributes<'_>) -> Evaluated {
     if request.verb != "create" && request.name != node {
         return no_opinion("can only access CSINode with the same name as the requesting node");
     }
+
     allow()
 }
 

@@ -58,7 +58,8 @@ impl NodeObjects {
         }
     }
 
-    /// Waits until the watch cache has all writes that were acknowledged before the call. Returns whether it has in time.
+    /// Waits until the watch cache has all writes that were acknowledged before the call. Returns whether it
+    /// has in time.
     pub(super) async fn catch_up(&self) -> bool {
         let resources =
             [&self.pods, &self.volumes, &self.attachments, &self.slices, &self.certificate_requests];
@@ -66,7 +67,11 @@ impl NodeObjects {
             let view = resource.view();
             view.wait_for_revision(view.current_revision().await?).await
         }));
-        timeout(CATCH_UP_TIMEOUT, caught_up).await.is_ok_and(|all| all.iter().all(Result::is_ok))
+
+        match timeout(CATCH_UP_TIMEOUT, caught_up).await {
+            Ok(outcomes) => outcomes.iter().all(Result::is_ok),
+            Err(_) => false,
+        }
     }
 
     /// Whether an object belongs to a node, or is referenced by one of its pods.
@@ -79,47 +84,80 @@ impl NodeObjects {
         namespace: &str,
         name: &str,
     ) -> Result<bool, Status> {
-        Ok(match kind {
-            ObjectKind::Pod => {
-                let pod = self.pods.view().get(&self.pods.key(namespace, name), Freshness::Any).await;
-                let pod = pod.map_err(cache_status)?.entry;
-                pod.map(|pod| self.references(&pod)).transpose()?.is_some_and(|pod| pod.node == node)
-            }
-            ObjectKind::VolumeAttachment => is_of_node(&self.attachments, "", name, node).await?,
-            ObjectKind::ResourceSlice => is_of_node(&self.slices, "", name, node).await?,
+        match kind {
+            ObjectKind::Pod => self.is_pod_of_node(namespace, name, node).await,
+            ObjectKind::VolumeAttachment => is_of_node(&self.attachments, "", name, node).await,
+            ObjectKind::ResourceSlice => is_of_node(&self.slices, "", name, node).await,
             ObjectKind::PodCertificateRequest => {
-                is_of_node(&self.certificate_requests, namespace, name, node).await?
+                is_of_node(&self.certificate_requests, namespace, name, node).await
             }
-            ObjectKind::Volume => match self.volumes.get("", name, Freshness::Any).await? {
-                Some(volume) => {
-                    let (namespace, name) = claim_of(&volume);
-                    self.pods_of(node).await?.iter().any(|pod| pod.has(ObjectKind::Claim, namespace, name))
-                }
-                None => false,
-            },
-            ObjectKind::Secret => {
-                let pods = self.pods_of(node).await?;
-                pods.iter().any(|pod| pod.has(kind, namespace, name))
-                    || self.is_secret_of_volume(&pods, namespace, name).await?
-            }
-            _ => self.pods_of(node).await?.iter().any(|pod| pod.has(kind, namespace, name)),
-        })
+            ObjectKind::Volume => self.is_volume_of_node(name, node).await,
+            ObjectKind::Secret => self.is_secret_of_node(namespace, name, node).await,
+            ObjectKind::ConfigMap
+            | ObjectKind::ServiceAccount
+            | ObjectKind::Claim
+            | ObjectKind::ResourceClaim => self.is_referenced(node, kind, namespace, name).await,
+        }
+    }
+
+    async fn is_pod_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
+        let key = self.pods.key(namespace, name);
+        let found = self.pods.view().get(&key, Freshness::Any).await.map_err(cache_status)?;
+
+        let Some(pod) = found.entry else { return Ok(false) };
+        Ok(self.references(&pod)?.node == node)
+    }
+
+    async fn is_volume_of_node(&self, name: &str, node: &str) -> Result<bool, Status> {
+        let Some(volume) = self.volumes.get("", name, Freshness::Any).await? else { return Ok(false) };
+
+        let (namespace, claim) = claim_of(&volume);
+        self.is_referenced(node, ObjectKind::Claim, namespace, claim).await
+    }
+
+    async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
+        let pods = self.pods_of(node).await?;
+        if pods.iter().any(|pod| pod.has(ObjectKind::Secret, namespace, name)) {
+            return Ok(true);
+        }
+
+        self.is_secret_of_volume(&pods, namespace, name).await
+    }
+
+    /// Whether a pod of the node names the object.
+    async fn is_referenced(
+        &self,
+        node: &str,
+        kind: ObjectKind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<bool, Status> {
+        let pods = self.pods_of(node).await?;
+        Ok(pods.iter().any(|pod| pod.has(kind, namespace, name)))
     }
 
     /// References of all pods of a node.
     async fn pods_of(&self, node: &str) -> Result<Vec<Arc<PodReferences>>, Status> {
         let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
         let request = all.field(Some(("spec.nodeName".into(), node.into())));
-        let pods = self.pods.view().list(request).await.map_err(cache_status)?;
-        let pods = pods.iter().map(|pod| self.references(pod));
-        // A list from storage has the pods of all nodes.
-        pods.filter(|pod| pod.as_ref().map_or(true, |pod| pod.node == node)).collect()
+        let listed = self.pods.view().list(request).await.map_err(cache_status)?;
+
+        let mut pods = Vec::new();
+        for entry in listed.iter() {
+            let pod = self.references(entry)?;
+            // A list from storage has the pods of all nodes.
+            if pod.node == node {
+                pods.push(pod);
+            }
+        }
+        Ok(pods)
     }
 
     fn references(&self, pod: &Entry) -> Result<Arc<PodReferences>, Status> {
         if let Some(references) = pod.id().and_then(|id| self.references.get(id)) {
             return Ok(references);
         }
+
         let references = Arc::new(PodReferences::of(&self.pods.decode(pod)?));
         if let Some(id) = pod.id() {
             self.references.keep(id, references.size(), Arc::clone(&references));
@@ -127,8 +165,8 @@ impl NodeObjects {
         Ok(references)
     }
 
-    /// Whether a volume that is bound to a claim of these pods has the secret. The binding is `claimRef` of the volume:
-    /// users write the `volumeName` of their claims.
+    /// Whether a volume that is bound to a claim of these pods has the secret. The binding is `claimRef` of
+    /// the volume: users write the `volumeName` of their claims.
     async fn is_secret_of_volume(
         &self,
         pods: &[Arc<PodReferences>],
@@ -147,13 +185,20 @@ impl NodeObjects {
         Ok(false)
     }
 
+    /// Volumes that are bound to a claim.
     async fn volumes_of(&self, namespace: &Str, claim: &Str) -> Result<Vec<Arc<Value>>, Status> {
         let all = ListRequest::new(self.volumes.view().range(None), Freshness::Any);
         let request = all.field(Some(("spec.claimRef.name".into(), claim.clone())));
-        let volumes = self.volumes.view().list(request).await.map_err(cache_status)?;
-        let volumes = volumes.iter().map(|volume| self.volumes.object(volume));
-        let is_bound = |volume: &Value| claim_of(volume) == (namespace.as_str(), claim.as_str());
-        volumes.filter(|volume| volume.as_ref().map_or(true, |volume| is_bound(volume))).collect()
+        let listed = self.volumes.view().list(request).await.map_err(cache_status)?;
+
+        let mut volumes = Vec::new();
+        for entry in listed.iter() {
+            let volume = self.volumes.object(entry)?;
+            if claim_of(&volume) == (namespace.as_str(), claim.as_str()) {
+                volumes.push(volume);
+            }
+        }
+        Ok(volumes)
     }
 }
 
@@ -163,7 +208,7 @@ fn claim_of(volume: &Value) -> (&str, &str) {
     (text("namespace"), text("name"))
 }
 
-/// Whether a cluster-scoped object has this `spec.nodeName`.
+/// Whether an object exists and has this `spec.nodeName`.
 async fn is_of_node(
     resource: &CachedResource,
     namespace: &str,

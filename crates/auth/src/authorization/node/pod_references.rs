@@ -23,10 +23,11 @@ impl PodReferences {
     /// Upstream: node.Graph.AddPod
     pub(super) fn of(pod: &Value) -> PodReferences {
         let is_mirror = pod.annotations().is_some_and(|annotations| annotations.contains_key(MIRROR));
-        let mut objects = if is_mirror { Vec::new() } else { objects(pod) };
+        let mut objects = if is_mirror { Vec::new() } else { referenced_objects(pod) };
         objects.sort_unstable();
         objects.dedup();
         objects.shrink_to_fit();
+
         let node = pod.text_at(&["spec", "nodeName"]).into();
         PodReferences { node, namespace: pod.namespace().into(), objects }
     }
@@ -49,32 +50,55 @@ impl PodReferences {
     }
 }
 
-fn objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
-    let list = |path: &[&str]| pod.at(path).and_then(Value::as_list).into_iter().flatten();
-    let account = pod.text_at(&["spec", "serviceAccountName"]);
-    let claims = list(&["spec", "volumes"]).map(|volume| match volume.at(&["persistentVolumeClaim"]) {
-        Some(claim) if !claim.is_null() => claim.text_at(&["claimName"]).into(),
-        _ if volume.get("ephemeral").is_some_and(|source| !source.is_null()) => {
-            format!("{}-{}", pod.name(), volume.text_at(&["name"])).into()
+fn referenced_objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
+    let mut objects = Vec::new();
+    let mut add = |kind: ObjectKind, name: &str| {
+        if !name.is_empty() {
+            objects.push((kind, Str::from(name)));
         }
-        _ => Str::new(),
-    });
-    // In reverse, so that the first entry of a name counts.
-    let statuses = pod.items_at(&["status", "resourceClaimStatuses"]).iter().rev();
-    let created =
-        statuses.map(|status| (status.text_at(&["name"]), status.text_at(&["resourceClaimName"]))).collect();
-    let resource_claims = list(&["spec", "resourceClaims"]).map(|claim| resource_claim(claim, &created));
-    let extended = pod.text_at(&["status", "extendedResourceClaimStatus", "resourceClaimName"]);
-    let secrets = pod_secrets(pod).map(|name| (ObjectKind::Secret, name.into()));
-    let config_maps = pod_config_maps(pod).map(|name| (ObjectKind::ConfigMap, name.into()));
-    let others = std::iter::once((ObjectKind::ServiceAccount, account.into()))
-        .chain(claims.map(|name| (ObjectKind::Claim, name)))
-        .chain(resource_claims.chain([extended]).map(|name| (ObjectKind::ResourceClaim, name.into())));
-    secrets.chain(config_maps).chain(others).filter(|(_, name)| !name.is_empty()).collect()
+    };
+
+    add(ObjectKind::ServiceAccount, pod.text_at(&["spec", "serviceAccountName"]));
+    for name in pod_secrets(pod) {
+        add(ObjectKind::Secret, name);
+    }
+    for name in pod_config_maps(pod) {
+        add(ObjectKind::ConfigMap, name);
+    }
+
+    for volume in pod.items_at(&["spec", "volumes"]) {
+        let claim = &volume["persistentVolumeClaim"];
+        if !claim.is_null() {
+            add(ObjectKind::Claim, claim.text_at(&["claimName"]));
+        } else if !volume["ephemeral"].is_null() {
+            add(ObjectKind::Claim, &format!("{}-{}", pod.name(), volume.text_at(&["name"])));
+        }
+    }
+
+    let created = created_resource_claims(pod);
+    for claim in pod.items_at(&["spec", "resourceClaims"]) {
+        add(ObjectKind::ResourceClaim, resource_claim(claim, &created));
+    }
+    add(
+        ObjectKind::ResourceClaim,
+        pod.text_at(&["status", "extendedResourceClaimStatus", "resourceClaimName"]),
+    );
+
+    objects
+}
+
+/// ResourceClaims that were created from templates, by the name of their entry. The first status of a name
+/// counts.
+fn created_resource_claims(pod: &Value) -> HashMap<&str, &str> {
+    let mut created = HashMap::new();
+    for status in pod.items_at(&["status", "resourceClaimStatuses"]) {
+        created.entry(status.text_at(&["name"])).or_insert(status.text_at(&["resourceClaimName"]));
+    }
+    created
 }
 
 /// Name of the ResourceClaim of an entry in `spec.resourceClaims`; "" if it does not exist yet, or is not
-/// needed. `created` has the claims that were created from templates, by the name of their entry.
+/// needed.
 ///
 /// Upstream: resourceclaim.Name
 fn resource_claim<'a>(claim: &'a Value, created: &HashMap<&str, &'a str>) -> &'a str {
@@ -82,6 +106,7 @@ fn resource_claim<'a>(claim: &'a Value, created: &HashMap<&str, &'a str>) -> &'a
     if !name.is_empty() || claim.text_at(&["resourceClaimTemplateName"]).is_empty() {
         return name;
     }
+
     created.get(claim.text_at(&["name"])).copied().unwrap_or_default()
 }
 
@@ -103,7 +128,9 @@ mod tests {
         let pod =
             parse(format!(r#"{{"metadata":{{"name":"p","namespace":"ns"}},{SPEC}}}"#).as_bytes()).unwrap();
         let references = PodReferences::of(&pod);
-        assert_eq!((references.node.as_str(), references.objects.len()), ("n1", 8));
+
+        assert_eq!(references.node.as_str(), "n1");
+        assert_eq!(references.objects.len(), 8);
         for (kind, name) in [
             (ObjectKind::ServiceAccount, "sa"),
             (ObjectKind::Secret, "s"),
@@ -117,6 +144,7 @@ mod tests {
             assert!(references.has(kind, "ns", name), "{kind:?} {name}");
             assert!(!references.has(kind, "other", name), "{kind:?} {name}");
         }
+
         assert!(!references.has(ObjectKind::Secret, "ns", "c"));
     }
 
@@ -125,6 +153,7 @@ mod tests {
         let metadata =
             r#""metadata":{"name":"p","namespace":"ns","annotations":{"kubernetes.io/config.mirror":""}}"#;
         let references = PodReferences::of(&parse(format!("{{{metadata},{SPEC}}}").as_bytes()).unwrap());
-        assert_eq!((references.node.as_str(), references.objects.len()), ("n1", 0));
+        assert_eq!(references.node.as_str(), "n1");
+        assert_eq!(references.objects.len(), 0);
     }
 }

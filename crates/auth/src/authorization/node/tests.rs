@@ -1,3 +1,5 @@
+//! Requests of a kubelet in a cluster with two nodes.
+
 use super::*;
 use crate::authorization::Decision;
 use pintle_config::NODES;
@@ -29,9 +31,11 @@ impl Cluster {
     /// Two nodes, each with one object of each kind that has its name in it.
     async fn start() -> Cluster {
         let storage = Arc::new(Memory::new());
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
+
         let cluster = Cluster { storage, authorizer: NodeAuthorizer::new(&cache, FeatureGates::default()) };
         for node in ["n1", "n2"] {
             for (key, object) in [
@@ -44,6 +48,7 @@ impl Cluster {
                 cluster.put(&format!("{key}of-{node}"), &object).await;
             }
         }
+
         assert!(cluster.authorizer.objects.catch_up().await);
         cluster
     }
@@ -53,14 +58,15 @@ impl Cluster {
         self.storage.txn(Txn::new().then(put)).await.unwrap();
     }
 
-    /// Decision for a request of the node `n1`: `VERB GROUP/RESOURCE[/SUBRESOURCE] [NAMESPACE/]NAME [SELECTOR]`. The error
-    /// is the reason.
+    /// Decision for a request of the node `n1`:
+    /// `VERB GROUP/RESOURCE[/SUBRESOURCE] [NAMESPACE/]NAME [SELECTOR]`. The error is the reason.
     async fn ask(&self, request: &str) -> Result<(), String> {
         let user = User { name: "system:node:n1".into(), groups: vec![NODES.into()], ..User::default() };
         let words: Vec<&str> = request.split(' ').collect();
         let resource: Vec<&str> = words[1].split('/').collect();
         let (namespace, name) = words[2].split_once('/').unwrap_or(("", words[2]));
         let selector = FieldSelector::parse(words.get(3).unwrap_or(&"")).unwrap();
+
         let attributes = Attributes {
             subresource: resource.get(2).unwrap_or(&""),
             namespace,
@@ -68,6 +74,7 @@ impl Cluster {
             field_selector: selector.requirements().to_vec(),
             ..Attributes::of_resource(&user, words[0], resource[0], resource[1])
         };
+
         let evaluation = self.authorizer.authorize(&attributes).await;
         assert_eq!(evaluation.error, None);
         if evaluation.decision == Decision::Allow { Ok(()) } else { Err(evaluation.reason) }
@@ -77,6 +84,7 @@ impl Cluster {
 #[tokio::test]
 async fn kubelets_may_use_objects_of_their_node() {
     let cluster = Cluster::start().await;
+
     for request in [
         "get /pods a/of-n1",
         "list /pods a/of-n1",
@@ -114,6 +122,7 @@ async fn kubelets_may_use_objects_of_their_node() {
 async fn other_requests_are_rejected_with_the_reason() {
     let cluster = Cluster::start().await;
     let stranger = "no relationship found between node 'n1' and this object";
+
     for (request, reason) in [
         ("get /pods a/of-n2", stranger),
         ("get /pods a/none", stranger),
@@ -184,9 +193,11 @@ async fn claim_gives_access_only_to_volumes_that_name_it() {
     let claim = r#"{"kind":"PersistentVolumeClaim","apiVersion":"v1","metadata":{"name":"of-n1","namespace":"a"},
         "spec":{"volumeName":"of-n2"}}"#;
     cluster.put("persistentvolumeclaims/a/of-n1", claim).await;
+
     let other_namespace = VOLUME.replace("\"a\"", "\"b\"").replace("NAME", "of-n1").replace("\"s\"", "\"t\"");
     cluster.put("persistentvolumes/b", &other_namespace.replacen("of-n1", "b", 1)).await;
     assert!(cluster.authorizer.objects.catch_up().await);
+
     assert!(cluster.ask("get /persistentvolumes of-n2").await.is_err());
     assert!(cluster.ask("get /secrets s/of-n2").await.is_err());
     assert!(cluster.ask("get /persistentvolumes b").await.is_err());
@@ -198,9 +209,11 @@ async fn claim_gives_access_only_to_volumes_that_name_it() {
 async fn secret_of_a_new_pod_is_readable_after_catching_up() {
     let cluster = Cluster::start().await;
     assert!(cluster.ask("get /secrets a/new").await.is_err());
+
     cluster.put("pods/a/new", &POD.replace("NAME", "new").replace("NODE", "n1")).await;
     assert!(cluster.authorizer.objects.catch_up().await);
     assert_eq!(cluster.ask("get /secrets a/new").await, Ok(()));
+
     cluster.put("pods/a/new", &POD.replace("NAME", "new").replace("NODE", "n2")).await;
     assert!(cluster.authorizer.objects.catch_up().await);
     assert!(cluster.ask("get /secrets a/new").await.is_err());
@@ -209,6 +222,7 @@ async fn secret_of_a_new_pod_is_readable_after_catching_up() {
 #[tokio::test]
 async fn other_users_and_unknown_nodes_are_not_allowed() {
     let cluster = Cluster::start().await;
+
     for (name, group, reason) in [
         ("system:node:", NODES, "unknown node for user \"system:node:\""),
         ("system:node:n1", "other", ""),

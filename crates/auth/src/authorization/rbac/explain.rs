@@ -21,11 +21,14 @@ pub(super) fn explain(
             Sensitivity::None,
             format_args!("missing: a binding to a role with {}", rule_for(attributes)),
         );
-        for command in commands(attributes).into_iter().flatten() {
-            step.note(Sensitivity::None, format_args!("to allow it: {command}"));
+        if let Some(commands) = commands(attributes) {
+            for command in commands {
+                step.note(Sensitivity::None, format_args!("to allow it: {command}"));
+            }
         }
         return false;
     }
+
     if !evaluation.reason.starts_with(ALLOWED) {
         return false;
     }
@@ -44,14 +47,15 @@ pub(super) fn explain(
 fn rule_for(attributes: &Attributes<'_>) -> PolicyRule {
     let one = |text: &str| vec![Str::from(text)];
     let rule = PolicyRule { verbs: one(attributes.verb), ..PolicyRule::default() };
+
     if !attributes.is_resource {
         return PolicyRule { non_resource_urls: one(attributes.path), ..rule };
     }
     PolicyRule { api_groups: one(attributes.group), resources: one(&attributes.combined_resource()), ..rule }
 }
 
-/// Commands that create the missing role and binding. Clients choose the words, so there are none if a shell or kubectl
-/// could take one for more than a name, and none for anonymous users.
+/// Commands that create the missing role and binding. Clients choose the words, so there are none if a shell
+/// or kubectl could take one for more than a name, and none for anonymous users.
 fn commands(attributes: &Attributes<'_>) -> Option<[String; 2]> {
     let Attributes { verb, namespace, user, .. } = *attributes;
     let (target_flag, target) = if attributes.is_resource {
@@ -79,6 +83,7 @@ fn commands(attributes: &Attributes<'_>) -> Option<[String; 2]> {
         ("role", format!(" --namespace={namespace}"))
     };
     let name = format!("{verb}-{}", target.trim_matches('/').replace('/', "-"));
+
     Some([
         format!("kubectl create {kind} {name}{scope} --verb={verb} --{target_flag}={target}"),
         format!("kubectl create {kind}binding {name}{scope} --{kind}={name} {subject}"),

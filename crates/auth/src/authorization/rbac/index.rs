@@ -1,5 +1,5 @@
-//! Index of all roles and bindings, by the users and groups that they name. Immutable: a change makes a new index, which
-//! shares all other parts with the old one.
+//! Index of all roles and bindings, by the users and groups that they name. Immutable: a change makes a new
+//! index, which shares all other parts with the old one.
 
 use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
@@ -54,13 +54,20 @@ struct Binding {
 enum Subject {
     User(Str),
     Group(Str),
-    /// Name of the service account, its namespace, and the user name.
-    ServiceAccount(Str, Str, Str),
+    ServiceAccount { namespace: Str, name: Str, user_name: Str },
+}
+
+/// Binding that applies to a user.
+#[derive(Clone, Copy, Debug)]
+struct BoundRole<'a> {
+    binding: &'a Binding,
+    /// `None` if the role does not exist.
+    role: Option<&'a Arc<Role>>,
 }
 
 /// Bindings of a user, each with its role if that exists.
 #[derive(Debug)]
-pub struct Grants<'a>(Vec<(&'a Arc<Binding>, Option<&'a Arc<Role>>)>);
+pub struct Grants<'a>(Vec<BoundRole<'a>>);
 
 /// Binding and rule that allow a request.
 #[derive(Debug)]
@@ -75,31 +82,24 @@ pub(super) struct Grant<'a> {
 impl Binding {
     /// Reads a RoleBinding or ClusterRoleBinding.
     fn read(binding: &Value) -> Binding {
-        let namespace = Str::from(binding.namespace());
-        let subject = |subject: &Value| {
-            let name = Str::from(subject.text_at(&["name"]));
-            match subject.text_at(&["kind"]) {
-                "User" => Some(Subject::User(name)),
-                "Group" => Some(Subject::Group(name)),
-                "ServiceAccount" => {
-                    // Without a namespace, it is in that of the RoleBinding. A ClusterRoleBinding has none.
-                    let own = Some(subject.text_at(&["namespace"])).filter(|own| !own.is_empty());
-                    let of = Str::from(own.unwrap_or(&namespace));
-                    let user = Str::from(service_account::user_name(of.as_str(), &name));
-                    (!of.is_empty()).then_some(Subject::ServiceAccount(name, of, user))
-                }
-                _ => None,
-            }
-        };
+        let namespace = binding.namespace();
+
+        let mut subjects = Vec::new();
         let mut seen = HashSet::default();
-        let mut subjects: Vec<Subject> = binding.items_at(&["subjects"]).iter().filter_map(subject).collect();
-        subjects.retain(|subject| seen.insert(subject.clone()));
+        for subject in binding.items_at(&["subjects"]) {
+            let Some(subject) = Subject::read(subject, namespace) else { continue };
+            let is_new = seen.insert(subject.clone());
+            if is_new {
+                subjects.push(subject);
+            }
+        }
+
         Binding {
+            namespace: Str::from(namespace),
             name: Str::from(binding.name()),
             role_kind: Str::from(binding.text_at(&["roleRef", "kind"])),
             role: Str::from(binding.text_at(&["roleRef", "name"])),
             subjects,
-            namespace,
         }
     }
 
@@ -107,30 +107,59 @@ impl Binding {
     ///
     /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
     fn describe(&self, user: &User) -> String {
-        let (kind, slash) =
-            if self.namespace.is_empty() { ("ClusterRoleBinding", "") } else { ("RoleBinding", "/") };
-        let name = go_quote(&format!("{}{slash}{}", self.name, self.namespace));
-        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
-        let subject = match self.subjects.iter().find(|subject| subject.is(&user.name, &groups)) {
-            Some(Subject::User(name)) => format!("User {}", go_quote(name)),
-            Some(Subject::Group(name)) => format!("Group {}", go_quote(name)),
-            Some(Subject::ServiceAccount(name, namespace, _)) => {
-                format!("ServiceAccount {}", go_quote(&format!("{name}/{namespace}")))
-            }
-            None => String::new(),
+        let (kind, name) = if self.namespace.is_empty() {
+            ("ClusterRoleBinding", go_quote(&self.name))
+        } else {
+            ("RoleBinding", go_quote(&format!("{}/{}", self.name, self.namespace)))
         };
+
+        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
+        let subject = self.subjects.iter().find(|subject| subject.applies_to(&user.name, &groups));
+        let subject = subject.map(Subject::describe).unwrap_or_default();
+
         format!("{kind} {name} of {} {} to {subject}", self.role_kind, go_quote(&self.role))
     }
 }
 
 impl Subject {
-    /// Whether the subject names this user.
-    ///
+    /// Reads a subject of a binding in `binding_namespace`; `None` if it can't name a user.
+    fn read(subject: &Value, binding_namespace: &str) -> Option<Subject> {
+        let name = Str::from(subject.text_at(&["name"]));
+        match subject.text_at(&["kind"]) {
+            "User" => Some(Subject::User(name)),
+            "Group" => Some(Subject::Group(name)),
+            "ServiceAccount" => {
+                // Without a namespace, it is in that of the RoleBinding. A ClusterRoleBinding has none.
+                let namespace = match subject.text_at(&["namespace"]) {
+                    "" => binding_namespace,
+                    namespace => namespace,
+                };
+                if namespace.is_empty() {
+                    return None;
+                }
+
+                let user_name = Str::from(service_account::user_name(namespace, &name));
+                Some(Subject::ServiceAccount { namespace: Str::from(namespace), name, user_name })
+            }
+            _ => None,
+        }
+    }
+
     /// Upstream: validation.appliesToUser
-    fn is(&self, user: &str, groups: &HashSet<&str>) -> bool {
+    fn applies_to(&self, user: &str, groups: &HashSet<&str>) -> bool {
         match self {
-            Subject::User(name) | Subject::ServiceAccount(_, _, name) => name == user,
+            Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => user_name == user,
             Subject::Group(name) => groups.contains(name.as_str()),
+        }
+    }
+
+    fn describe(&self) -> String {
+        match self {
+            Subject::User(name) => format!("User {}", go_quote(name)),
+            Subject::Group(name) => format!("Group {}", go_quote(name)),
+            Subject::ServiceAccount { namespace, name, .. } => {
+                format!("ServiceAccount {}", go_quote(&format!("{name}/{namespace}")))
+            }
         }
     }
 }
@@ -139,21 +168,31 @@ impl Index {
     /// Sets a Role, or a ClusterRole if `namespace` is empty. `None` deletes it.
     pub fn set_role(&mut self, namespace: &str, name: &str, role: Option<&Value>) {
         let role = role.map(|role| Arc::new(Role::new(PolicyRule::of_role(role))));
-        self.change(namespace, |scope| match role {
-            Some(role) => drop(scope.roles.insert(Str::from(name), role)),
-            None => drop(scope.roles.remove(name)),
+
+        self.change(namespace, |scope| {
+            if let Some(role) = role {
+                scope.roles.insert(Str::from(name), role);
+            } else {
+                scope.roles.remove(name);
+            }
         });
     }
 
     /// Sets a RoleBinding, or a ClusterRoleBinding if `namespace` is empty. `None` deletes it.
     pub fn set_binding(&mut self, namespace: &str, name: &str, binding: Option<&Value>) {
         let binding = binding.map(|binding| Arc::new(Binding::read(binding)));
+
         self.change(namespace, |scope| {
             if let Some(old) = scope.bindings.remove(name) {
-                old.subjects.iter().for_each(|subject| scope.unlink(subject, &old));
+                for subject in &old.subjects {
+                    scope.unlink(subject, &old);
+                }
             }
+
             if let Some(binding) = binding {
-                binding.subjects.iter().for_each(|subject| scope.link(subject, &binding));
+                for subject in &binding.subjects {
+                    scope.link(subject, &binding);
+                }
                 scope.bindings.insert(Str::from(name), binding);
             }
         });
@@ -163,35 +202,36 @@ impl Index {
         // Taken out, so that the parts which no published index shares are changed in place.
         let mut scope = self.scopes.remove(namespace).unwrap_or_default();
         change(&mut scope);
+
         if !scope.roles.is_empty() || !scope.bindings.is_empty() {
             self.scopes.insert(Str::from(namespace), scope);
         }
     }
 
     /// Bindings that apply to a user, each once, and their roles: those of the cluster, then those of
-    /// `namespace`. `None` stands for a role that does not exist.
+    /// `namespace`.
     ///
     /// Upstream: validation.DefaultRuleResolver.VisitRulesFor
-    fn bindings<'a>(
-        &'a self,
-        user: &'a User,
-        namespace: &'a str,
-    ) -> impl Iterator<Item = (&'a Arc<Binding>, Option<&'a Arc<Role>>)> {
-        let scopes = [Some(""), Some(namespace).filter(|namespace| !namespace.is_empty())];
-        let scopes = scopes.into_iter().flatten().filter_map(|scope| self.scopes.get(scope));
+    fn bindings<'a>(&'a self, user: &'a User, namespace: &'a str) -> impl Iterator<Item = BoundRole<'a>> {
+        let namespace = if namespace.is_empty() { None } else { Some(namespace) };
+        let scopes = std::iter::once("").chain(namespace).filter_map(|scope| self.scopes.get(scope));
 
-        // A user can have a group many times, and a binding can name many of the user's groups.
+        // A user can have a group many times.
         let mut seen_lists = HashSet::default();
+        let lists = scopes
+            .flat_map(|scope| scope.lists_of(user))
+            .filter(move |list| seen_lists.insert(Arc::as_ptr(list)));
+
+        // A binding can name many of the user's groups.
         let mut seen_bindings = HashSet::default();
-        scopes
-            .flat_map(|scope| {
-                let groups = user.groups.iter().filter_map(|group| scope.of_group.get(group.as_str()));
-                scope.of_user.get(user.name.as_str()).into_iter().chain(groups)
-            })
-            .filter(move |bindings| seen_lists.insert(Arc::as_ptr(bindings)))
-            .flat_map(|bindings| bindings.iter())
-            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)))
-            .map(|binding| (binding, self.role(&binding.namespace, &binding.role_kind, &binding.role)))
+        let bindings = lists
+            .flat_map(|list| list.iter())
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)));
+
+        bindings.map(|binding| BoundRole {
+            binding,
+            role: self.role(&binding.namespace, &binding.role_kind, &binding.role),
+        })
     }
 
     /// The role to which a binding in `namespace` refers.
@@ -213,30 +253,29 @@ impl Index {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
         let mut seen_roles = HashSet::default();
-        for (binding, role) in self.bindings(attributes.user, attributes.namespace) {
-            match role {
-                Some(role) if seen_roles.insert(Arc::as_ptr(role)) && role.allows(&requested) => {
-                    return Evaluation::allow(format!(
-                        "RBAC: allowed by {}",
-                        binding.describe(attributes.user)
-                    ));
-                }
-                Some(_) => {}
-                None => errors.push(missing_role(binding)),
+
+        for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
+            let Some(role) = role else {
+                errors.push(missing_role(binding));
+                continue;
+            };
+
+            let is_new = seen_roles.insert(Arc::as_ptr(role));
+            if is_new && role.allows(&requested) {
+                return Evaluation::allow(format!("RBAC: allowed by {}", binding.describe(attributes.user)));
             }
         }
-        Evaluation::no_opinion(match &errors[..] {
-            [] => String::new(),
-            errors => format!("RBAC: {}", aggregate(errors)),
-        })
+
+        let reason = if errors.is_empty() { String::new() } else { format!("RBAC: {}", aggregate(errors)) };
+        Evaluation::no_opinion(reason)
     }
 
     /// The binding by which [`authorize`](Self::authorize) allows a request, and its first rule that does.
     pub(super) fn grant<'a>(&'a self, attributes: &Attributes<'a>) -> Option<Grant<'a>> {
         let requested = Requested::new(attributes);
-        let (binding, role) = self
+        let BoundRole { binding, role } = self
             .bindings(attributes.user, attributes.namespace)
-            .find(|(_, role)| role.is_some_and(|role| role.allows(&requested)))?;
+            .find(|bound| bound.role.is_some_and(|role| role.allows(&requested)))?;
 
         let resource = attributes.combined_resource();
         let rule = role?.rules().iter().find(|rule| rule.allows(attributes, &resource))?;
@@ -247,6 +286,7 @@ impl Index {
             ObjectRef { resource, namespace: namespace.into(), name: name.clone() }
         };
         let role_namespace = if binding.role_kind == "Role" { binding.namespace.as_str() } else { "" };
+
         Some(Grant {
             binding: object("rolebindings", &binding.namespace, &binding.name),
             description: binding.describe(attributes.user),
@@ -260,7 +300,7 @@ impl Index {
     /// Upstream: validation.DefaultRuleResolver.RulesFor
     pub fn grants<'a>(&'a self, user: &'a User, namespace: &'a str) -> Grants<'a> {
         let mut bindings: Vec<_> = self.bindings(user, namespace).collect();
-        bindings.sort_by_key(|&(binding, _)| (&binding.namespace, &binding.name));
+        bindings.sort_by_key(|&BoundRole { binding, .. }| (&binding.namespace, &binding.name));
         Grants(bindings)
     }
 }
@@ -279,8 +319,10 @@ impl<'a> Grants<'a> {
         let mut rules = Vec::new();
         let mut seen = HashSet::default();
         let mut repeated_size = 0;
+
         for role in self.roles() {
-            if !seen.insert(Arc::as_ptr(role)) {
+            let is_repeated = !seen.insert(Arc::as_ptr(role));
+            if is_repeated {
                 if repeated_size > REPEATED_SIZE_MAX {
                     continue;
                 }
@@ -302,15 +344,23 @@ impl<'a> Grants<'a> {
     }
 
     fn roles(&self) -> impl Iterator<Item = &'a Arc<Role>> {
-        self.0.iter().filter_map(|(_, role)| *role)
+        self.0.iter().filter_map(|bound| bound.role)
     }
 
+    /// Bindings whose role does not exist.
     fn dangling(&self) -> impl Iterator<Item = &Binding> {
-        self.0.iter().filter(|(_, role)| role.is_none()).map(|(binding, _)| &***binding)
+        self.0.iter().filter(|bound| bound.role.is_none()).map(|bound| bound.binding)
     }
 }
 
 impl Scope {
+    /// Lists of the bindings that name the user, then those for each of the user's groups.
+    fn lists_of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Arc<Vec<Arc<Binding>>>> {
+        let of_user = self.of_user.get(user.name.as_str());
+        let of_groups = user.groups.iter().filter_map(|group| self.of_group.get(group.as_str()));
+        of_user.into_iter().chain(of_groups)
+    }
+
     /// The subjects of a binding are linked one after another, so a repeated link is the last one.
     fn link(&mut self, subject: &Subject, binding: &Arc<Binding>) {
         let (bindings, key) = self.bindings_of(subject);
@@ -323,6 +373,7 @@ impl Scope {
     fn unlink(&mut self, subject: &Subject, binding: &Arc<Binding>) {
         let (bindings, key) = self.bindings_of(subject);
         let Some(mut list) = bindings.remove(key) else { return };
+
         Arc::make_mut(&mut list).retain(|linked| !Arc::ptr_eq(linked, binding));
         if !list.is_empty() {
             bindings.insert(key.clone(), list);
@@ -331,7 +382,9 @@ impl Scope {
 
     fn bindings_of<'a>(&mut self, subject: &'a Subject) -> (&mut BindingsBySubject, &'a Str) {
         match subject {
-            Subject::User(name) | Subject::ServiceAccount(_, _, name) => (&mut self.of_user, name),
+            Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => {
+                (&mut self.of_user, user_name)
+            }
             Subject::Group(name) => (&mut self.of_group, name),
         }
     }
@@ -366,7 +419,7 @@ mod tests {
     }
 
     fn names(index: &Index, user: &User, namespace: &str) -> Vec<String> {
-        index.bindings(user, namespace).map(|(binding, _)| binding.name.to_string()).collect()
+        index.bindings(user, namespace).map(|bound| bound.binding.name.to_string()).collect()
     }
 
     #[test]
@@ -376,10 +429,12 @@ mod tests {
         bind(&mut index, "a", "u", "{kind: User, name: bob}, {kind: Group, name: dev}");
         bind(&mut index, "a", "s", "{kind: ServiceAccount, name: s}");
         bind(&mut index, "b", "t", "{kind: ServiceAccount, name: s, namespace: a}");
+
         let bob = User { name: "bob".to_owned(), groups: vec!["dev".to_owned()], ..User::default() };
         assert_eq!(names(&index, &bob, "a"), ["c", "u"]);
         assert_eq!(names(&index, &bob, ""), ["c"]);
         assert_eq!(index.grants(&bob, "a").errors().len(), 2, "each binding counts once");
+
         let account = User { name: "system:serviceaccount:a:s".to_owned(), ..User::default() };
         assert_eq!(names(&index, &account, "a"), ["s"]);
         assert_eq!(names(&index, &account, "b"), ["t"]);
@@ -413,9 +468,12 @@ mod tests {
         let [bob, eve] = ["bob", "eve"].map(|name| User { name: name.to_owned(), ..User::default() });
         bind(&mut index, "a", "u", "{kind: User, name: bob}");
         let before = index.clone();
+
         bind(&mut index, "a", "u", "{kind: User, name: eve}");
-        assert_eq!((names(&index, &bob, "a").len(), names(&index, &eve, "a").len()), (0, 1));
+        assert_eq!(names(&index, &bob, "a").len(), 0);
+        assert_eq!(names(&index, &eve, "a").len(), 1);
         assert_eq!(names(&before, &bob, "a"), ["u"], "the old index is unchanged");
+
         index.set_binding("a", "u", None);
         assert!(index.scopes.is_empty());
     }
@@ -430,8 +488,9 @@ mod tests {
             groups: vec!["dev".to_owned()],
             ..User::default()
         };
+
         let reasons: Vec<_> =
-            index.bindings(&account, "a").map(|(binding, _)| binding.describe(&account)).collect();
+            index.bindings(&account, "a").map(|bound| bound.binding.describe(&account)).collect();
         assert_eq!(
             reasons,
             [
@@ -439,6 +498,7 @@ mod tests {
                 "RoleBinding \"s/a\" of Role \"r\" to ServiceAccount \"s/a\"",
             ]
         );
+
         assert_eq!(
             index.grants(&account, "").errors(),
             ["clusterrole.rbac.authorization.k8s.io \"r\" not found"]

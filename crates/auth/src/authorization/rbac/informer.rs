@@ -1,7 +1,7 @@
 //! Keeps the index of roles and bindings up to date.
 //!
-//! All changes up to a revision are applied together. Otherwise a user who was removed from a binding could get rules that
-//! its role gained later.
+//! All changes up to a revision are applied together. Otherwise a user who was removed from a binding could
+//! get rules that its role gained later.
 
 use super::index::Index;
 use super::{Rbac, Shared};
@@ -34,13 +34,15 @@ async fn sync_index(shared: &Shared) -> Result<Infallible, InformerError> {
     let mut index = Index::default();
     let mut informers = Vec::new();
     for resource in &shared.resources {
-        informers.push(Informer::list(resource.view(), |event| apply(&mut index, resource, &event)).await?);
+        let informer = Informer::list(resource.view(), |event| apply(&mut index, resource, &event)).await?;
+        informers.push(informer);
     }
 
     let mut revision = informers.iter().map(Informer::revision).max().unwrap_or_default();
     let mut wanted = shared.wanted.subscribe();
     // Events that are newer than the index.
     let mut pending = Vec::new();
+
     loop {
         for (resource, informer) in shared.resources.iter().zip(&mut informers) {
             informer.sync(revision, |event| pending.push((resource, event))).await?;
@@ -48,9 +50,11 @@ async fn sync_index(shared: &Shared) -> Result<Infallible, InformerError> {
         for (resource, event) in pending.extract_if(.., |(_, event)| event.revision <= revision) {
             apply(&mut index, resource, &event);
         }
+
         index.revision = revision;
         shared.index.send_replace(Some(Arc::new(index.clone())));
 
+        // Waits for an event, or for a request that needs a newer revision.
         while pending.is_empty() && *wanted.borrow_and_update() <= revision {
             let next = select_all(informers.iter_mut().map(|informer| informer.next().boxed()));
             tokio::select! {
@@ -58,6 +62,7 @@ async fn sync_index(shared: &Shared) -> Result<Infallible, InformerError> {
                 _ = wanted.changed() => {}
             }
         }
+
         revision = revision.max(*wanted.borrow());
         revision = pending.iter().map(|(_, event)| event.revision).fold(revision, Revision::max);
     }

@@ -1,4 +1,5 @@
-//! Role-based access control: `--authorization-mode=RBAC`, and the checks that nobody grants more than they have.
+//! Role-based access control: `--authorization-mode=RBAC`, and the checks that nobody grants more than they
+//! have.
 //!
 //! An index of all roles and bindings is kept in sync with the watch cache. It states the revision up to
 //! which it is complete, so that a decision can wait for a newer one.
@@ -96,33 +97,46 @@ impl Rbac {
     /// [`NotCurrent`] if storage or the watch cache doesn't respond in time.
     pub async fn latest(&self) -> Result<Arc<Index>, NotCurrent> {
         let current = timeout(CATCH_UP_TIMEOUT, self.0.resources[0].view().current_revision()).await;
-        let current = current.map_err(|_late| NotCurrent)?.map_err(|error| {
-            tracing::debug!(%error, "reading the revision of roles and role bindings failed");
-            NotCurrent
-        })?;
-        self.reach(current).await
+        let revision = match current {
+            Ok(Ok(revision)) => revision,
+            Ok(Err(error)) => {
+                tracing::debug!(%error, "reading the revision of roles and role bindings failed");
+                return Err(NotCurrent);
+            }
+            Err(_late) => return Err(NotCurrent),
+        };
+
+        self.reach(revision).await
     }
 
-    /// Waits until the index has a write of a role or binding, so that the client who made it sees its effect. Returns at
-    /// once for other resources.
+    /// Waits until the index has a write of a role or binding, so that the client who made it sees its
+    /// effect. Returns at once for other resources.
     pub async fn wrote(&self, resource: &Resource, revision: Revision) {
         // All resources of this group are in the index.
-        if resource.group == GROUP && !resource.is_custom() && self.reach(revision).await.is_err() {
+        if resource.group != GROUP || resource.is_custom() {
+            return;
+        }
+
+        if self.reach(revision).await.is_err() {
             tracing::debug!(%revision, "roles and role bindings are behind a write; responding without them");
         }
     }
 
+    /// An index that is complete up to `revision`.
     async fn reach(&self, revision: Revision) -> Result<Arc<Index>, NotCurrent> {
-        let has_it = |index: &Arc<Index>| index.revision >= revision;
-        if let Some(index) = self.0.index.borrow().as_ref().filter(|index| has_it(index)) {
+        let has_revision = |index: &Arc<Index>| index.revision >= revision;
+        if let Some(index) = &*self.0.index.borrow()
+            && has_revision(index)
+        {
             return Ok(Arc::clone(index));
         }
+
         self.0.wanted.send_if_modified(|wanted| {
             let is_newer = *wanted < revision;
             *wanted = revision.max(*wanted);
             is_newer
         });
-        self.wait_for(CATCH_UP_TIMEOUT, has_it).await
+        self.wait_for(CATCH_UP_TIMEOUT, has_revision).await
     }
 
     async fn wait_for(
@@ -130,9 +144,13 @@ impl Rbac {
         limit: Duration,
         is_enough: impl Fn(&Arc<Index>) -> bool,
     ) -> Result<Arc<Index>, NotCurrent> {
-        let mut index = self.0.index.subscribe();
-        let found = timeout(limit, index.wait_for(|index| index.as_ref().is_some_and(&is_enough))).await;
-        found.ok().and_then(Result::ok).and_then(|index| index.clone()).ok_or(NotCurrent)
+        let mut indexes = self.0.index.subscribe();
+        let changed = indexes.wait_for(|index| index.as_ref().is_some_and(&is_enough));
+
+        match timeout(limit, changed).await {
+            Ok(Ok(index)) => index.clone().ok_or(NotCurrent),
+            Ok(Err(_)) | Err(_) => Err(NotCurrent),
+        }
     }
 }
 
@@ -162,6 +180,7 @@ impl Authorizer for Rbac {
                 Ok(index) => Ok(index),
                 Err(NotCurrent) => self.index().await,
             };
+
             match index {
                 Ok(index) => {
                     let grants = index.grants(user, namespace);

@@ -14,7 +14,7 @@ pub(super) const ALL: &str = "*";
 /// Upstream: rbac.PolicyRule
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PolicyRule {
-    /// Allowed verbs.
+    /// `get`, `list`, ..., or `*`. For URL paths, HTTP methods in lower case.
     pub verbs: Vec<Str>,
     /// API groups of `resources`.
     pub api_groups: Vec<Str>,
@@ -29,16 +29,12 @@ pub struct PolicyRule {
 impl PolicyRule {
     /// Rules of a Role or ClusterRole.
     pub fn of_role(role: &Value) -> Vec<PolicyRule> {
-        let rules = role.get("rules").and_then(Value::as_list);
-        rules.into_iter().flatten().map(PolicyRule::read).collect()
+        role.items_at(&["rules"]).iter().map(PolicyRule::read).collect()
     }
 
-    /// Reads the rule of a document.
+    /// Reads one item of `rules`. Absent fields are empty.
     pub fn read(rule: &Value) -> PolicyRule {
-        let texts = |field: &str| {
-            let list = rule.get(field).and_then(Value::as_list);
-            list.into_iter().flatten().filter_map(Value::as_str).map(Str::from).collect()
-        };
+        let texts = |field: &str| rule.texts_at(&[field]).map(Str::from).collect();
         PolicyRule {
             verbs: texts("verbs"),
             api_groups: texts("apiGroups"),
@@ -75,11 +71,10 @@ impl PolicyRule {
         if !attributes.is_resource {
             return self.non_resource_urls.iter().any(|url| path_matches(url, attributes.path));
         }
+
+        let is_resource = |allowed: &Str| resource_matches(allowed, resource, attributes.subresource);
         has_or_all(&self.api_groups, attributes.group)
-            && self
-                .resources
-                .iter()
-                .any(|allowed| resource_matches(allowed, resource, attributes.subresource))
+            && self.resources.iter().any(is_resource)
             && (self.resource_names.is_empty() || has(&self.resource_names, attributes.name))
     }
 
@@ -106,6 +101,7 @@ impl PolicyRule {
 pub fn compact(rules: &[PolicyRule]) -> Vec<PolicyRule> {
     let mut compacted: Vec<PolicyRule> = Vec::new();
     let mut indexes: HashMap<_, usize> = HashMap::default();
+
     for rule in rules {
         let key = (&rule.api_groups, &rule.resources, &rule.resource_names);
         if !rule.non_resource_urls.is_empty() {
@@ -136,6 +132,7 @@ impl std::fmt::Display for PolicyRule {
             let texts: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
             format!("{name}:[{}]", texts.join(" "))
         };
+
         let parts: Vec<String> = fields.iter().filter(|(_, texts)| !texts.is_empty()).map(text).collect();
         write!(f, "{{{}}}", parts.join(", "))
     }
@@ -175,6 +172,7 @@ mod tests {
                 Attributes { name, subresource, ..Attributes::of_resource(&user, "get", "", plural) };
             rule(text).allows(&attributes, resource)
         };
+
         for (resources, resource, allowed) in [
             ("pods", "pods", true),
             ("pods", "pods/log", false),
@@ -189,8 +187,11 @@ mod tests {
             let text = format!("{{verbs: [get], apiGroups: [''], resources: [{resources}]}}");
             assert_eq!(allows(&text, resource, "a"), allowed, "{resources} {resource}");
         }
+
         let named = "{verbs: ['*'], apiGroups: ['*'], resources: [pods], resourceNames: [a]}";
-        assert!(allows(named, "pods", "a") && !allows(named, "pods", "b") && !allows(named, "pods", ""));
+        assert!(allows(named, "pods", "a"));
+        assert!(!allows(named, "pods", "b"));
+        assert!(!allows(named, "pods", ""));
         assert!(!allows("{verbs: [list], apiGroups: [''], resources: [pods]}", "pods", "a"));
         assert!(!allows("{verbs: [get], apiGroups: [apps], resources: [pods]}", "pods", "a"));
     }
@@ -203,8 +204,13 @@ mod tests {
                 Attributes { is_resource: false, path, ..Attributes::of_resource(&user, "get", "", "") };
             rule(&format!("{{verbs: [get], nonResourceURLs: ['{url}']}}")).allows(&attributes, "")
         };
-        assert!(allows("/livez", "/livez") && !allows("/livez", "/livez/etcd") && allows("*", "/x"));
-        assert!(allows("/livez/*", "/livez/etcd") && !allows("/livez/*", "/livez"));
+
+        assert!(allows("/livez", "/livez"));
+        assert!(!allows("/livez", "/livez/etcd"));
+        assert!(allows("*", "/x"));
+        assert!(allows("/livez/*", "/livez/etcd"));
+        assert!(!allows("/livez/*", "/livez"));
+
         // A rule for resources allows no path.
         let path =
             Attributes { is_resource: false, path: "/api", ..Attributes::of_resource(&user, "get", "", "") };
@@ -221,13 +227,16 @@ mod tests {
         let lacks = |text: &str| -> Vec<String> {
             compact(&missing(&owned, &[rule(text)])).iter().map(ToString::to_string).collect()
         };
+
         assert_eq!(lacks("{verbs: [get], apiGroups: [''], resources: [pods, x/scale]}"), [""; 0]);
         assert_eq!(
             lacks("{verbs: [get, list, watch], apiGroups: [''], resources: [pods]}"),
             ["{APIGroups:[\"\"], Resources:[\"pods\"], Verbs:[\"list\" \"watch\"]}"]
         );
+
         assert_eq!(lacks("{verbs: [get], apiGroups: [apps], resources: [x], resourceNames: [a]}"), [""; 0]);
         assert_eq!(lacks("{verbs: [get], apiGroups: [apps], resources: [x]}").len(), 1);
+
         assert_eq!(
             lacks("{verbs: [get], nonResourceURLs: [/a/b, /a]}"),
             ["{NonResourceURLs:[\"/a\"], Verbs:[\"get\"]}"]

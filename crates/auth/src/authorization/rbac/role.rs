@@ -5,8 +5,8 @@ use crate::authorization::Attributes;
 use foldhash::HashMap;
 use pintle_meta::Str;
 
-/// Up to this number, comparing all rules is faster.
-const FEW: usize = 8;
+/// Up to this number of rules, comparing all of them is faster than a lookup.
+const UNINDEXED_RULES_MAX: usize = 8;
 
 /// Rules of a Role or ClusterRole.
 #[derive(Debug, Default)]
@@ -33,12 +33,12 @@ impl<'a> Requested<'a> {
 }
 
 impl Role {
-    /// Role with these rules.
+    /// Indexes the rules by resource, if there are many.
     pub fn new(rules: Vec<PolicyRule>) -> Role {
         let mut role = Role { rules, ..Role::default() };
         for (at, rule) in role.rules.iter().enumerate() {
             let has_wildcard = rule.resources.iter().any(|resource| resource.starts_with('*'));
-            if role.rules.len() <= FEW || has_wildcard || !rule.non_resource_urls.is_empty() {
+            if role.rules.len() <= UNINDEXED_RULES_MAX || has_wildcard || !rule.non_resource_urls.is_empty() {
                 role.others.push(at);
                 continue;
             }
@@ -53,7 +53,7 @@ impl Role {
         role
     }
 
-    /// Its rules.
+    /// All rules, in the order of the stored role.
     pub fn rules(&self) -> &[PolicyRule] {
         &self.rules
     }
@@ -85,6 +85,7 @@ mod tests {
     fn index_has_one_position_for_each_resource_of_a_rule() {
         let texts = |prefix: &str| (0..100).map(|at| Str::from(format!("{prefix}{}", at % 50))).collect();
         let wide = PolicyRule { api_groups: texts("g"), resources: texts("r"), ..PolicyRule::default() };
+
         let role = Role::new(vec![wide; 10]);
         assert_eq!(role.by_resource.values().map(Vec::len).sum::<usize>(), 10 * 50);
     }
@@ -100,14 +101,21 @@ mod tests {
             non_resource_urls: vec!["/a".into()],
             ..Default::default()
         });
+
         let role = Role::new(rules);
         let allows = |group: &str, resource: &str, subresource: &str| {
             let attributes =
                 Attributes { subresource, ..Attributes::of_resource(&user, "get", group, resource) };
             role.allows(&Requested::new(&attributes))
         };
-        assert!(allows("apps", "r7", "") && !allows("apps", "r7", "status") && !allows("", "r7", ""));
-        assert!(allows("", "x", "scale") && allows("x", "any", "") && !allows("x", "x", ""));
+
+        assert!(allows("apps", "r7", ""));
+        assert!(!allows("apps", "r7", "status"));
+        assert!(!allows("", "r7", ""));
+        assert!(allows("", "x", "scale"));
+        assert!(allows("x", "any", ""));
+        assert!(!allows("x", "x", ""));
+
         let path =
             Attributes { is_resource: false, path: "/a", ..Attributes::of_resource(&user, "get", "", "") };
         assert!(role.allows(&Requested::new(&path)));

@@ -1,3 +1,5 @@
+//! Decisions of the index, and how it keeps up with storage.
+
 use super::*;
 use crate::authorization::Decision;
 use futures_util::FutureExt;
@@ -25,16 +27,20 @@ fn reasons_are_those_of_kube_apiserver() {
         );
         index.set_binding("a", name, Some(&read(&binding)));
     }
+
     let bob = User { name: "bob".to_owned(), ..User::default() };
     let evaluation = |verb, namespace| {
         index.authorize(&Attributes { namespace, ..Attributes::of_resource(&bob, verb, "", "pods") })
     };
+
     let allowed = evaluation("get", "a");
     assert_eq!(allowed.decision, Decision::Allow);
     assert_eq!(allowed.reason, "RBAC: allowed by RoleBinding \"b/a\" of Role \"r\" to User \"bob\"");
+
     let rejected = evaluation("list", "a");
     assert_eq!(rejected.decision, Decision::NoOpinion);
     assert_eq!(rejected.reason, "RBAC: role.rbac.authorization.k8s.io \"missing\" not found");
+
     assert_eq!(evaluation("get", ""), Evaluation::default());
 }
 
@@ -43,7 +49,9 @@ fn reasons_are_those_of_kube_apiserver() {
 async fn index_syncs_changes_for_which_nobody_waits() {
     const BINDING: &str = r#"{"kind":"RoleBinding","apiVersion":"rbac.authorization.k8s.io/v1","metadata":{"namespace":"a"},
         "roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"Role","name":"r"}}"#;
-    let (storage, tasks) = (Arc::new(Memory::new()), TaskTracker::new());
+
+    let storage = Arc::new(Memory::new());
+    let tasks = TaskTracker::new();
     let cache = WatchCache::start(
         Arc::<Memory>::clone(&storage),
         Config::default(),
@@ -51,9 +59,11 @@ async fn index_syncs_changes_for_which_nobody_waits() {
         CancellationToken::new(),
     );
     cache.wait_ready().await;
+
     let rbac = Rbac::new(&cache);
     let mut informers = JoinSet::new();
     informers.spawn(rbac.clone().run_informers());
+
     for _ in 0..200 {
         let mut last = Revision::default();
         for name in 0..5 {

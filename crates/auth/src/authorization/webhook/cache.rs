@@ -59,13 +59,15 @@ mod tests {
         let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         cache.add(allowed, &yes);
         cache.add(rejected, &ReviewStatus::default());
+
         tokio::time::advance(Duration::from_secs(29)).await;
-        assert_eq!(
-            (cache.get(&allowed), cache.get(&rejected)),
-            (Some(yes.clone()), Some(ReviewStatus::default()))
-        );
+        assert_eq!(cache.get(&allowed), Some(yes.clone()));
+        assert_eq!(cache.get(&rejected), Some(ReviewStatus::default()));
+
         tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!((cache.get(&allowed), cache.get(&rejected)), (Some(yes), None));
+        assert_eq!(cache.get(&allowed), Some(yes));
+        assert_eq!(cache.get(&rejected), None);
+
         tokio::time::advance(Duration::from_secs(270)).await;
         assert_eq!(cache.get(&allowed), None);
     }
@@ -76,9 +78,14 @@ mod tests {
         let cache = ResponseCache::new(Duration::from_secs(300), Duration::ZERO);
         cache.add(key(0), &ReviewStatus::default());
         assert_eq!(cache.get(&key(0)), None);
+
         let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
-        (0..=8192).for_each(|number| cache.add(key(number), &yes));
-        assert_eq!((cache.get(&key(0)), cache.get(&key(1))), (None, Some(yes.clone())));
+        for number in 0..=8192 {
+            cache.add(key(number), &yes);
+        }
+        assert_eq!(cache.get(&key(0)), None);
+        assert_eq!(cache.get(&key(1)), Some(yes.clone()));
+
         cache.add(key(0), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
         assert_eq!(cache.get(&key(0)), None);
     }

@@ -3,17 +3,87 @@
 use super::review;
 use crate::authorization::Attributes;
 use pintle_cel::{
-    CALL_COST_MAX, DeclaredKind, DeclaredObject, DeclaredType, Environment, Program, Type, Val,
+    CALL_COST_MAX, CompileError, DeclaredKind, DeclaredObject, DeclaredType, Environment, Program, Type, Val,
 };
 use pintle_config::record_match_conditions;
 use pintle_meta::Value;
+use pintle_meta::field::aggregate;
 use std::sync::{Arc, LazyLock};
 use tokio::time::Instant;
 
+/// String fields of `resourceAttributes`.
+const RESOURCE_FIELDS: [&str; 7] =
+    ["namespace", "verb", "group", "version", "resource", "subresource", "name"];
+
 /// Environment with the variable `request`, the `spec` of a SubjectAccessReview.
+static ENVIRONMENT: LazyLock<Environment> =
+    LazyLock::new(|| Environment::kubernetes().with_variable("request", request_type().ty()));
+
+/// Expression that is no valid match condition.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::authorization) enum InvalidCondition {
+    #[error("compilation failed: {0}")]
+    Compile(#[from] CompileError),
+    #[error("must evaluate to bool but got {0}")]
+    NotBool(String),
+}
+
+/// Messages of all conditions whose evaluation failed.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", aggregate(.0))]
+pub(super) struct FailedConditions(Vec<String>);
+
+pub(in crate::authorization) fn compile(text: &str) -> Result<Arc<Program>, InvalidCondition> {
+    let program = ENVIRONMENT.compile(text)?;
+    match program.ty() {
+        Type::Bool => Ok(Arc::new(program)),
+        other => Err(InvalidCondition::NotBool(other.to_string())),
+    }
+}
+
+/// Whether a webhook gets a request. One condition that is false outweighs others that fail.
 ///
+/// Upstream: cel.CELMatcher.Eval
+pub(super) fn matches(
+    conditions: &[Arc<Program>],
+    attributes: &Attributes<'_>,
+    webhook: &str,
+) -> Result<bool, FailedConditions> {
+    if conditions.is_empty() {
+        return Ok(true);
+    }
+
+    let start = Instant::now();
+    let mut errors = Vec::new();
+    let is_excluded = any_is_false(conditions, &request(attributes), &mut errors);
+    record_match_conditions(webhook, start.elapsed(), is_excluded, !errors.is_empty());
+
+    if is_excluded {
+        return Ok(false);
+    }
+    if errors.is_empty() { Ok(true) } else { Err(FailedConditions(errors)) }
+}
+
+/// Evaluates the conditions until one is false. Adds the failures before it to `errors`.
+fn any_is_false(conditions: &[Arc<Program>], request: &Value, errors: &mut Vec<String>) -> bool {
+    for condition in conditions {
+        let variables = [("request", Val::from_json(request))];
+        let mut budget = CALL_COST_MAX;
+
+        match condition.evaluate(&variables, &mut budget) {
+            Ok(value) if value.as_bool() == Some(false) => return true,
+            Ok(_) => {}
+            Err(error) => {
+                let text = condition.text();
+                errors.push(format!("cel evaluation error: expression '{text}' resulted in error: {error}"));
+            }
+        }
+    }
+    false
+}
+
 /// Upstream: cel.buildRequestType
-static ENVIRONMENT: LazyLock<Environment> = LazyLock::new(|| {
+fn request_type() -> DeclaredType {
     let text = || DeclaredType::from(DeclaredKind::String);
     let list = |item: DeclaredType| DeclaredType::from(DeclaredKind::List(item.into(), Default::default()));
     let object = |name: &str, texts: &[&str], others: Vec<(&str, DeclaredType)>| {
@@ -21,19 +91,22 @@ static ENVIRONMENT: LazyLock<Environment> = LazyLock::new(|| {
         let fields = texts.chain(others).map(|(name, ty)| (name.into(), ty));
         DeclaredType::from(DeclaredKind::Object(DeclaredObject::new(name, fields).into()))
     };
+
     let requirement =
         || object("kubernetes.SelectorRequirement", &["key", "operator"], vec![("values", list(text()))]);
     let selector = |name: &str| object(name, &["rawSelector"], vec![("requirements", list(requirement()))]);
+
     let resource = object(
         "kubernetes.ResourceAttributes",
-        &TEXTS,
+        &RESOURCE_FIELDS,
         vec![
             ("fieldSelector", selector("kubernetes.FieldSelectorAttributes")),
             ("labelSelector", selector("kubernetes.LabelSelectorAttributes")),
         ],
     );
     let non_resource = object("kubernetes.NonResourceAttributes", &["path", "verb"], Vec::new());
-    let request = object(
+
+    object(
         "kubernetes.SubjectAccessReviewSpec",
         &["user", "uid"],
         vec![
@@ -42,60 +115,7 @@ static ENVIRONMENT: LazyLock<Environment> = LazyLock::new(|| {
             ("groups", list(text())),
             ("extra", DeclaredKind::Map(list(text()).into()).into()),
         ],
-    );
-    Environment::kubernetes().with_variable("request", request.ty())
-});
-
-/// Texts in `resourceAttributes`.
-const TEXTS: [&str; 7] = ["namespace", "verb", "group", "version", "resource", "subresource", "name"];
-
-/// Compiles a match condition.
-///
-/// # Errors
-/// kube-apiserver's text.
-pub(in crate::authorization) fn compile(text: &str) -> Result<Arc<Program>, String> {
-    let program = ENVIRONMENT.compile(text).map_err(|error| format!("compilation failed: {error}"))?;
-    match program.ty() {
-        Type::Bool => Ok(Arc::new(program)),
-        other => Err(format!("must evaluate to bool but got {other}")),
-    }
-}
-
-/// Whether a webhook gets a request. One condition that is false outweighs others that fail.
-///
-/// Upstream: cel.CELMatcher.Eval
-///
-/// # Errors
-/// The errors of all conditions.
-pub(super) fn matches(
-    conditions: &[Arc<Program>],
-    attributes: &Attributes<'_>,
-    webhook: &str,
-) -> Result<bool, String> {
-    if conditions.is_empty() {
-        return Ok(true);
-    }
-    let start = Instant::now();
-    let request = request(attributes);
-    let mut errors = Vec::new();
-    let is_excluded = conditions.iter().any(|condition| {
-        let variables = [("request", Val::from_json(&request))];
-        let mut budget = CALL_COST_MAX;
-        match condition.evaluate(&variables, &mut budget) {
-            Ok(value) => value.as_bool() == Some(false),
-            Err(error) => {
-                let text = condition.text();
-                errors.push(format!("cel evaluation error: expression '{text}' resulted in error: {error}"));
-                false
-            }
-        }
-    });
-    record_match_conditions(webhook, start.elapsed(), is_excluded, !errors.is_empty());
-    if is_excluded || errors.is_empty() {
-        Ok(!is_excluded)
-    } else {
-        Err(pintle_meta::field::aggregate(errors))
-    }
+    )
 }
 
 /// `spec` of the review with the empty texts and lists that the review omits, so that conditions need not
@@ -116,7 +136,7 @@ fn request(attributes: &Attributes<'_>) -> Value {
     }
 
     if let Some(resource) = member(&mut spec, "resourceAttributes") {
-        for name in TEXTS {
+        for name in RESOURCE_FIELDS {
             set_default(resource, name, "".into());
         }
 
@@ -155,7 +175,7 @@ mod tests {
 
     fn check(conditions: &[&str], attributes: &Attributes<'_>) -> Result<bool, String> {
         let conditions: Vec<_> = conditions.iter().map(|text| compile(text).unwrap()).collect();
-        matches(&conditions, attributes, "test")
+        matches(&conditions, attributes, "test").map_err(|error| error.to_string())
     }
 
     #[test]
@@ -163,6 +183,7 @@ mod tests {
         let user = User { name: "jane".to_owned(), groups: vec!["dev".to_owned()], ..User::default() };
         let pods = Attributes { namespace: "shop", ..Attributes::of_resource(&user, "get", "", "pods") };
         let failing = "request.extra['a'] == ['b']";
+
         for (conditions, expected) in [
             (&[][..], Ok(true)),
             (
@@ -185,6 +206,7 @@ mod tests {
         ] {
             assert_eq!(check(conditions, &pods), expected, "{conditions:?}");
         }
+
         let path = Attributes { is_resource: false, path: "/metrics", ..pods };
         assert_eq!(check(&["request.nonResourceAttributes.path.startsWith('/m')"], &path), Ok(true));
     }
@@ -198,6 +220,7 @@ mod tests {
             field_selector: "d=".into(),
             ..RequestInfo::default()
         };
+
         let conditions = [
             "request.resourceAttributes.labelSelector.requirements.map(r, r.values) == [[], [], ['']]",
             "request.resourceAttributes.fieldSelector.requirements.map(r, r.values) == [['']]",
@@ -208,8 +231,10 @@ mod tests {
 
     #[test]
     fn invalid_conditions_are_errors() {
-        assert_eq!(compile("request.user").unwrap_err(), "must evaluate to bool but got string");
-        let error = compile("request.name == 'a'").unwrap_err();
+        let error = compile("request.user").unwrap_err().to_string();
+        assert_eq!(error, "must evaluate to bool but got string");
+
+        let error = compile("request.name == 'a'").unwrap_err().to_string();
         assert!(
             error.starts_with("compilation failed: ERROR: <input>:1:8: undefined field 'name'"),
             "{error}"

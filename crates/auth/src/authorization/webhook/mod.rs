@@ -1,5 +1,5 @@
-//! `--authorization-mode=Webhook`: a server that decides about requests. It gets a SubjectAccessReview for each request
-//! whose response is not cached.
+//! `--authorization-mode=Webhook`: a server that decides about requests. It gets a SubjectAccessReview for
+//! each request whose response is not cached.
 
 mod cache;
 pub(super) mod match_conditions;
@@ -10,9 +10,10 @@ use bytes::Bytes;
 use cache::{Key, ResponseCache};
 use futures_util::future::BoxFuture;
 use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, Network, Sources, User};
+use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
-use review::ReviewStatus;
+use review::{ReviewError, ReviewStatus};
 
 /// Webhook that authorizes requests.
 ///
@@ -45,32 +46,40 @@ impl Webhook {
         match match_conditions::matches(&self.config.match_conditions, attributes, &self.config.name) {
             Ok(true) => {}
             Ok(false) => return Evaluation::default(),
-            Err(error) => return self.failed(error),
+            Err(error) => return self.failed(error.to_string()),
         }
+
         let spec = review::spec(attributes, &self.config.version);
         let key = Key::of(&spec);
         if let Some(status) = self.responses.get(&key) {
             return status.into();
         }
+
+        let status = match self.request(spec).await {
+            Ok(status) => status,
+            Err(error) => return self.failed(error.to_string()),
+        };
+
+        if review::is_cacheable(attributes) {
+            self.responses.add(key, &status);
+        }
+        status.into()
+    }
+
+    async fn request(&self, spec: Value) -> Result<ReviewStatus, ReviewError> {
         let body = Bytes::from(to_json(&review::document(spec, &self.config.version)));
         let post = || self.client.post_bytes(body.clone(), self.config.timeout);
-        let response =
-            WebhookRetry::default().retry(self.sources, post).await.map_err(|error| error.to_string());
-        match response.and_then(|review| ReviewStatus::read(&review, &self.config.version)) {
-            Ok(status) => {
-                if review::is_cacheable(attributes) {
-                    self.responses.add(key, &status);
-                }
-                status.into()
-            }
-            Err(error) => self.failed(error),
-        }
+
+        let response = WebhookRetry::default().retry(self.sources, post).await?;
+        ReviewStatus::read(&response, &self.config.version)
     }
 
     /// Decision of the failure policy.
     fn failed(&self, error: String) -> Evaluation {
-        let (webhook, policy) = (&self.config.name, self.config.failure_policy);
+        let webhook = &self.config.name;
+        let policy = self.config.failure_policy;
         tracing::error!(webhook, %error, ?policy, "authorization webhook failed; applying the failure policy");
+
         let decision = match policy {
             FailurePolicy::NoOpinion => Decision::NoOpinion,
             FailurePolicy::Deny => Decision::Deny,
@@ -94,14 +103,19 @@ impl Authorizer for Webhook {
 impl From<ReviewStatus> for Evaluation {
     fn from(status: ReviewStatus) -> Evaluation {
         let ReviewStatus { is_allowed, is_denied, reason } = status;
-        let decision = match (is_denied, is_allowed) {
-            (true, _) => Decision::Deny,
-            (false, true) => Decision::Allow,
-            (false, false) => Decision::NoOpinion,
+        if is_allowed && is_denied {
+            let error = "webhook subject access review returned both allow and deny response";
+            return Evaluation { decision: Decision::Deny, reason, ..Evaluation::failed(error) };
+        }
+
+        let decision = if is_denied {
+            Decision::Deny
+        } else if is_allowed {
+            Decision::Allow
+        } else {
+            Decision::NoOpinion
         };
-        let error = (is_denied && is_allowed)
-            .then(|| "webhook subject access review returned both allow and deny response".to_owned());
-        Evaluation { decision, reason, error, is_loading: false }
+        Evaluation { decision, reason, ..Evaluation::default() }
     }
 }
 
@@ -119,7 +133,8 @@ mod tests {
         ] {
             let status = ReviewStatus { is_allowed, is_denied, reason: "why".to_owned() };
             let evaluation = Evaluation::from(status);
-            assert_eq!((evaluation.decision, evaluation.error.is_some()), (decision, fails));
+            assert_eq!(evaluation.decision, decision);
+            assert_eq!(evaluation.error.is_some(), fails);
             assert_eq!(evaluation.reason, "why");
         }
     }

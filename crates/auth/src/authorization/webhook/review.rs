@@ -4,6 +4,7 @@ use crate::authorization::Attributes;
 use pintle_config::User;
 use pintle_meta::selector::{FieldRequirement, LabelOperator, LabelRequirement};
 use pintle_meta::{Map, Str, Value};
+use pintle_transport::WebhookError;
 
 const KIND: &str = "SubjectAccessReview";
 /// Responses for requests whose attributes have this length or more, in bytes, are not cached. The same limit
@@ -18,6 +19,21 @@ pub(super) struct ReviewStatus {
     pub(super) reason: String,
 }
 
+/// Webhook call without a valid SubjectAccessReview as its response.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(super) enum ReviewError {
+    #[error(transparent)]
+    Call(#[from] WebhookError),
+    #[error("the response of the webhook is not a SubjectAccessReview")]
+    NotObject,
+    #[error("the response of the webhook must have {field} {expected:?}")]
+    OtherType { field: &'static str, expected: String },
+    #[error("the response of the webhook has an invalid field status")]
+    InvalidStatus,
+    #[error("the response of the webhook has an invalid field status.{0}")]
+    InvalidStatusField(&'static str),
+}
+
 /// `spec` of the review of a request, in `version` (`v1` or `v1beta1`).
 ///
 /// Upstream: webhook.WebhookAuthorizer.Authorize
@@ -27,12 +43,16 @@ pub(super) fn spec(attributes: &Attributes<'_>, version: &str) -> Value {
         spec.insert("resourceAttributes", resource(attributes));
     } else {
         let path = [("path", attributes.path), ("verb", attributes.verb)];
-        spec.insert("nonResourceAttributes", set_texts(&path).collect::<Map>());
+        spec.insert("nonResourceAttributes", non_empty(&path).collect::<Map>());
     }
+
     let User { name, uid, groups, extra } = attributes.user;
-    spec.extend(set_texts(&[("user", name)]));
+    if !name.is_empty() {
+        spec.insert("user", name.as_str());
+    }
     if !groups.is_empty() {
-        spec.insert(if version == "v1beta1" { "group" } else { "groups" }, list(groups));
+        let field = if version == "v1beta1" { "group" } else { "groups" };
+        spec.insert(field, list(groups));
     }
     if !extra.is_empty() {
         let mut sorted: Map =
@@ -40,11 +60,14 @@ pub(super) fn spec(attributes: &Attributes<'_>, version: &str) -> Value {
         sorted.sort();
         spec.insert("extra", sorted);
     }
-    spec.extend(set_texts(&[("uid", uid)]));
+    if !uid.is_empty() {
+        spec.insert("uid", uid.as_str());
+    }
+
     Value::Map(spec)
 }
 
-/// The whole review.
+/// SubjectAccessReview with this `spec`, as kube-apiserver sends it.
 pub(super) fn document(spec: Value, version: &str) -> Value {
     Value::from([
         ("kind", KIND.into()),
@@ -69,31 +92,23 @@ impl ReviewStatus {
     ///
     /// # Errors
     /// If it is no SubjectAccessReview of this version.
-    pub(super) fn read(review: &Value, version: &str) -> Result<ReviewStatus, String> {
-        let Value::Map(map) = review else {
-            return Err("the response of the webhook is not a SubjectAccessReview".to_owned());
-        };
-        for (field, expected) in [("apiVersion", api_version(version)), ("kind", KIND.to_owned())] {
-            match map.get(field) {
-                None | Some(Value::Null) => {}
-                Some(Value::String(text)) if text.is_empty() || *text == expected => {}
-                Some(_) => return Err(format!("the response of the webhook must have {field} {expected:?}")),
-            }
+    pub(super) fn read(review: &Value, version: &str) -> Result<ReviewStatus, ReviewError> {
+        check_type(review, version)?;
+
+        let status = &review["status"];
+        if !matches!(status, Value::Null | Value::Map(_)) {
+            return Err(ReviewError::InvalidStatus);
         }
-        let invalid = |field: &str| format!("the response of the webhook has an invalid field status{field}");
-        let status = match map.get("status") {
-            None | Some(Value::Null) => return Ok(ReviewStatus::default()),
-            Some(Value::Map(status)) => status,
-            Some(_) => return Err(invalid("")),
+
+        let flag = |field: &'static str| match &status[field] {
+            Value::Null => Ok(false),
+            value => value.as_bool().ok_or(ReviewError::InvalidStatusField(field)),
         };
-        let flag = |field: &str| match status.get(field) {
-            None | Some(Value::Null) => Ok(false),
-            Some(value) => value.as_bool().ok_or_else(|| invalid(&format!(".{field}"))),
+        let reason = match &status["reason"] {
+            Value::Null => "",
+            value => value.as_str().ok_or(ReviewError::InvalidStatusField("reason"))?,
         };
-        let reason = match status.get("reason") {
-            None | Some(Value::Null) => "",
-            Some(value) => value.as_str().ok_or_else(|| invalid(".reason"))?,
-        };
+
         Ok(ReviewStatus {
             is_allowed: flag("allowed")?,
             is_denied: flag("denied")?,
@@ -105,6 +120,21 @@ impl ReviewStatus {
     pub(super) fn is_cacheable(&self) -> bool {
         self.reason.len() < CACHEABLE_MAX
     }
+}
+
+fn check_type(review: &Value, version: &str) -> Result<(), ReviewError> {
+    if review.as_map().is_none() {
+        return Err(ReviewError::NotObject);
+    }
+
+    for (field, expected) in [("apiVersion", api_version(version)), ("kind", KIND.to_owned())] {
+        match &review[field] {
+            Value::Null => {}
+            Value::String(text) if text.is_empty() || *text == expected => {}
+            _ => return Err(ReviewError::OtherType { field, expected }),
+        }
+    }
+    Ok(())
 }
 
 fn api_version(version: &str) -> String {
@@ -122,7 +152,8 @@ fn resource(attributes: &Attributes<'_>) -> Map {
         ("subresource", attributes.subresource),
         ("name", attributes.name),
     ];
-    let mut resource: Map = set_texts(&texts).collect();
+    let mut resource: Map = non_empty(&texts).collect();
+
     let fields: Value = attributes.field_selector.iter().map(field_requirement).collect();
     let labels: Value = attributes.label_selector.iter().filter_map(label_requirement).collect();
     for (selector, requirements) in [("fieldSelector", fields), ("labelSelector", labels)] {
@@ -143,8 +174,8 @@ fn field_requirement(requirement: &FieldRequirement) -> Value {
     ])
 }
 
-/// Requirement in the API's form. `None` for `gt` and `lt`, which it lacks: without them the question is about more
-/// objects.
+/// Requirement in the API's form. `None` for `gt` and `lt`, which it lacks: without them the question is
+/// about more objects.
 ///
 /// Upstream: webhook.labelSelectorToAuthorizationAPI
 fn label_requirement(requirement: &LabelRequirement) -> Option<Value> {
@@ -155,15 +186,16 @@ fn label_requirement(requirement: &LabelRequirement) -> Option<Value> {
         LabelOperator::DoesNotExist => "DoesNotExist",
         LabelOperator::GreaterThan | LabelOperator::LessThan => return None,
     };
-    let mut map: Map = set_texts(&[("key", requirement.key()), ("operator", operator)]).collect();
+
+    let mut map: Map = non_empty(&[("key", requirement.key()), ("operator", operator)]).collect();
     if !requirement.values().is_empty() {
         map.insert("values", requirement.values().iter().cloned().map(Value::from).collect::<Value>());
     }
     Some(Value::Map(map))
 }
 
-/// Fields with these texts, without empty ones.
-fn set_texts<'a>(fields: &'a [(&str, &str)]) -> impl Iterator<Item = (Str, Value)> + 'a {
+/// The fields whose text is not empty, as Go's `omitempty` leaves them.
+fn non_empty<'a>(fields: &'a [(&str, &str)]) -> impl Iterator<Item = (Str, Value)> + 'a {
     let set = fields.iter().filter(|(_, text)| !text.is_empty());
     set.map(|(name, text)| (Str::from(*name), Value::from(*text)))
 }
@@ -201,6 +233,7 @@ mod tests {
             ..RequestInfo::default()
         };
         let attributes = Attributes::of_request(&user, &info);
+
         let expected = concat!(
             r#"{"resourceAttributes":{"namespace":"shop","verb":"list","version":"v1","resource":"pods","#,
             r#""fieldSelector":{"requirements":[{"key":"metadata.name","operator":"NotIn","values":["x"]},"#,
@@ -214,6 +247,7 @@ mod tests {
             json(&spec(&attributes, "v1beta1")),
             expected.replace(r#""groups":["a"]"#, r#""group":["a"]"#)
         );
+
         let path = Attributes { is_resource: false, path: "/metrics", verb: "get", ..attributes };
         let review = document(spec(&path, "v1beta1"), "v1beta1");
         assert!(json(&review).starts_with(concat!(
@@ -225,11 +259,13 @@ mod tests {
     #[test]
     fn only_valid_reviews_are_read() {
         let read = |text: &str| ReviewStatus::read(&parse(text.as_bytes()).unwrap(), "v1");
+
         let allowed = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         assert_eq!(read(r#"{"status":{"allowed":true}}"#), Ok(allowed.clone()));
         let whole = r#"{"apiVersion":"authorization.k8s.io/v1","kind":"SubjectAccessReview","status":{"allowed":true}}"#;
         assert_eq!(read(whole), Ok(allowed));
         assert_eq!(read("{}"), Ok(ReviewStatus::default()));
+
         for (text, error) in [
             ("null", "is not a SubjectAccessReview"),
             (
@@ -242,7 +278,7 @@ mod tests {
             (r#"{"status":{"allowed":true,"denied":1}}"#, "invalid field status.denied"),
             (r#"{"status":{"allowed":true,"reason":{}}}"#, "invalid field status.reason"),
         ] {
-            let found = read(text).unwrap_err();
+            let found = read(text).unwrap_err().to_string();
             assert!(found.contains(error), "{text}: {found}");
         }
     }

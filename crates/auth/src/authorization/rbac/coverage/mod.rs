@@ -54,6 +54,7 @@ fn compare<'a>(
 ) -> Missing {
     let owned = OwnedRules::new(owned);
     let mut comparison = Comparison { budget, permissions: Vec::new() };
+
     let outcome = wanted.iter().try_for_each(|rule| comparison.add_rule(&owned, rule));
     Missing { permissions: comparison.permissions, is_incomplete: outcome.is_err() }
 }
@@ -89,7 +90,8 @@ impl<'a> OwnedRules<'a> {
         let mut owned = OwnedRules::default();
         let mut seen = HashSet::default();
         for (index, rule) in rules.enumerate() {
-            if seen.insert(rule) {
+            let is_new = seen.insert(rule);
+            if is_new {
                 owned.add_rule(index, rule);
             }
         }
@@ -107,6 +109,7 @@ impl<'a> OwnedRules<'a> {
                 self.add_value(index, field, value);
             }
         }
+
         for subresource in rule.resources.iter().filter_map(|resource| resource.strip_prefix("*/")) {
             insert(self.by_subresource.entry(subresource).or_default(), index);
         }
@@ -116,6 +119,7 @@ impl<'a> OwnedRules<'a> {
             return;
         }
         self.add_value(index, Field::AllNames, ALL);
+
         for url in &rule.non_resource_urls {
             if url.ends_with('*') {
                 let prefix = url.trim_end_matches('*');
@@ -142,6 +146,7 @@ impl<'a> OwnedRules<'a> {
     ) -> Result<Vec<&'b RuleSet>, Exhausted> {
         let get = |field: Field, value: &'b str| self.by_value.get(&(field, value));
         let mut sets = vec![get(field, value)];
+
         match field {
             Field::Group | Field::Verb => sets.push(get(field, ALL)),
             Field::Resource => {
@@ -161,6 +166,7 @@ impl<'a> OwnedRules<'a> {
     }
 }
 
+/// Rules are added in ascending order, so a duplicate can only be the last one.
 fn insert(rules: &mut RuleSet, index: usize) {
     if rules.last() != Some(&index) {
         rules.push(index);
@@ -217,6 +223,7 @@ impl<'a> Lookup<'a> {
         let mut known: HashMap<Vec<*const RuleSet>, usize> = HashMap::default();
         for value in values {
             let sets = owned.matching(field, value, budget)?;
+
             let addresses = sets.iter().copied().map(std::ptr::from_ref).collect();
             let index = *known.entry(addresses).or_insert(lookup.results.len());
             if index == lookup.results.len() {
@@ -258,14 +265,17 @@ impl Comparison {
     /// Upstream: validation.BreakdownRule
     fn add_rule(&mut self, owned: &OwnedRules<'_>, rule: &PolicyRule) -> Result<(), Exhausted> {
         let all = [Str::from(ALL)];
+        let groups = (Field::Group, &rule.api_groups[..]);
+        let resources = (Field::Resource, &rule.resources[..]);
+        let urls = (Field::Url, &rule.non_resource_urls[..]);
         let verbs = (Field::Verb, &rule.verbs[..]);
         let names = match &rule.resource_names[..] {
             [] => (Field::AllNames, &all[..]),
             names => (Field::Name, names),
         };
-        let groups = (Field::Group, &rule.api_groups[..]);
-        self.add_product(owned, &[groups, (Field::Resource, &rule.resources[..]), verbs, names])?;
-        self.add_product(owned, &[(Field::Url, &rule.non_resource_urls[..]), verbs])
+
+        self.add_product(owned, &[groups, resources, verbs, names])?;
+        self.add_product(owned, &[urls, verbs])
     }
 
     /// Adds the missing combinations of one value of each field.
@@ -312,6 +322,7 @@ impl Comparison {
         let mut known: HashMap<RuleSet, usize> = HashMap::default();
         let mut class_of_result = Vec::new();
         let mut covering_rest = candidates.to_vec();
+
         for sets in &lookup.results {
             let mut rules = Vec::new();
             for set in sets {

@@ -1,3 +1,5 @@
+//! Comparisons with the definition, and their cost.
+
 use super::*;
 use pintle_resources::path_matches;
 
@@ -36,6 +38,7 @@ fn missing_by_definition(owned: &[PolicyRule], wanted: &PolicyRule) -> Vec<Polic
             }
         }
     }
+
     for url in &wanted.non_resource_urls {
         for verb in &wanted.verbs {
             permissions
@@ -71,6 +74,7 @@ fn generated_rule(state: &mut u64) -> PolicyRule {
     };
     let mut some =
         |values: &[&str]| -> Vec<Str> { (0..next(4)).map(|_| values[next(values.len())].into()).collect() };
+
     PolicyRule {
         verbs: some(&["get", "list", "watch", "*"]),
         api_groups: some(&["", "apps", "*"]),
@@ -86,6 +90,7 @@ fn missing_permissions_are_those_of_the_definition() {
     for round in 0..5000 {
         let owned: Vec<_> = (0..round % 16).map(|_| generated_rule(&mut state)).collect();
         let wanted = generated_rule(&mut state);
+
         let expected = missing_by_definition(&owned, &wanted);
         assert_eq!(missing(&owned, std::slice::from_ref(&wanted)), expected, "{owned:?} {wanted:?}");
     }
