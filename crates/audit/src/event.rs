@@ -67,27 +67,51 @@ impl CommonFields {
         json.extend_from_slice(b"\"level\":\"");
         json.extend_from_slice(level.as_str().as_bytes());
         json.push(b'"');
-        key(&mut json, "auditID");
+        write_key(&mut json, "auditID");
         write_json_string(request.audit_id, &mut json);
-        key(&mut json, "stage");
+
+        write_key(&mut json, "stage");
         let stage_at = json.len();
-        key(&mut json, "requestURI");
+
+        write_key(&mut json, "requestURI");
         write_json_string(&request.target, &mut json);
-        key(&mut json, "verb");
+        write_key(&mut json, "verb");
         write_json_string(&request.info.verb, &mut json);
-        key(&mut json, "user");
+        write_key(&mut json, "user");
         write_user(&mut json, user);
         let impersonated_at = json.len();
 
-        key(&mut json, "sourceIPs");
+        write_key(&mut json, "sourceIPs");
         json.push(b'[');
-        for (at, address) in source_ips(request.headers, request.peer).iter().enumerate() {
-            let comma = if at == 0 { "" } else { "," };
+        for (index, address) in source_ips(request.headers, request.peer).iter().enumerate() {
+            let comma = if index == 0 { "" } else { "," };
             print(&mut json, format_args!("{comma}\"{address}\""));
         }
         json.push(b']');
-        text(&mut json, "userAgent", &user_agent(request.headers));
+        write_text(&mut json, "userAgent", &user_agent(request.headers));
+
         CommonFields { json, stage_at, impersonated_at }
+    }
+
+    /// Appends the fields, with the stage and the impersonated user in their places.
+    fn write(&self, out: &mut Vec<u8>, stage: Stage, content: &AuditContent) {
+        out.extend_from_slice(&self.json[..self.stage_at]);
+        print(out, format_args!("\"{}\"", stage.as_str()));
+        out.extend_from_slice(&self.json[self.stage_at..self.impersonated_at]);
+
+        if let Some(impersonated) = &content.impersonated {
+            write_key(out, "impersonatedUser");
+            write_user(out, Some(&impersonated.user));
+
+            if !impersonated.constraint.is_empty() {
+                write_key(out, "authenticationMetadata");
+                out.push(b'{');
+                write_text(out, "impersonationConstraint", &impersonated.constraint);
+                out.push(b'}');
+            }
+        }
+
+        out.extend_from_slice(&self.json[self.impersonated_at..]);
     }
 }
 
@@ -97,6 +121,7 @@ impl ObjectReference {
         if !info.is_resource {
             return None;
         }
+
         Some(ObjectReference {
             resource: info.resource.clone(),
             namespace: info.namespace.clone(),
@@ -110,17 +135,19 @@ impl ObjectReference {
     /// What the URL lacks comes from the object in the body.
     fn write(&self, out: &mut Vec<u8>, content: &AuditContent) {
         let object = &content.object;
-        let first = |one: &Str, other: &Str| if one.is_empty() { other.clone() } else { one.clone() };
-        key(out, "objectRef");
+        let namespace = if self.namespace.is_empty() { &object.namespace } else { &self.namespace };
+        let name = if self.name.is_empty() { &object.name } else { &self.name };
+
+        write_key(out, "objectRef");
         out.push(b'{');
-        text(out, "resource", &self.resource);
-        text(out, "namespace", &first(&self.namespace, &object.namespace));
-        text(out, "name", &first(&self.name, &object.name));
-        text(out, "uid", &object.uid);
-        text(out, "apiGroup", &self.group);
-        text(out, "apiVersion", &self.version);
-        text(out, "resourceVersion", &object.resource_version);
-        text(out, "subresource", &self.subresource);
+        write_text(out, "resource", &self.resource);
+        write_text(out, "namespace", namespace);
+        write_text(out, "name", name);
+        write_text(out, "uid", &object.uid);
+        write_text(out, "apiGroup", &self.group);
+        write_text(out, "apiVersion", &self.version);
+        write_text(out, "resourceVersion", &object.resource_version);
+        write_text(out, "subresource", &self.subresource);
         out.push(b'}');
     }
 }
@@ -132,17 +159,19 @@ impl RecordedResponse {
     }
 
     fn write_status(&self, out: &mut Vec<u8>) {
-        key(out, "responseStatus");
+        write_key(out, "responseStatus");
         out.extend_from_slice(b"{\"metadata\":{}");
+
         if let Some(status) = &self.status {
             let document = status.to_value();
             for name in ["status", "message", "reason", "details"] {
                 if let Some(value) = document.get(name) {
-                    key(out, name);
+                    write_key(out, name);
                     write_json(value, out);
                 }
             }
         }
+
         print(out, format_args!(",\"code\":{}}}", self.code));
     }
 }
@@ -151,37 +180,27 @@ impl RecordedResponse {
 pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Bytes {
     let content = record.context.content();
     let response = record.response.as_ref();
-    let objects = [content.request_object.as_ref(), response.and_then(|response| response.object.as_ref())];
-    let size: usize = objects.iter().flatten().map(|object| object.len()).sum();
-    let mut out = Vec::with_capacity(USUAL_SIZE + size);
+    let request_object = content.request_object.as_ref();
+    let response_object = response.and_then(|response| response.object.as_ref());
 
-    let common = &record.common;
-    out.extend_from_slice(&common.json[..common.stage_at]);
-    print(&mut out, format_args!("\"{}\"", stage.as_str()));
-    out.extend_from_slice(&common.json[common.stage_at..common.impersonated_at]);
-    if let Some(impersonated) = &content.impersonated {
-        key(&mut out, "impersonatedUser");
-        write_user(&mut out, Some(&impersonated.user));
-        if !impersonated.constraint.is_empty() {
-            key(&mut out, "authenticationMetadata");
-            out.push(b'{');
-            text(&mut out, "impersonationConstraint", &impersonated.constraint);
-            out.push(b'}');
-        }
-    }
-    out.extend_from_slice(&common.json[common.impersonated_at..]);
+    let objects_size = request_object.map_or(0, Bytes::len) + response_object.map_or(0, Bytes::len);
+    let mut out = Vec::with_capacity(USUAL_SIZE + objects_size);
 
+    record.common.write(&mut out, stage, &content);
     if let Some(reference) = &record.reference {
         reference.write(&mut out, &content);
     }
     if let Some(response) = response {
         response.write_status(&mut out);
     }
-    for (name, object) in ["requestObject", "responseObject"].into_iter().zip(objects) {
-        if let Some(object) = object {
-            key(&mut out, name);
-            write_object(&mut out, object);
-        }
+
+    if let Some(object) = request_object {
+        write_key(&mut out, "requestObject");
+        write_object(&mut out, object);
+    }
+    if let Some(object) = response_object {
+        write_key(&mut out, "responseObject");
+        write_object(&mut out, object);
     }
     drop(content);
 
@@ -197,6 +216,7 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
 pub(super) fn write_object(out: &mut Vec<u8>, object: &[u8]) {
     // EventList, its items, and the event.
     const ENCLOSING: &[u8] = b"{[{";
+
     if object.len() > DEPTH_MAX && check_depth(&[ENCLOSING, object].concat()).is_err() {
         write_json_string(&String::from_utf8_lossy(object), out);
     } else {
@@ -208,10 +228,11 @@ fn write_annotations(out: &mut Vec<u8>, annotations: &[(String, String)]) {
     if annotations.is_empty() {
         return;
     }
-    key(out, "annotations");
+
+    write_key(out, "annotations");
     out.push(b'{');
     for (name, value) in annotations {
-        string_key(out, name);
+        write_escaped_key(out, name);
         write_json_string(value, out);
     }
     out.push(b'}');
@@ -219,33 +240,42 @@ fn write_annotations(out: &mut Vec<u8>, annotations: &[(String, String)]) {
 
 /// Upstream: authentication.k8s.io/v1, UserInfo
 fn write_user(out: &mut Vec<u8>, user: Option<&User>) {
+    let Some(user) = user else {
+        out.extend_from_slice(b"{}");
+        return;
+    };
+
     out.push(b'{');
-    if let Some(user) = user {
-        text(out, "username", &user.name);
-        text(out, "uid", &user.uid);
-        if !user.groups.is_empty() {
-            key(out, "groups");
-            write_list(out, &user.groups);
-        }
-        if !user.extra.is_empty() {
-            let mut extra: Vec<_> = user.extra.iter().collect();
-            extra.sort_unstable();
-            key(out, "extra");
-            out.push(b'{');
-            for (name, values) in extra {
-                string_key(out, name);
-                write_list(out, values);
-            }
-            out.push(b'}');
-        }
+    write_text(out, "username", &user.name);
+    write_text(out, "uid", &user.uid);
+    if !user.groups.is_empty() {
+        write_key(out, "groups");
+        write_list(out, &user.groups);
+    }
+    if !user.extra.is_empty() {
+        write_key(out, "extra");
+        write_extra(out, &user.extra);
+    }
+    out.push(b'}');
+}
+
+/// Sorted by key, as Go encodes a map.
+fn write_extra(out: &mut Vec<u8>, extra: &[(String, Vec<String>)]) {
+    let mut sorted: Vec<_> = extra.iter().collect();
+    sorted.sort_unstable();
+
+    out.push(b'{');
+    for (name, values) in sorted {
+        write_escaped_key(out, name);
+        write_list(out, values);
     }
     out.push(b'}');
 }
 
 fn write_list(out: &mut Vec<u8>, items: &[String]) {
     out.push(b'[');
-    for (at, item) in items.iter().enumerate() {
-        if at > 0 {
+    for (index, item) in items.iter().enumerate() {
+        if index > 0 {
             out.push(b',');
         }
         write_json_string(item, out);
@@ -258,27 +288,28 @@ fn user_agent(headers: &HeaderMap) -> String {
     if sent.len() <= USER_AGENT_MAX {
         return String::from_utf8_lossy(sent).into_owned();
     }
+
     String::from_utf8_lossy(&sent[..USER_AGENT_MAX]).into_owned() + TRUNCATED
 }
 
 /// Appends a text field, unless it is empty.
-fn text(out: &mut Vec<u8>, name: &str, text: &str) {
+fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
     if !text.is_empty() {
-        key(out, name);
+        write_key(out, name);
         write_json_string(text, out);
     }
 }
 
 /// Appends the name of a field that needs no escapes, after a comma if it is not the first one.
-fn key(out: &mut Vec<u8>, name: &str) {
+fn write_key(out: &mut Vec<u8>, name: &str) {
     separate(out);
     out.push(b'"');
     out.extend_from_slice(name.as_bytes());
     out.extend_from_slice(b"\":");
 }
 
-/// Appends any text as the name of a field, as [`key`].
-fn string_key(out: &mut Vec<u8>, name: &str) {
+/// Appends any text as the name of a field, as [`write_key`].
+fn write_escaped_key(out: &mut Vec<u8>, name: &str) {
     separate(out);
     write_json_string(name, out);
     out.push(b':');

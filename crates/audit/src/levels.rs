@@ -6,6 +6,7 @@ use super::policy::Level;
 use metrics::{Counter, counter};
 use std::sync::LazyLock;
 
+/// In the order of [`Level`].
 static TOTALS: LazyLock<[Counter; 4]> = LazyLock::new(|| {
     let names = ["None", "Metadata", "Request", "RequestResponse"];
     names.map(|level| counter!("apiserver_audit_level_total", "level" => level))

@@ -3,8 +3,9 @@
 //! ```text
 //! Audit::open (policy) > AuditRecord (stages) > event (JSON) > backend: log file, webhook
 //! ```
-//! What the events contain besides the request itself, the stages of the request record in
-//! [`AuditContext`](pintle_resources::AuditContext) and [`AuditAnnotations`](pintle_resources::AuditAnnotations).
+//! The stages of a request add what only they know to its
+//! [`AuditContext`](pintle_resources::AuditContext) and
+//! [`AuditAnnotations`](pintle_resources::AuditAnnotations).
 
 mod backend;
 mod event;
@@ -77,6 +78,7 @@ impl Audit {
         if config.log.is_none() && config.webhook.is_none() {
             return Ok(Audit(None));
         }
+
         let backends = Arc::new(Backends::start(config, egress, sources)?);
         Ok(Audit(Some(Auditor { policy, backends, sources })))
     }
@@ -86,12 +88,13 @@ impl Audit {
         self.0.is_some()
     }
 
-    /// Opens the record of a request; `None` if the policy excludes it. `user` is the authenticated user, before any
-    /// impersonation, and `None` if authentication failed.
+    /// Opens the record of a request; `None` if the policy excludes it. `user` is the authenticated user,
+    /// before any impersonation, and `None` if authentication failed.
     pub fn open(&self, request: &mut Received, user: Option<&User>) -> Option<Box<AuditRecord>> {
         if !self.is_enabled() {
             return None;
         }
+
         let record = self.open_request(&AuditedRequest::from(&*request), user)?;
         request.audit = Some(record.context());
         Some(record)
@@ -106,10 +109,12 @@ impl Audit {
         let auditor = self.0.as_ref()?;
         let detail = auditor.policy.evaluate(user, request.info);
         levels::count(detail.as_ref().map_or(Level::None, |detail| detail.level));
+
         let Some(detail) = detail else {
             request.annotations.disable();
             return None;
         };
+
         let backends = Arc::clone(&auditor.backends);
         Some(Box::new(AuditRecord::new(backends, auditor.sources, detail, request, user)))
     }
@@ -117,10 +122,11 @@ impl Audit {
     /// Level that the policy gives a request; `None` if audit logging is disabled.
     pub fn level(&self, request: &Received, user: Option<&User>) -> Option<&'static str> {
         let detail = self.0.as_ref()?.policy.evaluate(user, &request.info);
-        Some(detail.map_or(Level::None, |detail| detail.level).as_str())
+        let level = detail.map_or(Level::None, |detail| detail.level);
+        Some(level.as_str())
     }
 
-    /// Numbers of events.
+    /// All zero if audit logging is disabled.
     pub fn counts(&self) -> AuditCounts {
         self.0.as_ref().map(|auditor| auditor.backends.counts()).unwrap_or_default()
     }

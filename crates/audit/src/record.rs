@@ -3,8 +3,8 @@
 //! ```text
 //! RequestReceived > ResponseStarted (long-running requests) > ResponseComplete or Panic
 //! ```
-//! The last event is emitted when the record is dropped: by the response body that it moved into, by the task of an
-//! upgraded connection, or with the request if the client disconnects before there is a response.
+//! The last event is emitted when the record is dropped: by the response body that it moved into, by the task
+//! of an upgraded connection, or with the request if the client disconnects before there is a response.
 
 use super::backend::{Backends, Receipts};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
@@ -22,7 +22,7 @@ use pintle_transport::{Response, UpgradedConnection};
 use std::sync::Arc;
 
 /// Beginning of a Status.
-const STATUS: &[u8] = b"{\"kind\":\"Status\"";
+const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 
 /// Record of an audited request. Dropping it emits the remaining events.
 #[derive(Debug)]
@@ -33,7 +33,8 @@ pub struct AuditRecord {
     is_long_running: bool,
     /// Whether the request changes nothing.
     is_read: bool,
-    /// First event of a request that changes nothing. It is stored together with the next one, which halves the cost.
+    /// First event of a request that changes nothing. It is stored together with the next one, which halves
+    /// the cost.
     received: Option<Bytes>,
     /// Whether no event is left to emit.
     is_finished: bool,
@@ -53,8 +54,9 @@ impl AuditRecord {
         request: &AuditedRequest<'_>,
         user: Option<&User>,
     ) -> AuditRecord {
-        let context =
-            Arc::new(AuditContext::new(detail.level >= Level::Request, detail.omits_managed_fields));
+        let records_objects = detail.level >= Level::Request;
+        let context = Arc::new(AuditContext::new(records_objects, detail.omits_managed_fields));
+
         AuditRecord {
             backends,
             sources,
@@ -77,12 +79,13 @@ impl AuditRecord {
         Arc::clone(&self.context)
     }
 
-    /// Emits the first event, before the request does anything. Returns whether the request may continue: with the mode
-    /// `blocking-strict`, the event must be stored. If not, the record has no further events.
+    /// Emits the first event, before the request does anything. Returns whether the request may continue:
+    /// with the mode `blocking-strict`, the event must be stored. If not, the record has no further events.
     pub async fn request_received(&mut self) -> bool {
         if self.detail.omitted.has(Stage::RequestReceived) {
             return true;
         }
+
         let event = event::encode(self, Stage::RequestReceived, self.arrived);
         if self.is_read && !self.backends.are_strict() {
             self.received = Some(event);
@@ -94,9 +97,10 @@ impl AuditRecord {
         is_stored
     }
 
-    /// Records a response and emits the events that are due. A response that is still being sent keeps the record.
+    /// Records a response and emits the events that are due. A response that is still being sent keeps the
+    /// record.
     pub async fn responded(mut self: Box<Self>, mut response: Response) -> Response {
-        self.read(&mut response);
+        self.record_response(&mut response);
         if self.is_long_running {
             self.emit(Stage::ResponseStarted).await;
         }
@@ -116,19 +120,21 @@ impl AuditRecord {
         response.map(|body| RecordedBody::new(body, self, encoding).boxed_unsync())
     }
 
-    /// Records the response to a request that failed before authentication was complete. It has this event only.
+    /// Records the response to a request that failed before authentication was complete. It has this event
+    /// only.
     ///
     /// Upstream: filters.WithFailedAuthenticationAudit, filters.withFailedRequestAudit
     pub async fn rejected(mut self: Box<Self>, response: &mut Response) {
-        self.read(response);
+        self.record_response(response);
         self.is_finished = true;
         self.emit(Stage::ResponseStarted).await;
     }
 
-    /// Records a panic.
+    /// Emits the event of the stage Panic, which is the last one.
     pub async fn panicked(mut self: Box<Self>, message: &str) {
         let text = format!("APIServer panic'd: {message}");
         self.response = Some(RecordedResponse::of(Status::failure(500, Reason::InternalError, text)));
+
         self.is_finished = true;
         self.emit(Stage::Panic).await;
     }
@@ -144,20 +150,27 @@ impl AuditRecord {
         backends.run_blocking(move || work(self));
     }
 
-    fn read(&mut self, response: &mut Response) {
+    fn record_response(&mut self, response: &mut Response) {
         let status = response.extensions_mut().remove::<Status>();
-        let mut object = None;
-        if self.detail.level == Level::RequestResponse
-            && is_whole(response)
-            && let Some(encoding) = Encoding::of(response)
-            && let Some(document) = bytes_of(response)
-        {
-            object = encoding.to_json(&document, self.detail.omits_managed_fields);
-        }
+        let mut object = self.response_object(response);
 
         // The Status for a client that accepts no format of it is not negotiated, and not recorded.
-        let object = object.filter(|object| status.is_some() || !object.starts_with(STATUS));
+        if status.is_none() && object.as_ref().is_some_and(|object| object.starts_with(STATUS_PREFIX)) {
+            object = None;
+        }
+
         self.response = Some(RecordedResponse { code: response.status().as_u16(), status, object });
+    }
+
+    /// Document of a response as JSON, if the level includes it and the whole body is in memory.
+    fn response_object(&self, response: &mut Response) -> Option<Bytes> {
+        if self.detail.level != Level::RequestResponse || !is_whole(response) {
+            return None;
+        }
+
+        let encoding = Encoding::of(response)?;
+        let document = bytes_of(response)?;
+        encoding.to_json(&document, self.detail.omits_managed_fields)
     }
 
     /// Emits an event, and waits for the backends as their modes ask.
@@ -170,6 +183,7 @@ impl AuditRecord {
         let received = self.received.take();
         let later = stages.iter().filter_map(|stage| self.event(*stage));
         let events: Vec<Bytes> = received.into_iter().chain(later).collect();
+
         self.backends.store(&events)
     }
 
@@ -186,6 +200,7 @@ impl Drop for AuditRecord {
         if self.is_finished {
             return;
         }
+
         let mut stages = vec![Stage::ResponseComplete];
         if self.response.is_none() {
             // As after a timeout, a write may or may not be stored.
@@ -196,6 +211,7 @@ impl Drop for AuditRecord {
                 stages.insert(0, Stage::ResponseStarted);
             }
         }
+
         // Nobody can wait for the backends here.
         drop(self.store(&stages));
     }

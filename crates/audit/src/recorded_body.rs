@@ -37,6 +37,7 @@ impl RecordedBody {
 
     fn end(&mut self) {
         let Some(record) = self.record.take() else { return };
+
         if let Some(document) = self.document.take() {
             record.run_blocking(move |record| document.add_to(record));
         }
@@ -58,8 +59,12 @@ impl Document {
             record.annotations.add(TRUNCATED, || "true");
             return;
         }
+
         let mut whole = BytesMut::with_capacity(self.length);
-        self.pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
+        for piece in &self.pieces {
+            whole.extend_from_slice(piece);
+        }
+
         let object = self.encoding.to_json(&whole.freeze(), record.omits_managed_fields());
         if let Some(response) = &mut record.response {
             response.object = object;
@@ -76,17 +81,19 @@ impl http_body::Body for RecordedBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        match (&frame, &mut self.document) {
-            (Some(Ok(frame)), Some(document)) => {
-                if let Some(piece) = frame.data_ref() {
+        match &frame {
+            Some(Ok(frame)) => {
+                if let Some(document) = &mut self.document
+                    && let Some(piece) = frame.data_ref()
+                {
                     document.add(piece);
                 }
             }
-            (Some(Ok(_)), None) => {}
             // The document is incomplete.
-            (Some(Err(_)), document) => *document = None,
-            (None, _) => {}
+            Some(Err(_)) => self.document = None,
+            None => {}
         }
+
         // After the last frame, the body may not be polled again.
         if !matches!(frame, Some(Ok(_))) || self.body.is_end_stream() {
             self.end();

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Request of a client, or of a built-in controller.
 #[derive(Debug)]
 pub struct AuditedRequest<'a> {
-    /// ID of the request.
+    /// Value of the response header `Audit-Id`.
     pub audit_id: &'a str,
     /// Path and query.
     pub target: Cow<'a, str>,
@@ -22,7 +22,7 @@ pub struct AuditedRequest<'a> {
     pub peer: IpAddr,
     /// When it arrived: wall clock time since the Unix epoch.
     pub arrived: Duration,
-    /// Annotations of its events.
+    /// Shared with the stages of the request, which add to them.
     pub annotations: &'a Arc<AuditAnnotations>,
 }
 

@@ -1,6 +1,7 @@
 //! Objects of responses, for events at level RequestResponse.
 //!
-//! They are taken from the body, whatever handler made it. JSON is shared with it; other encodings are decoded.
+//! They are taken from the body, whatever handler made it. JSON is shared with it; other encodings are
+//! decoded.
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -17,7 +18,7 @@ use pintle_transport::response::whole;
 use pintle_transport::{ProxiedResponse, Response};
 
 /// Beginning of documents in compact JSON.
-const COMPACT: &[u8] = b"{\"kind\":";
+const COMPACT_PREFIX: &[u8] = b"{\"kind\":";
 
 /// Encoding of a document in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +29,8 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    /// Encoding of the document in a response; `None` if it has none, or if a kubelet, pod or service sent it.
+    /// Encoding of the document in a response; `None` if it has none, or if a kubelet, pod or service sent
+    /// it.
     pub(super) fn of(response: &Response) -> Option<Encoding> {
         let content_type = response.headers().get(CONTENT_TYPE)?.to_str().ok()?;
         let encoding = match content_type.split(';').next()? {
@@ -37,6 +39,7 @@ impl Encoding {
             "application/vnd.kubernetes.protobuf" => Encoding::Protobuf,
             _ => return None,
         };
+
         if response.extensions().get::<ProxiedResponse>().is_some() {
             return None;
         }
@@ -45,13 +48,15 @@ impl Encoding {
 
     /// Document in this encoding as compact JSON; `None` if it has no kind, such as that of `/version`.
     pub(super) fn to_json(self, document: &Bytes, omits_managed_fields: bool) -> Option<Bytes> {
-        if self == Encoding::Json && !omits_managed_fields && document.starts_with(COMPACT) {
+        if self == Encoding::Json && !omits_managed_fields && document.starts_with(COMPACT_PREFIX) {
             return Some(document.slice_ref(document.trim_ascii_end()));
         }
+
         let mut document = self.decode(document)?;
         if document.kind().is_empty() {
             return None;
         }
+
         if omits_managed_fields {
             remove_managed_fields(&mut document);
         }
@@ -70,7 +75,8 @@ impl Encoding {
             }
             Encoding::Protobuf => {
                 let envelope = Envelope::read(document).ok()?;
-                envelope.document(&*document_type(&envelope.api_version, &envelope.kind)?).ok()
+                let ty = document_type(&envelope.api_version, &envelope.kind)?;
+                envelope.document(&ty).ok()
             }
         }
     }
@@ -83,8 +89,10 @@ pub(super) fn is_whole(response: &Response) -> bool {
 
 /// Bytes of a body that is in memory as a whole. The response keeps them.
 pub(super) fn bytes_of(response: &mut Response) -> Option<Bytes> {
-    let frame = response.body_mut().frame().now_or_never()??.ok()?;
+    let frame = response.body_mut().frame().now_or_never()?;
+    let frame = frame?.ok()?;
     let bytes = frame.into_data().ok()?;
+
     *response.body_mut() = whole(bytes.clone());
     Some(bytes)
 }
@@ -100,19 +108,22 @@ mod tests {
     fn compact_json_is_shared() {
         let body = Bytes::from(format!("{LIST}\n"));
         let json = Encoding::Json.to_json(&body, false).unwrap();
-        assert_eq!((json.as_ptr(), &json[..]), (body.as_ptr(), LIST.as_bytes()));
+        assert_eq!(json.as_ptr(), body.as_ptr());
+        assert_eq!(&json[..], LIST.as_bytes());
     }
 
     #[test]
     fn documents_in_all_encodings_are_recorded_as_json() {
         let list = parse(LIST.as_bytes()).unwrap();
         let ty = document_type("v1", "ConfigMapList").unwrap();
+
         for (encoding, body) in [
             (Encoding::Json, pintle_meta::value::to_pretty_json(&list).into()),
             (Encoding::Yaml, yaml::emit(&list).into()),
             (Encoding::Protobuf, protobuf::enveloped(&ty, &list).unwrap()),
         ] {
             assert_eq!(encoding.to_json(&body, false).unwrap(), LIST, "{encoding:?}");
+
             let bare = LIST.replace(r#","managedFields":[{"manager":"m"}]"#, "");
             assert_eq!(encoding.to_json(&body, true).unwrap(), bare, "{encoding:?}");
         }
@@ -132,7 +143,9 @@ mod tests {
         assert_eq!(bytes_of(&mut response).unwrap(), "{}");
         assert_eq!(bytes_of(&mut response).unwrap(), "{}");
         assert_eq!(Encoding::of(&response), Some(Encoding::Json));
+
         response.extensions_mut().insert(ProxiedResponse);
-        assert_eq!((is_whole(&response), Encoding::of(&response)), (false, None));
+        assert!(!is_whole(&response));
+        assert_eq!(Encoding::of(&response), None);
     }
 }

@@ -7,13 +7,15 @@ use std::net::IpAddr;
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
-/// Addresses in `X-Forwarded-For` and `X-Real-Ip`, which a client can choose, and that of the connection at the end.
+/// Addresses in `X-Forwarded-For` and `X-Real-Ip`, which a client can choose, and that of the connection at
+/// the end.
 ///
 /// Upstream: net.SourceIPs
 pub(super) fn source_ips(headers: &HeaderMap, peer: IpAddr) -> Vec<IpAddr> {
     let text =
         |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let parse = |text: &str| parse_ip(text).map(|address| address.to_canonical());
+
     let mut found: Vec<IpAddr> =
         text(&FORWARDED_FOR).split(',').filter_map(|part| parse(part.trim())).collect();
     if let Some(address) = parse(text(&REAL_IP))
@@ -42,6 +44,7 @@ mod tests {
             let seen = source_ips(&headers.collect(), "10.0.0.1".parse().unwrap());
             seen.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
         };
+
         assert_eq!(seen(&[]), "10.0.0.1");
         assert_eq!(
             seen(&[("x-forwarded-for", "1.2.3.4, x, 5.6.7.8"), ("x-real-ip", "9.9.9.9")]),

@@ -18,9 +18,11 @@ impl Log {
     fn start(name: &str, rules: &str) -> Log {
         let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
+
         let policy_file = directory.join("policy.yaml");
         let policy = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{rules}]");
         std::fs::write(&policy_file, policy).unwrap();
+
         let delivery = AuditDelivery {
             mode: AuditMode::Blocking,
             buffer_size: 100,
@@ -38,6 +40,7 @@ impl Log {
             compress: false,
             delivery,
         };
+
         let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
         Log { audit: Audit::start(&config, &Default::default(), Sources).unwrap(), directory }
     }
@@ -45,9 +48,12 @@ impl Log {
     /// All events, after a shutdown.
     async fn events(self) -> Vec<Value> {
         self.audit.shutdown().await;
-        assert_eq!((self.audit.counts().lost_by_log, self.audit.counts().lost_by_webhook), (0, 0));
+        assert_eq!(self.audit.counts().lost_by_log, 0);
+        assert_eq!(self.audit.counts().lost_by_webhook, 0);
+
         let log = std::fs::read_to_string(self.directory.join("audit.log")).unwrap();
         std::fs::remove_dir_all(&self.directory).unwrap();
+
         let events: Vec<Value> = log.lines().map(|line| parse(line.as_bytes()).unwrap()).collect();
         assert_eq!(self.audit.counts().events, events.len() as u64);
         events
@@ -93,8 +99,10 @@ fn json(value: Option<&Value>) -> String {
 async fn panic_has_an_event_of_its_own() {
     let log = Log::start("panic", "{level: Metadata}");
     let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+
     assert!(record.request_received().await);
     record.panicked("on purpose").await;
+
     let events = log.events().await;
     assert_eq!(events.len(), 2, "{events:#?}");
     assert_eq!(events[1].text_at(&["stage"]), "Panic");
@@ -108,6 +116,7 @@ async fn panic_has_an_event_of_its_own() {
 async fn request_without_a_response_has_all_events() {
     let log = Log::start("early", "{level: Metadata, omitStages: [RequestReceived]}");
     drop(log.audit.open(&mut received("/api/v1/pods?watch=1"), Some(&bob())));
+
     let events = log.events().await;
     let stages: Vec<_> = events.iter().map(|event| event.text_at(&["stage"])).collect();
     assert_eq!(stages, ["ResponseStarted", "ResponseComplete"]);
@@ -124,6 +133,7 @@ fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
         event::write_object(&mut out, ("[".repeat(depth) + &"]".repeat(depth)).as_bytes());
         out[0]
     };
+
     assert_eq!(recorded(DEPTH_MAX - 3), b'[');
     assert_eq!(recorded(DEPTH_MAX - 2), b'"');
 }
@@ -132,6 +142,7 @@ fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
 async fn event_that_is_still_being_encoded_at_shutdown_is_stored() {
     let log = Log::start("encoding", "{level: Metadata, omitStages: [RequestReceived]}");
     let record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+
     record.run_blocking(|record| {
         std::thread::sleep(Duration::from_millis(100));
         drop(record);
@@ -144,12 +155,15 @@ async fn event_names_both_users() {
     let log = Log::start("users", "{level: Metadata, users: [bob], omitStages: [RequestReceived]}");
     let mut request = received("/api/v1/namespaces/a/pods/p");
     let record = log.audit.open(&mut request, Some(&bob())).unwrap();
+
     let jane =
         User { name: "jane".to_owned(), extra: vec![("a/b".to_owned(), vec!["c".to_owned()])], ..bob() };
     request.audit.unwrap().record_impersonation(&jane, "impersonate:user-info");
     request.annotations.add("example.com/key", || "value");
+
     let response = record.responded(response::text(200, "ok")).await;
     assert_eq!(response.status(), 200);
+
     let events = log.events().await;
     let event = &events[0];
     assert_eq!(json(event.get("user")), r#"{"username":"bob","groups":["dev"]}"#);
@@ -157,10 +171,12 @@ async fn event_names_both_users() {
         json(event.get("impersonatedUser")),
         r#"{"username":"jane","groups":["dev"],"extra":{"a/b":["c"]}}"#
     );
+
     let constraint = r#"{"impersonationConstraint":"impersonate:user-info"}"#;
     assert_eq!(json(event.get("authenticationMetadata")), constraint);
     assert_eq!(event.text_at(&["annotations", "example.com/key"]), "value");
     assert_eq!(event.text_at(&["requestReceivedTimestamp"]), "1970-01-01T00:00:01.000000Z");
+
     let fields = "kind apiVersion level auditID stage requestURI verb user impersonatedUser authenticationMetadata \
                   sourceIPs objectRef responseStatus requestReceivedTimestamp stageTimestamp annotations";
     let names: Vec<&str> = event.as_map().unwrap().keys().map(|name| name.as_str()).collect();
@@ -171,16 +187,17 @@ async fn event_names_both_users() {
 async fn excluded_request_has_no_record() {
     let log = Log::start("none", "{level: None, users: [bob]}, {level: Metadata}");
     let mut request = received("/version");
+
     assert!(log.audit.open(&mut request, Some(&bob())).is_none());
     request.annotations.add("a", || -> &str { unreachable!("the request is not audited") });
     assert!(request.audit.is_none());
+
     let record = log.audit.open(&mut received("/version"), None).unwrap();
     let mut response = response::text(401, "");
     record.rejected(&mut response).await;
+
     let events = log.events().await;
     assert_eq!(events.len(), 1);
-    assert_eq!(
-        (events[0].text_at(&["stage"]), json(events[0].get("user")).as_str()),
-        ("ResponseStarted", "{}")
-    );
+    assert_eq!(events[0].text_at(&["stage"]), "ResponseStarted");
+    assert_eq!(json(events[0].get("user")).as_str(), "{}");
 }

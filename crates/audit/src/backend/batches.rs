@@ -5,12 +5,15 @@ use super::lost_events::LostEvents;
 use super::queue::{Batch, Queue};
 use super::throttle::Throttle;
 use super::webhook::Webhook;
+use bytes::Bytes;
+use pintle_transport::WebhookError;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::{JoinError, JoinSet, spawn_blocking};
 
 /// Maximum number of batches that are sent to a webhook at the same time.
-const SENT_AT_ONCE: usize = 4;
+const CONCURRENT_BATCHES_MAX: usize = 4;
 
 /// Limits of a batch.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +31,17 @@ pub(super) struct BatchLimits {
 pub(super) enum Target {
     Log(Arc<LogFile>),
     Webhook(Arc<Webhook>),
+}
+
+/// Batch that is lost.
+#[derive(Debug, thiserror::Error)]
+enum StoreError {
+    #[error(transparent)]
+    Write(#[from] io::Error),
+    #[error(transparent)]
+    Thread(#[from] JoinError),
+    #[error(transparent)]
+    Webhook(#[from] WebhookError),
 }
 
 /// Queue of a backend, and how it is emptied.
@@ -51,33 +65,41 @@ impl Batches {
     }
 
     async fn store_all(mut self) {
-        // Lines of a log file keep their order.
-        let at_once = if matches!(self.target, Target::Log(_)) { 1 } else { SENT_AT_ONCE };
+        let concurrency = match self.target {
+            // Lines of a log file keep their order.
+            Target::Log(_) => 1,
+            Target::Webhook(_) => CONCURRENT_BATCHES_MAX,
+        };
+
         let mut storing = JoinSet::new();
         while let Some(batch) = self.queue.next_batch(self.limits.bytes, self.limits.wait).await {
             if let Some(throttle) = &mut self.throttle {
                 throttle.wait().await;
             }
+
             storing.spawn(store(self.target.clone(), batch, Arc::clone(&self.lost)));
-            while storing.len() >= at_once {
+            while storing.len() >= concurrency {
                 storing.join_next().await;
             }
         }
+
         while storing.join_next().await.is_some() {}
     }
 }
 
+impl Target {
+    async fn write(self, events: Vec<Bytes>) -> Result<(), StoreError> {
+        match self {
+            Target::Log(log) => spawn_blocking(move || log.write(&events)).await??,
+            Target::Webhook(webhook) => webhook.send(&events).await?,
+        }
+        Ok(())
+    }
+}
+
 async fn store(target: Target, batch: Batch, lost: Arc<LostEvents>) {
-    let events = batch.events();
-    let outcome = match target {
-        Target::Log(log) => match spawn_blocking(move || log.write(&events)).await {
-            Ok(written) => written.map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
-        },
-        Target::Webhook(webhook) => webhook.send(&events).await.map_err(|error| error.to_string()),
-    };
-    match outcome {
+    match target.write(batch.events()).await {
         Ok(()) => batch.stored(),
-        Err(reason) => lost.add(batch.len(), &reason),
+        Err(error) => lost.add(batch.len(), &error.to_string()),
     }
 }

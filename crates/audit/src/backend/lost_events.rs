@@ -64,6 +64,7 @@ impl LostEvents {
         if state.last_line.is_some_and(|last| last.elapsed() < interval) {
             return;
         }
+
         let Some(reason) = state.unlogged.take() else { return };
         state.last_line = Some(Instant::now());
         let lost_since_start = state.count;

@@ -5,8 +5,8 @@
 //!                   +-> queue > batches -+-> log file
 //!                                        +-> webhook
 //! ```
-//! Queues are bounded in events and bytes. A slow or dead backend delays a request by a bounded time, and loses events,
-//! which are counted.
+//! Queues are bounded in events and bytes. A slow or dead backend delays a request by a bounded time, and
+//! loses events, which are counted.
 
 mod batches;
 mod log_file;
@@ -96,28 +96,32 @@ impl Backends {
         sources: Sources,
     ) -> Result<Backends, BackendError> {
         let tasks = TaskTracker::new();
-        let log = config.log.as_ref().map(|log| Backend::log(log, sources, &tasks)).transpose()?;
-        let webhook = config
-            .webhook
-            .as_ref()
-            .map(|hook| Backend::webhook(hook, egress, sources, &tasks))
-            .transpose()?;
+        let log = match &config.log {
+            Some(log) => Some(Backend::log(log, sources, &tasks)?),
+            None => None,
+        };
+        let webhook = match &config.webhook {
+            Some(webhook) => Some(Backend::webhook(webhook, egress, sources, &tasks)?),
+            None => None,
+        };
+
         Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
     /// Passes events of one request to all backends, in order.
     pub(super) fn store(&self, events: &[Bytes]) -> Receipts {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
-        let store = |backend: &Option<Backend>| backend.as_ref().map_or(Receipt::Done, |to| to.store(events));
+
+        let store = |backend: &Option<Backend>| match backend {
+            Some(backend) => backend.store(events),
+            None => Receipt::Done,
+        };
         Receipts { log: store(&self.log), webhook: store(&self.webhook) }
     }
 
     /// Whether a request must not begin before its first event is stored.
     pub(super) fn are_strict(&self) -> bool {
-        [&self.log, &self.webhook]
-            .into_iter()
-            .flatten()
-            .any(|backend| backend.mode == AuditMode::BlockingStrict)
+        self.all().any(|backend| backend.mode == AuditMode::BlockingStrict)
     }
 
     /// Runs `work` on a thread that may block. [`shutdown`](Self::shutdown) waits for it.
@@ -137,19 +141,33 @@ impl Backends {
     /// Stores the queued events, as long as the backends make progress, and counts the others as lost.
     pub(super) async fn shutdown(&self) {
         let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
-        let backends = || [&self.log, &self.webhook].into_iter().flatten();
-        let unfinished = || backends().map(|backend| backend.queue.unfinished()).sum::<usize>();
+        self.finish_encoding().await;
 
+        for backend in self.all() {
+            backend.queue.close();
+        }
+        self.drain(deadline).await;
+
+        for backend in self.all() {
+            backend.lost.add(backend.queue.unfinished(), "the server stops before they are stored");
+            backend.lost.flush();
+        }
+    }
+
+    async fn finish_encoding(&self) {
         self.encoders.close();
+
         if timeout(STALL_TIMEOUT, self.encoders.wait()).await.is_err() {
-            for backend in backends() {
+            for backend in self.all() {
                 backend.lost.add(self.encoders.len(), "the server stops before they are encoded");
             }
         }
+    }
 
-        for backend in backends() {
-            backend.queue.close();
-        }
+    /// Waits until the closed queues are empty, the backends stall, or `deadline` has passed.
+    async fn drain(&self, deadline: Instant) {
+        let unfinished = || self.all().map(|backend| backend.queue.unfinished()).sum::<usize>();
+
         self.tasks.close();
         loop {
             let before = unfinished();
@@ -158,11 +176,10 @@ impl Backends {
                 break;
             }
         }
+    }
 
-        for backend in backends() {
-            backend.lost.add(backend.queue.unfinished(), "the server stops before they are stored");
-            backend.lost.flush();
-        }
+    fn all(&self) -> impl Iterator<Item = &Backend> {
+        self.log.iter().chain(&self.webhook)
     }
 }
 
@@ -196,6 +213,7 @@ impl Backend {
             bytes: delivery.truncate.map_or(BATCH_BYTES, |limits| limits.max_batch_size),
             wait: if is_batch { delivery.max_batch_wait } else { Duration::ZERO },
         };
+
         Ok(Backend::start("webhook", delivery, limits, Target::Webhook(Arc::new(webhook)), tasks))
     }
 
@@ -208,6 +226,7 @@ impl Backend {
     ) -> Backend {
         let queue = Arc::new(Queue::new(delivery.buffer_size.max(1), QUEUE_BYTES, limits.events));
         let lost = Arc::new(LostEvents::new(name));
+
         let batches = Batches {
             queue: Arc::clone(&queue),
             limits,
@@ -232,6 +251,7 @@ impl Backend {
         };
         let truncated: Vec<Bytes> = events.iter().filter_map(truncate).collect();
         let receipt = self.store_as_they_are(&truncated);
+
         match events.len() - truncated.len() {
             0 => receipt,
             lost => self.lose(lost, "the event is too large"),
@@ -259,12 +279,13 @@ impl Backend {
         last
     }
 
-    /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue with
-    /// a few large objects, and the next requests would leave no trace.
+    /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue
+    /// with a few large objects, and the next requests would leave no trace.
     fn fit(&self, event: &Bytes) -> Bytes {
         if event.len() <= SMALL_EVENT || self.queue.has_spare_room(event.len()) {
             return event.clone();
         }
+
         truncate::without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
     }
 

@@ -130,14 +130,17 @@ impl Queue {
         let mut state = self.state.lock();
         let mut events = Vec::new();
         let mut bytes = 0;
+
         while let Some(next) = state.waiting.front() {
             let is_full = events.len() >= self.full_batch || bytes + next.event.len() > max_bytes;
             if is_full && !events.is_empty() {
                 break;
             }
+
             bytes += next.event.len();
             events.extend(state.waiting.pop_front());
         }
+
         state.waiting_bytes -= bytes;
         Some(Batch { queue: Arc::clone(self), events })
     }
@@ -145,24 +148,25 @@ impl Queue {
     /// Waits until the condition holds, or the queue is closed.
     async fn until(&self, condition: impl Fn(&State) -> bool) {
         loop {
-            {
+            let is_met = {
                 let state = self.state.lock();
-                if state.is_closed || condition(&state) {
-                    return;
-                }
+                state.is_closed || condition(&state)
+            };
+            if is_met {
+                return;
             }
+
             self.changed.notified().await;
         }
     }
 }
 
 impl Batch {
-    /// Number of events.
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// The events.
+    /// The encoded events, in order. They share their memory with the batch.
     pub(super) fn events(&self) -> Vec<Bytes> {
         self.events.iter().map(|queued| queued.event.clone()).collect()
     }
@@ -170,6 +174,7 @@ impl Batch {
     /// Confirms that the events are stored.
     pub(super) fn stored(mut self) {
         self.queue.is_late.store(false, Ordering::Relaxed);
+
         for stored in self.events.iter_mut().filter_map(|queued| queued.stored.take()) {
             // This fails if the request waits no longer.
             let _is_received = stored.send(());
@@ -180,6 +185,7 @@ impl Batch {
 impl Drop for Batch {
     fn drop(&mut self) {
         let bytes: usize = self.events.iter().map(|queued| queued.event.len()).sum();
+
         let mut state = self.queue.state.lock();
         state.events -= self.events.len();
         state.bytes -= bytes;
@@ -199,14 +205,21 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn batches_are_full_or_late() {
         let queue = Arc::new(Queue::new(10, 100, 2));
-        assert!(push(&queue, "a") && push(&queue, "b") && push(&queue, "c"));
+        assert!(push(&queue, "a"));
+        assert!(push(&queue, "b"));
+        assert!(push(&queue, "c"));
+
         let begun = Instant::now();
         assert_eq!(queue.next_batch(100, MINUTE).await.unwrap().events(), ["a", "b"]);
         assert_eq!(begun.elapsed(), Duration::ZERO);
+
         assert_eq!(queue.next_batch(100, MINUTE).await.unwrap().events(), ["c"]);
         assert_eq!(begun.elapsed(), MINUTE);
-        assert!(push(&queue, "long") && push(&queue, "d"));
+
+        assert!(push(&queue, "long"));
+        assert!(push(&queue, "d"));
         assert_eq!(queue.next_batch(3, MINUTE).await.unwrap().events(), ["long"]);
+
         queue.close();
         assert!(!push(&queue, "e"));
         assert_eq!(queue.next_batch(100, MINUTE).await.unwrap().events(), ["d"]);
@@ -223,7 +236,8 @@ mod tests {
         assert_eq!(few_bytes.next_batch(100, MINUTE).await.unwrap().len(), 1);
 
         let few_events = Arc::new(Queue::new(4, 1000, 400));
-        assert!(push(&few_events, "a") && push(&few_events, "b"));
+        assert!(push(&few_events, "a"));
+        assert!(push(&few_events, "b"));
         assert_eq!(few_events.next_batch(100, MINUTE).await.unwrap().len(), 2);
 
         assert_eq!(started.elapsed(), Duration::ZERO);
@@ -233,7 +247,8 @@ mod tests {
     async fn events_that_do_not_fit_in_a_batch_do_not_wait_again() {
         let queue = Arc::new(Queue::new(1000, 1000, 400));
         let started = Instant::now();
-        assert!(push(&queue, "a") && push(&queue, "b"));
+        assert!(push(&queue, "a"));
+        assert!(push(&queue, "b"));
 
         for event in ["a", "b"] {
             assert_eq!(queue.next_batch(1, MINUTE).await.unwrap().events(), [event]);
@@ -245,12 +260,19 @@ mod tests {
     #[tokio::test]
     async fn events_count_until_they_are_stored() {
         let queue = Arc::new(Queue::new(3, 10, 2));
-        assert!(push(&queue, "12345") && push(&queue, "12345"));
+        assert!(push(&queue, "12345"));
+        assert!(push(&queue, "12345"));
         assert!(!push(&queue, "1"), "too many bytes");
+
         let sending = queue.next_batch(100, MINUTE).await.unwrap();
-        assert!(!push(&queue, "1") && !queue.is_idle());
+        assert!(!push(&queue, "1"));
+        assert!(!queue.is_idle());
+
         drop(sending);
-        assert!(queue.is_idle() && push(&queue, "1") && push(&queue, "2") && push(&queue, "3"));
+        assert!(queue.is_idle());
+        assert!(push(&queue, "1"));
+        assert!(push(&queue, "2"));
+        assert!(push(&queue, "3"));
         assert!(!push(&queue, "4"), "too many events");
     }
 
@@ -260,11 +282,12 @@ mod tests {
         for is_stored in [true, false] {
             let (sender, receiver) = oneshot::channel();
             assert!(queue.push(Bytes::from_static(b"a"), Some(sender)));
+
             let batch = queue.next_batch(100, MINUTE).await.unwrap();
             if is_stored {
-                batch.stored()
+                batch.stored();
             } else {
-                drop(batch)
+                drop(batch);
             }
             assert_eq!(receiver.await.is_ok(), is_stored);
         }

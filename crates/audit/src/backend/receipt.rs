@@ -33,8 +33,9 @@ pub(crate) struct Receipts {
 }
 
 impl Receipt {
-    /// Receipt for an event of `queue`, and where to confirm it; nothing if the request does not wait for it. After one
-    /// request has waited in vain, only the strict mode makes others wait, so that a dead backend does not slow all down.
+    /// Receipt for an event of `queue`, and where to confirm it; nothing if the request does not wait for it.
+    /// After one request has waited in vain, only the strict mode makes others wait, so that a dead backend
+    /// does not slow all down.
     pub(super) fn new(mode: AuditMode, queue: &Arc<Queue>) -> (Option<oneshot::Sender<()>>, Receipt) {
         let (sender, receiver) = oneshot::channel();
         match mode {
@@ -66,6 +67,7 @@ impl Receipts {
     /// Waits as the modes of the backends ask. Returns whether the request may continue.
     pub(crate) async fn wait(self) -> bool {
         let (log, webhook) = tokio::join!(self.log.wait(), self.webhook.wait());
+
         log && webhook
     }
 }
@@ -83,14 +85,17 @@ mod tests {
             (AuditMode::BlockingStrict, STRICT_MAX, false),
         ] {
             let queue = Arc::new(Queue::new(1, 1, 1));
+
             let (lost, receipt) = Receipt::new(mode, &queue);
             drop(lost);
             assert_eq!(receipt.wait().await, continues, "{mode:?}");
+
             let (stored, receipt) = Receipt::new(mode, &queue);
             if let Some(stored) = stored {
                 stored.send(()).unwrap();
             }
             assert!(receipt.wait().await);
+
             let (_silent, receipt) = Receipt::new(mode, &queue);
             let begun = Instant::now();
             assert_eq!(receipt.wait().await, continues, "{mode:?}");
@@ -103,12 +108,14 @@ mod tests {
         let queue = Arc::new(Queue::new(9, 9, 1));
         let begun = Instant::now();
         let mut silent = Vec::new();
+
         for _ in 0..10 {
             let (stored, receipt) = Receipt::new(AuditMode::Blocking, &queue);
             silent.push(stored);
             assert!(receipt.wait().await);
         }
         assert_eq!(begun.elapsed(), BLOCKING_MAX);
+
         // Requests wait again when the backend works again.
         assert!(queue.push(bytes::Bytes::from_static(b"a"), None));
         queue.next_batch(9, Duration::ZERO).await.unwrap().stored();

@@ -26,6 +26,7 @@ impl Throttle {
             sleep(Duration::from_secs_f64((1.0 - self.tokens) / self.limit.qps)).await;
             self.refill();
         }
+
         self.tokens = (self.tokens - 1.0).max(0.0);
     }
 
@@ -45,10 +46,12 @@ mod tests {
     async fn rate_is_limited_after_a_burst() {
         let mut throttle = Throttle::new(AuditThrottle { qps: 10.0, burst: 3 });
         let begun = Instant::now();
+
         for _ in 0..3 {
             throttle.wait().await;
         }
         assert_eq!(begun.elapsed(), Duration::ZERO);
+
         for _ in 0..10 {
             throttle.wait().await;
         }

@@ -6,17 +6,17 @@ use crate::recorded_body::TRUNCATED;
 use bytes::Bytes;
 use pintle_meta::value::{parse, to_json};
 
-/// The event without its objects, with an annotation that says so; `None` if it is still larger than `limit` bytes.
+/// The event without its objects, with an annotation that says so; `None` if it is still larger than `limit`
+/// bytes.
 ///
 /// Upstream: truncate.truncate
 pub(super) fn without_objects(event: &[u8], limit: usize) -> Option<Bytes> {
     let mut event = parse(event).ok()?;
     let map = event.as_map_mut()?;
     map.remove_all(["requestObject", "responseObject"]);
+
     *event.entry_at(&["annotations", TRUNCATED])? = "true".into();
-    if let Some(annotations) = event.as_map_mut()?.get_mut("annotations").and_then(|all| all.as_map_mut()) {
-        annotations.sort();
-    }
+    event.entry_at(&["annotations"])?.as_map_mut()?.sort();
 
     let mut json = to_json(&event);
     json.push(b'\n');
@@ -34,6 +34,7 @@ mod tests {
         let expected = "{\"kind\":\"Event\",\"verb\":\"get\",\"annotations\":{\"audit.k8s.io/truncated\":\"true\",\"b\":\"2\"}}\n";
         assert_eq!(small, expected);
         assert_eq!(without_objects(event, expected.len() - 1), None);
+
         let bare = without_objects(br#"{"kind":"Event"}"#, 200).unwrap();
         assert_eq!(bare, "{\"kind\":\"Event\",\"annotations\":{\"audit.k8s.io/truncated\":\"true\"}}\n");
     }

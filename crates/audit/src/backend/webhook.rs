@@ -39,7 +39,8 @@ impl Webhook {
     /// Upstream: webhook.retryOnError
     pub(super) async fn send(&self, events: &[Bytes]) -> Result<(), WebhookError> {
         let list = event_list(events);
-        self.backoff.retry_if(self.sources, |_| true, || self.client.notify(list.clone(), TIMEOUT)).await
+        let notify = || self.client.notify(list.clone(), TIMEOUT);
+        self.backoff.retry_if(self.sources, |_| true, notify).await
     }
 }
 
@@ -47,12 +48,19 @@ impl Webhook {
 fn event_list(events: &[Bytes]) -> Bytes {
     let size: usize = events.iter().map(Bytes::len).sum();
     let mut list = Vec::with_capacity(size + 128);
+
     list.extend_from_slice(br#"{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":["#);
-    for (at, event) in events.iter().enumerate() {
-        list.extend_from_slice(if at == 0 { b"{" } else { b",{" });
-        list.extend_from_slice(event.strip_prefix(event::TYPE).unwrap_or(event).trim_ascii_end());
+    for (index, event) in events.iter().enumerate() {
+        if index > 0 {
+            list.push(b',');
+        }
+
+        let fields = event.strip_prefix(event::TYPE).unwrap_or(event);
+        list.push(b'{');
+        list.extend_from_slice(fields.trim_ascii_end());
     }
     list.extend_from_slice(b"]}\n");
+
     list.into()
 }
 

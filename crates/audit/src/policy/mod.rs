@@ -12,7 +12,6 @@ mod validation;
 pub use read::PolicyError;
 
 use pintle_config::User;
-use pintle_meta::Value;
 use pintle_resources::RequestInfo;
 use rule::Rule;
 
@@ -29,7 +28,7 @@ pub(crate) struct Policy {
 /// Upstream: audit.RequestAuditConfig
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AuditDetail {
-    /// Audit level.
+    /// Never [`Level::None`] for a request that is audited.
     pub level: Level,
     /// Stages without an event.
     pub omitted: Stages,
@@ -68,8 +67,8 @@ pub(crate) enum Stage {
 pub(crate) struct Stages(u8);
 
 impl Policy {
-    /// How a request is audited by the first rule that matches it; `None` if it is not. `user` is the authenticated
-    /// user, before any impersonation, and `None` if authentication failed.
+    /// How a request is audited by the first rule that matches it; `None` if it is not. `user` is the
+    /// authenticated user, before any impersonation, and `None` if authentication failed.
     ///
     /// Upstream: policy.EvaluatePolicyRule
     pub(crate) fn evaluate(&self, user: Option<&User>, info: &RequestInfo) -> Option<AuditDetail> {
@@ -110,7 +109,7 @@ impl Stage {
 impl Stages {
     /// Whether `stage` is in the set.
     pub(crate) fn has(self, stage: Stage) -> bool {
-        self.0 & (1 << stage as u8) != 0
+        self.0 & Stages::bit(stage) != 0
     }
 
     /// Stages of either set.
@@ -118,15 +117,18 @@ impl Stages {
     pub(crate) fn union(self, other: Stages) -> Stages {
         Stages(self.0 | other.0)
     }
+
+    fn bit(stage: Stage) -> u8 {
+        1 << stage as u8
+    }
 }
 
 impl FromIterator<Stage> for Stages {
     fn from_iter<I: IntoIterator<Item = Stage>>(stages: I) -> Stages {
-        Stages(stages.into_iter().fold(0, |set, stage| set | (1 << stage as u8)))
+        let mut bits = 0;
+        for stage in stages {
+            bits |= Stages::bit(stage);
+        }
+        Stages(bits)
     }
-}
-
-/// Items of a list in a policy.
-fn items<'a>(document: &'a Value, list: &str) -> impl Iterator<Item = &'a Value> {
-    document.get(list).and_then(Value::as_list).into_iter().flat_map(|list| list.iter())
 }

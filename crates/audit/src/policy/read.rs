@@ -1,10 +1,12 @@
 //! Reads an audit policy file.
 
 use super::rule::{GroupResources, Rule};
-use super::{AuditDetail, Level, Policy, Stage, Stages, items, schema, validation};
+use super::{AuditDetail, Level, Policy, Stage, Stages, schema, validation};
 use pintle_config::check_single_document;
-use pintle_meta::{Str, Value};
+use pintle_meta::field::aggregate;
+use pintle_meta::{FieldError, Str, Value};
 use pintle_schema::{decode, yaml};
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 /// `apiVersion` and `kind` of a policy.
@@ -13,24 +15,48 @@ const KIND: &str = "Policy";
 
 /// Invalid audit policy file.
 #[derive(Debug, thiserror::Error)]
-#[error("loading audit policy file: {reason}: from file {path}", path = path.display())]
+#[error("loading audit policy file: {problem}: from file {path}", path = path.display())]
 pub struct PolicyError {
     path: PathBuf,
-    reason: String,
+    problem: Problem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error("failed to read file: {0}")]
+    Unreadable(std::io::Error),
+    #[error("{0}")]
+    TrailingSettings(String),
+    #[error("failed decoding: {0}")]
+    Decode(String),
+    #[error("{}", aggregate(.0))]
+    Invalid(Vec<FieldError>),
+    #[error("loaded illegal policy with 0 rules")]
+    NoRules,
+}
+
+/// Valid policy.
+#[derive(Debug)]
+struct ParsedPolicy {
+    policy: Policy,
+    /// Errors about unknown and duplicate fields.
+    ignored: Vec<String>,
 }
 
 impl Policy {
-    /// Loads a policy file. Unknown and duplicate fields only cause a warning in the log, as in kube-apiserver.
+    /// Loads a policy file. Unknown and duplicate fields only cause a warning in the log, as in
+    /// kube-apiserver.
     ///
     /// Upstream: policy.LoadPolicyFromFile
     ///
     /// # Errors
     /// [`PolicyError`] for a file that can't be read or is invalid.
     pub(crate) fn load(path: &Path) -> Result<Policy, PolicyError> {
-        let failed = |reason: String| PolicyError { path: path.to_owned(), reason };
-        let text = std::fs::read(path).map_err(|error| failed(format!("failed to read file: {error}")))?;
-        check_single_document(path, &text).map_err(failed)?;
-        let (policy, ignored) = Policy::parse(&text).map_err(failed)?;
+        let failed = |problem| PolicyError { path: path.to_owned(), problem };
+
+        let text = std::fs::read(path).map_err(|error| failed(Problem::Unreadable(error)))?;
+        check_single_document(path, &text).map_err(|error| failed(Problem::TrailingSettings(error)))?;
+        let ParsedPolicy { policy, ignored } = Policy::parse(&text).map_err(failed)?;
 
         if !ignored.is_empty() {
             let fields = ignored.join(", ");
@@ -39,52 +65,59 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Parses a policy. Returns the errors of strict decoding beside it.
-    fn parse(text: &[u8]) -> Result<(Policy, Vec<String>), String> {
-        let failed = |reason: String| format!("failed decoding: {reason}");
-        let parsed = yaml::first_document(text).map_err(|error| failed(error.to_string()))?.parsed;
-        let types = decode::type_meta_of(&parsed.value).map_err(|error| failed(error.to_string()))?;
-        match (types.api_version.as_str(), types.kind.as_str()) {
-            (API_VERSION, KIND) => {}
-            (_, "") => return Err(failed("Object 'Kind' is missing".to_owned())),
-            ("", _) => return Err(failed("Object 'apiVersion' is missing".to_owned())),
-            (version, kind) => {
-                return Err(failed(format!("no kind \"{kind}\" is registered for version \"{version}\"")));
-            }
-        }
+    fn parse(text: &[u8]) -> Result<ParsedPolicy, Problem> {
+        let parsed = yaml::first_document(text).map_err(undecodable)?.parsed;
+        check_type(&parsed.value)?;
+        let decoded = decode::value(parsed.value, &schema::POLICY).map_err(undecodable)?;
 
-        let decoded =
-            decode::value(parsed.value, &schema::POLICY).map_err(|error| failed(error.to_string()))?;
         let errors = validation::validate(&decoded.value);
         if !errors.is_empty() {
-            return Err(pintle_meta::field::aggregate(&errors));
+            return Err(Problem::Invalid(errors));
         }
 
-        let policy = Policy::of(&decoded.value);
-        if policy.rules.is_empty() {
-            return Err("loaded illegal policy with 0 rules".to_owned());
+        let rules = decoded.value.items_at(&["rules"]);
+        if rules.is_empty() {
+            return Err(Problem::NoRules);
         }
-        Ok((policy, [parsed.duplicates, decoded.strict].concat()))
+
+        let policy = Policy { rules: rules.iter().map(|rule| read_rule(rule, &decoded.value)).collect() };
+        Ok(ParsedPolicy { policy, ignored: [parsed.duplicates, decoded.strict].concat() })
     }
+}
 
-    /// Policy in a valid document.
-    fn of(document: &Value) -> Policy {
-        let omitted = stages(document);
-        let omits_managed_fields = flag(document).unwrap_or_default();
-        let rules = items(document, "rules").map(|rule| Rule {
-            detail: AuditDetail {
-                level: level(rule.text_at(&["level"])),
-                omitted: omitted.union(stages(rule)),
-                omits_managed_fields: flag(rule).unwrap_or(omits_managed_fields),
-            },
-            users: texts(rule, "users"),
-            groups: texts(rule, "userGroups"),
-            verbs: texts(rule, "verbs"),
-            resources: items(rule, "resources").map(group_resources).collect(),
-            namespaces: texts(rule, "namespaces"),
-            non_resource_urls: texts(rule, "nonResourceURLs"),
-        });
-        Policy { rules: rules.collect() }
+fn undecodable(reason: impl Display) -> Problem {
+    Problem::Decode(reason.to_string())
+}
+
+fn check_type(document: &Value) -> Result<(), Problem> {
+    let types = decode::type_meta_of(document).map_err(undecodable)?;
+
+    match (types.api_version.as_str(), types.kind.as_str()) {
+        (API_VERSION, KIND) => Ok(()),
+        (_, "") => Err(undecodable("Object 'Kind' is missing")),
+        ("", _) => Err(undecodable("Object 'apiVersion' is missing")),
+        (version, kind) => {
+            Err(undecodable(format!("no kind \"{kind}\" is registered for version \"{version}\"")))
+        }
+    }
+}
+
+/// Rule of a valid `policy`, whose settings are its defaults.
+fn read_rule(rule: &Value, policy: &Value) -> Rule {
+    let detail = AuditDetail {
+        level: level(rule.text_at(&["level"])),
+        omitted: omitted_stages(policy).union(omitted_stages(rule)),
+        omits_managed_fields: omits_managed_fields(rule).or(omits_managed_fields(policy)).unwrap_or(false),
+    };
+
+    Rule {
+        detail,
+        users: texts(rule, "users"),
+        groups: texts(rule, "userGroups"),
+        verbs: texts(rule, "verbs"),
+        resources: rule.items_at(&["resources"]).iter().map(group_resources).collect(),
+        namespaces: texts(rule, "namespaces"),
+        non_resource_urls: texts(rule, "nonResourceURLs"),
     }
 }
 
@@ -100,17 +133,17 @@ fn level(name: &str) -> Level {
     Level::ALL.into_iter().find(|level| level.as_str() == name).unwrap_or(Level::None)
 }
 
-fn stages(document: &Value) -> Stages {
-    let named = items(document, "omitStages").filter_map(Value::as_str);
-    named.filter_map(|name| Stage::ALL.into_iter().find(|stage| stage.as_str() == name)).collect()
+fn omitted_stages(document: &Value) -> Stages {
+    let stage = |name: &str| Stage::ALL.into_iter().find(|stage| stage.as_str() == name);
+    document.texts_at(&["omitStages"]).filter_map(stage).collect()
 }
 
-fn flag(document: &Value) -> Option<bool> {
-    document.get("omitManagedFields").and_then(Value::as_bool)
+fn omits_managed_fields(document: &Value) -> Option<bool> {
+    document["omitManagedFields"].as_bool()
 }
 
 fn texts(document: &Value, list: &str) -> Vec<Str> {
-    items(document, list).filter_map(Value::as_str).map(Str::from).collect()
+    document.texts_at(&[list]).map(Str::from).collect()
 }
 
 #[cfg(test)]
@@ -120,14 +153,17 @@ mod tests {
     use pintle_config::User;
     use pintle_resources::{Query, RequestInfo};
 
-    fn policy(rules: &str) -> Result<(Policy, Vec<String>), String> {
-        Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rules}").as_bytes())
+    fn parse(fields: &str) -> Result<ParsedPolicy, Problem> {
+        Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{fields}").as_bytes())
     }
 
-    /// Whether a rule at level Metadata with these fields matches a GET of `url` by `user`, who is in the group `dev`.
+    /// Whether a rule at level Metadata with these fields matches a GET of `url` by `user`, who is in the
+    /// group `dev`.
     fn matches(fields: &str, user: Option<&str>, url: &str) -> bool {
-        let (policy, ignored) = policy(&format!("rules: [{{level: Metadata, {fields}}}]")).unwrap();
+        let ParsedPolicy { policy, ignored } =
+            parse(&format!("rules: [{{level: Metadata, {fields}}}]")).unwrap();
         assert_eq!(ignored, [""; 0]);
+
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let info = RequestInfo::of(&Method::GET, path, &Query::parse(query)).unwrap();
         let user = user.map(|name| User {
@@ -143,6 +179,7 @@ mod tests {
         const POD: &str = "/api/v1/namespaces/a/pods/p";
         const LOG: &str = "/api/v1/namespaces/a/pods/p/log";
         const NODES: &str = "/api/v1/nodes";
+
         for (fields, url, wanted) in [
             ("", POD, true),
             ("users: [bob]", POD, true),
@@ -197,16 +234,23 @@ mod tests {
                     - {level: None, verbs: [watch]}\n\
                     - {level: Request, verbs: [get], omitStages: [Panic], omitManagedFields: false}\n\
                     - {level: RequestResponse}\n";
-        let (policy, _) = policy(text).unwrap();
+        let policy = parse(text).unwrap().policy;
         let detail =
             |verb: &str| policy.evaluate(None, &RequestInfo { verb: verb.into(), ..RequestInfo::default() });
+
         assert_eq!(detail("watch"), None);
+
         let get = detail("get").unwrap();
-        assert_eq!((get.level, get.omits_managed_fields), (Level::Request, false));
-        assert!(get.omitted.has(Stage::RequestReceived) && get.omitted.has(Stage::Panic));
+        assert_eq!(get.level, Level::Request);
+        assert!(!get.omits_managed_fields);
+        assert!(get.omitted.has(Stage::RequestReceived));
+        assert!(get.omitted.has(Stage::Panic));
+
         let list = detail("list").unwrap();
-        assert_eq!((list.level, list.omits_managed_fields), (Level::RequestResponse, true));
-        assert!(list.omitted.has(Stage::RequestReceived) && !list.omitted.has(Stage::ResponseComplete));
+        assert_eq!(list.level, Level::RequestResponse);
+        assert!(list.omits_managed_fields);
+        assert!(list.omitted.has(Stage::RequestReceived));
+        assert!(!list.omitted.has(Stage::ResponseComplete));
     }
 
     #[test]
@@ -241,10 +285,12 @@ mod tests {
                  resource",
             ),
         ] {
-            assert_eq!(policy(rules).map(|_| ()).unwrap_err(), error, "{rules}");
+            assert_eq!(parse(rules).unwrap_err().to_string(), error, "{rules}");
         }
-        let group = policy("rules: [{level: None, resources: [{group: apps/v1}]}]").map(|_| ()).unwrap_err();
+
+        let group = parse("rules: [{level: None, resources: [{group: apps/v1}]}]").unwrap_err().to_string();
         assert!(group.starts_with("rules[0].resources.group: Invalid value: \"apps/v1\": "), "{group}");
+
         for (text, error) in [
             ("kind: Policy\nrules: []", "failed decoding: Object 'apiVersion' is missing"),
             ("apiVersion: audit.k8s.io/v1\nrules: []", "failed decoding: Object 'Kind' is missing"),
@@ -253,14 +299,17 @@ mod tests {
                 "failed decoding: no kind \"Policy\" is registered for version \"audit.k8s.io/v1beta1\"",
             ),
         ] {
-            assert_eq!(Policy::parse(text.as_bytes()).map(|_| ()).unwrap_err(), error);
+            assert_eq!(Policy::parse(text.as_bytes()).unwrap_err().to_string(), error);
         }
-        assert!(policy("rules: [{level: None, users: bob}]").is_err());
+
+        assert!(parse("rules: [{level: None, users: bob}]").is_err());
     }
 
     #[test]
     fn unknown_and_duplicate_fields_are_ignored() {
-        let (policy, ignored) = policy("rules: [{level: Metadata, user: [bob], level: Metadata}]").unwrap();
+        let ParsedPolicy { policy, ignored } =
+            parse("rules: [{level: Metadata, user: [bob], level: Metadata}]").unwrap();
+
         assert_eq!(policy.rules.len(), 1);
         assert_eq!(ignored.len(), 2, "{ignored:?}");
         assert!(ignored.iter().any(|text| text == "unknown field \"rules[0].user\""), "{ignored:?}");

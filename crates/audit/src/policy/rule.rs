@@ -29,7 +29,7 @@ pub(super) struct GroupResources {
     pub(super) group: Str,
     /// `pods`, `pods/log`, `pods/*`, `*/scale` or `*`.
     pub(super) resources: Vec<Str>,
-    /// Object names.
+    /// Names of objects; empty for all.
     pub(super) names: Vec<Str>,
 }
 
@@ -38,44 +38,57 @@ impl Rule {
     ///
     /// Upstream: policy.ruleMatches
     pub(super) fn matches(&self, user: Option<&User>, info: &RequestInfo) -> bool {
-        let is_user = || user.is_some_and(|user| has(&self.users, &user.name));
-        let is_in_group =
-            || user.is_some_and(|user| user.groups.iter().any(|group| has(&self.groups, group)));
-        if !(self.users.is_empty() || is_user()) || !(self.groups.is_empty() || is_in_group()) {
+        if !self.matches_user(user) {
             return false;
         }
         if !self.verbs.is_empty() && !has(&self.verbs, &info.verb) {
             return false;
         }
+
         if !self.namespaces.is_empty() || !self.resources.is_empty() {
             return info.is_resource && self.matches_resource(info);
         }
-        self.non_resource_urls.is_empty()
-            || (!info.is_resource && self.non_resource_urls.iter().any(|url| path_matches(url, &info.path)))
+        if !self.non_resource_urls.is_empty() {
+            return !info.is_resource
+                && self.non_resource_urls.iter().any(|url| path_matches(url, &info.path));
+        }
+        true
+    }
+
+    fn matches_user(&self, user: Option<&User>) -> bool {
+        let Some(user) = user else { return self.users.is_empty() && self.groups.is_empty() };
+
+        if !self.users.is_empty() && !has(&self.users, &user.name) {
+            return false;
+        }
+        self.groups.is_empty() || user.groups.iter().any(|group| has(&self.groups, group))
     }
 
     /// Upstream: policy.ruleMatchesResource
     fn matches_resource(&self, info: &RequestInfo) -> bool {
-        let is_in_namespace = self.namespaces.is_empty() || has(&self.namespaces, &info.namespace);
-        is_in_namespace
-            && (self.resources.is_empty()
-                || self.resources.iter().any(|resources| resources.match_info(info)))
+        if !self.namespaces.is_empty() && !has(&self.namespaces, &info.namespace) {
+            return false;
+        }
+        self.resources.is_empty() || self.resources.iter().any(|resources| resources.matches(info))
     }
 }
 
 impl GroupResources {
-    fn match_info(&self, info: &RequestInfo) -> bool {
+    fn matches(&self, info: &RequestInfo) -> bool {
         if self.group != "*" && self.group != info.group {
             return false;
         }
-        self.resources.is_empty()
-            || ((self.names.is_empty() || has(&self.names, &info.name))
-                && self.resources.iter().any(|pattern| resource_matches(pattern, info)))
+        if self.resources.is_empty() {
+            return true;
+        }
+
+        let matches_name = self.names.is_empty() || has(&self.names, &info.name);
+        matches_name && self.resources.iter().any(|pattern| resource_matches(pattern, info))
     }
 }
 
-/// Whether `pattern` names the resource or subresource of a request. Unlike in the rules of a role, `pods/*` matches the
-/// resource `pods` itself, too.
+/// Whether `pattern` names the resource or subresource of a request. Unlike in the rules of a role, `pods/*`
+/// matches the resource `pods` itself, too.
 fn resource_matches(pattern: &str, info: &RequestInfo) -> bool {
     if pattern == "*" {
         return true;

@@ -2,7 +2,7 @@
 //!
 //! Upstream: k8s.io/apiserver/pkg/apis/audit/validation
 
-use super::{Level, Stage, items};
+use super::{Level, Stage};
 use pintle_meta::names::name_is_dns_subdomain;
 use pintle_meta::{FieldError, Value};
 
@@ -10,9 +10,11 @@ use pintle_meta::{FieldError, Value};
 ///
 /// Upstream: validation.ValidatePolicy
 pub(super) fn validate(policy: &Value) -> Vec<FieldError> {
-    let mut errors = omit_stages(policy, "omitStages");
-    for (at, rule) in items(policy, "rules").enumerate() {
-        validate_rule(rule, &format!("rules[{at}]"), &mut errors);
+    let mut errors = Vec::new();
+    validate_omit_stages(policy, "omitStages", &mut errors);
+
+    for (index, rule) in policy.items_at(&["rules"]).iter().enumerate() {
+        validate_rule(rule, &format!("rules[{index}]"), &mut errors);
     }
     errors
 }
@@ -27,20 +29,23 @@ fn validate_rule(rule: &Value, path: &str, errors: &mut Vec<FieldError>) {
         errors.push(FieldError::not_supported(format!("{path}.level"), &level.into(), &levels));
     }
 
-    let urls = format!("{path}.nonResourceURLs");
-    for (at, url) in items(rule, "nonResourceURLs").enumerate() {
-        validate_url(url, &format!("{urls}[{at}]"), errors);
+    let urls = rule.items_at(&["nonResourceURLs"]);
+    let urls_path = format!("{path}.nonResourceURLs");
+    for (index, url) in urls.iter().enumerate() {
+        validate_url(url, &format!("{urls_path}[{index}]"), errors);
     }
-    for resources in items(rule, "resources") {
-        validate_resources(resources, &format!("{path}.resources"), errors);
-    }
-    errors.extend(omit_stages(rule, &format!("{path}.omitStages")));
 
-    if let Some(listed) = rule.get("nonResourceURLs").filter(|urls| !urls.is_empty())
-        && items(rule, "resources").chain(items(rule, "namespaces")).next().is_some()
-    {
+    let resources = rule.items_at(&["resources"]);
+    for group_resources in resources {
+        validate_resources(group_resources, &format!("{path}.resources"), errors);
+    }
+
+    validate_omit_stages(rule, &format!("{path}.omitStages"), errors);
+
+    let is_for_resources = !resources.is_empty() || !rule.items_at(&["namespaces"]).is_empty();
+    if is_for_resources && !urls.is_empty() {
         let detail = "rules cannot apply to both regular resources and non-resource URLs";
-        errors.push(FieldError::invalid(urls, listed, detail));
+        errors.push(FieldError::invalid(urls_path, &rule["nonResourceURLs"], detail));
     }
 }
 
@@ -50,6 +55,7 @@ fn validate_url(url: &Value, path: &str, errors: &mut Vec<FieldError>) {
     if text == "*" {
         return;
     }
+
     if !text.starts_with('/') {
         let detail = "non-resource URL rules must begin with a '/' character";
         errors.push(FieldError::invalid(path, url, detail));
@@ -71,21 +77,27 @@ fn validate_resources(resources: &Value, path: &str, errors: &mut Vec<FieldError
             errors.push(FieldError::invalid(format!("{path}.group"), &group.into(), problems.join(",")));
         }
     }
-    if let Some(names) = resources.get("resourceNames").filter(|names| !names.is_empty())
-        && items(resources, "resources").next().is_none()
-    {
+
+    let has_names = !resources.items_at(&["resourceNames"]).is_empty();
+    if has_names && resources.items_at(&["resources"]).is_empty() {
         let detail = "using resourceNames requires at least one resource";
-        errors.push(FieldError::invalid(format!("{path}.resourceNames"), names, detail));
+        errors.push(FieldError::invalid(
+            format!("{path}.resourceNames"),
+            &resources["resourceNames"],
+            detail,
+        ));
     }
 }
 
 /// Upstream: validation.validateOmitStages
-fn omit_stages(document: &Value, path: &str) -> Vec<FieldError> {
-    let stages = Stage::ALL.map(Stage::as_str);
-    let unknown = items(document, "omitStages").enumerate().filter(|(_, stage)| {
+fn validate_omit_stages(document: &Value, path: &str, errors: &mut Vec<FieldError>) {
+    let allowed = Stage::ALL.map(Stage::as_str);
+
+    for (index, stage) in document.items_at(&["omitStages"]).iter().enumerate() {
         let name = stage.as_str().unwrap_or_default();
-        !stages.contains(&name)
-    });
-    let detail = format!("allowed stages are {}", stages.join(","));
-    unknown.map(|(at, stage)| FieldError::invalid(format!("{path}[{at}]"), stage, detail.as_str())).collect()
+        if !allowed.contains(&name) {
+            let detail = format!("allowed stages are {}", allowed.join(","));
+            errors.push(FieldError::invalid(format!("{path}[{index}]"), stage, detail));
+        }
+    }
 }

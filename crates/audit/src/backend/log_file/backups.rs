@@ -14,10 +14,12 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const COMPRESSED: &str = ".gz";
+const COMPRESSED_SUFFIX: &str = ".gz";
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Length of a time in a file name: `2006-01-02T15-04-05.000`.
 const TIME_LENGTH: usize = 23;
+/// Length of its date, with the `T`.
+const DATE_LENGTH: usize = 11;
 
 /// Rotated files of one log file.
 #[derive(Debug)]
@@ -26,8 +28,9 @@ pub(super) struct Backups {
     /// Name before and after the time: `audit-`, `.log`.
     prefix: String,
     extension: String,
-    /// Limits; 0 for none.
+    /// 0 for no limit.
     max_backups: u64,
+    /// In days; 0 for no limit.
     max_age: u64,
     compress: bool,
     /// Held while files are deleted and compressed.
@@ -48,6 +51,7 @@ impl Backups {
         let name = config.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
         let directory = config.path.parent().filter(|directory| !directory.as_os_str().is_empty());
+
         Backups {
             directory: directory.unwrap_or(Path::new(".")).to_owned(),
             prefix: format!("{stem}-"),
@@ -59,15 +63,19 @@ impl Backups {
         }
     }
 
-    /// Path for a file that is rotated at `now`, since the Unix epoch. It has the first free time, so that no file is
-    /// replaced.
+    /// Path for a file that is rotated at `now`, since the Unix epoch. It has the first free time, so that no
+    /// file is replaced.
     pub(super) fn next_path(&self, now: Duration) -> PathBuf {
-        let path = |now: Duration| {
-            let time = micro_time(now).to_string()[..TIME_LENGTH].replace(':', "-");
-            self.directory.join(format!("{}{time}{}", self.prefix, self.extension))
-        };
-        let mut times = (0..).map(|number| now + Duration::from_millis(number));
-        times.find_map(|now| Some(path(now)).filter(|path| !exists(path))).unwrap_or_else(|| path(now))
+        let mut time = now;
+        loop {
+            let stamp = micro_time(time).to_string()[..TIME_LENGTH].replace(':', "-");
+            let path = self.directory.join(format!("{}{stamp}{}", self.prefix, self.extension));
+            if !exists(&path) {
+                return path;
+            }
+
+            time += Duration::from_millis(1);
+        }
     }
 
     /// Deletes files that are too many or too old, and compresses the others if that is set.
@@ -85,7 +93,9 @@ impl Backups {
             // A file and its compressed copy have the same time.
             times.insert(backup.time);
             let is_surplus = self.max_backups > 0 && times.len() as u64 > self.max_backups;
-            if is_surplus || (self.max_age > 0 && backup.time < oldest) {
+            let is_too_old = self.max_age > 0 && backup.time < oldest;
+
+            if is_surplus || is_too_old {
                 fs::remove_file(&backup.path)?;
             } else if self.compress && !backup.is_compressed {
                 compress(&backup.path)?;
@@ -98,27 +108,29 @@ impl Backups {
     fn all(&self) -> io::Result<Vec<Backup>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
-            let entry = entry?;
-            if let Some((time, is_compressed)) =
-                entry.file_name().to_str().and_then(|name| self.time_in(name))
-            {
-                found.push(Backup { path: entry.path(), time, is_compressed });
+            if let Some(backup) = self.parse(entry?.path()) {
+                found.push(backup);
             }
         }
+
         found.sort_by_key(|backup| std::cmp::Reverse(backup.time));
         Ok(found)
     }
 
-    /// Time in the name of a rotated file, and whether it is compressed; `None` for other files.
-    fn time_in(&self, name: &str) -> Option<(MicroTime, bool)> {
-        let bare = name.strip_suffix(COMPRESSED);
-        let time = bare.unwrap_or(name).strip_prefix(&self.prefix)?.strip_suffix(&self.extension)?;
-        if time.len() != TIME_LENGTH || !time.is_ascii() {
+    /// `None` if the name is not that of a rotated file.
+    fn parse(&self, path: PathBuf) -> Option<Backup> {
+        let name = path.file_name()?.to_str()?;
+        let is_compressed = name.ends_with(COMPRESSED_SUFFIX);
+        let name = name.strip_suffix(COMPRESSED_SUFFIX).unwrap_or(name);
+
+        let stamp = name.strip_prefix(&self.prefix)?.strip_suffix(&self.extension)?;
+        if stamp.len() != TIME_LENGTH || !stamp.is_ascii() {
             return None;
         }
-        let (day, clock) = time.split_at(11);
-        let time = MicroTime::parse(&format!("{day}{}000Z", clock.replace('-', ":"))).ok()?;
-        Some((time, bare.is_some()))
+
+        let (date, clock) = stamp.split_at(DATE_LENGTH);
+        let time = MicroTime::parse(&format!("{date}{}000Z", clock.replace('-', ":"))).ok()?;
+        Some(Backup { path, time, is_compressed })
     }
 }
 
@@ -128,7 +140,7 @@ fn exists(path: &Path) -> bool {
 
 fn compressed_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(COMPRESSED);
+    name.push(COMPRESSED_SUFFIX);
     name.into()
 }
 
@@ -136,9 +148,11 @@ fn compressed_path(path: &Path) -> PathBuf {
 fn compress(path: &Path) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let file = options.write(true).create(true).truncate(true).mode(0o600).open(compressed_path(path))?;
+
     let mut encoder = GzEncoder::new(file, Compression::default());
     io::copy(&mut File::open(path)?, &mut encoder)?;
     encoder.finish()?.sync_all()?;
+
     fs::remove_file(path)
 }
 
@@ -153,6 +167,7 @@ mod tests {
         let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
         let _missing = fs::remove_dir_all(&directory);
         fs::create_dir_all(&directory).unwrap();
+
         Backups {
             directory,
             prefix: "audit-".to_owned(),
@@ -177,8 +192,10 @@ mod tests {
         let backups = backups("names", 0, 0);
         let first = backups.next_path(NOW);
         assert_eq!(first, backups.directory.join("audit-2024-05-06T07-08-09.123.log"));
+
         fs::write(&first, "").unwrap();
         assert_eq!(backups.next_path(NOW), backups.directory.join("audit-2024-05-06T07-08-09.124.log"));
+
         fs::remove_dir_all(&backups.directory).unwrap();
     }
 
@@ -193,11 +210,16 @@ mod tests {
             "audit-old.log",
             "audit.log",
         ];
+
         for (max_backups, max_age, wanted) in [(2, 0, &names[2..]), (0, 3, &names[1..]), (0, 0, &names[..])] {
             let backups = backups("limits", max_backups, max_age);
-            names.iter().for_each(|name| fs::write(backups.directory.join(name), "").unwrap());
+            for name in names {
+                fs::write(backups.directory.join(name), "").unwrap();
+            }
+
             backups.clean_up(NOW).unwrap();
             assert_eq!(left(&backups), wanted, "{max_backups} files, {max_age} days");
+
             fs::remove_dir_all(&backups.directory).unwrap();
         }
     }

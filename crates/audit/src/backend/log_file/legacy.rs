@@ -14,10 +14,14 @@ pub(super) fn line(event: &[u8]) -> Bytes {
         let text = event.text_at(path);
         go_quote(if text.is_empty() { missing } else { text })
     };
-    let groups = |user: &str, missing: &str| go_quote(&quoted(event.at(&[user, "groups"]), missing));
-    let code = event.at(&["responseStatus", "code"]).and_then(Value::as_int);
-    let response = code.map_or_else(|| "<deferred>".to_owned(), |code| code.to_string());
-    let address = event.get("sourceIPs").and_then(Value::as_list).and_then(|list| list.first()?.as_str());
+    let groups = |user: &str, missing: &str| go_quote(&quoted_groups(&event[user]["groups"], missing));
+
+    let response = match event["responseStatus"]["code"].as_int() {
+        Some(code) => code.to_string(),
+        None => "<deferred>".to_owned(),
+    };
+    let address = event.items_at(&["sourceIPs"]).first().and_then(Value::as_str);
+
     let line = format!(
         "{} AUDIT: id={} stage={} ip={} method={} user={} groups={} as={} asgroups={} user-agent={} namespace={} uri={} \
          response=\"{response}\"\n",
@@ -43,8 +47,9 @@ fn time(text: &str) -> String {
     format!("{digits}Z")
 }
 
-fn quoted(groups: Option<&Value>, missing: &str) -> String {
-    let Some(groups) = groups.and_then(Value::as_list) else { return missing.to_owned() };
+fn quoted_groups(groups: &Value, missing: &str) -> String {
+    let Some(groups) = groups.as_list() else { return missing.to_owned() };
+
     let quoted: Vec<String> = groups.iter().filter_map(Value::as_str).map(go_quote).collect();
     quoted.join(",")
 }

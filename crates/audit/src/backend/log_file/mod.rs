@@ -16,9 +16,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio_util::task::TaskTracker;
 
-/// Maximum time for which a request waits for another one that writes. Its event is queued then, because the disk is
-/// slow.
-const LOCK_MAX: Duration = Duration::from_millis(1);
+/// Maximum time for which a request waits for another one that writes. Its event is queued then, because the
+/// disk is slow.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// Log file, or standard output.
 #[derive(Debug)]
@@ -53,9 +53,11 @@ impl LogFile {
         let output = if config.path == Path::new("-") {
             Output::Stdout
         } else {
-            let file = RotatingFile::open(config, sources, tasks);
-            Output::File(file.map_err(|source| LogFileError { path: config.path.clone(), source })?)
+            let file = RotatingFile::open(config, sources, tasks)
+                .map_err(|source| LogFileError { path: config.path.clone(), source })?;
+            Output::File(file)
         };
+
         Ok(LogFile { is_json: config.json, output: Mutex::new(output) })
     }
 
@@ -66,11 +68,11 @@ impl LogFile {
 
     /// Writes events, unless the file is busy.
     pub(super) fn try_write(&self, events: &[Bytes]) -> Option<io::Result<()>> {
-        let mut output = self.output.try_lock_for(LOCK_MAX)?;
+        let mut output = self.output.try_lock_for(LOCK_TIMEOUT)?;
         Some(output.write(&self.lines(events)))
     }
 
-    /// Writes events.
+    /// Writes events. Blocks for as long as the file is busy.
     pub(super) fn write(&self, events: &[Bytes]) -> io::Result<()> {
         let lines = self.lines(events);
         self.output.lock().write(&lines)
@@ -90,7 +92,9 @@ impl Output {
             Output::File(file) => file.write(lines),
             Output::Stdout => {
                 let mut stdout = io::stdout().lock();
-                lines.iter().try_for_each(|line| stdout.write_all(line))?;
+                for line in lines {
+                    stdout.write_all(line)?;
+                }
                 stdout.flush()
             }
         }

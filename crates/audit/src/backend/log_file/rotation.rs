@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 
 const MEGABYTE: u64 = 1024 * 1024;
 /// Size up to which lines are written at once, in bytes.
-const PIECE: usize = 1024 * 1024;
+const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
 /// Log file with its size. If another program moves it, events go to the moved file until that is full.
 #[derive(Debug)]
@@ -52,6 +52,7 @@ impl RotatingFile {
             sources,
             tasks: tasks.clone(),
         };
+
         opened.clean_up();
         Ok(opened)
     }
@@ -68,6 +69,7 @@ impl RotatingFile {
                 self.rotate()?;
                 fitting = self.fitting(lines).max(1);
             }
+
             let (now, later) = lines.split_at(fitting);
             match now {
                 [line] => self.append(line)?,
@@ -85,7 +87,7 @@ impl RotatingFile {
         for line in lines {
             length += line.len();
             let is_full = self.max_size.is_some_and(|max| self.size + length as u64 > max);
-            if is_full || (length > PIECE && count > 0) {
+            if is_full || (length > WRITE_SIZE_MAX && count > 0) {
                 break;
             }
             count += 1;
@@ -109,7 +111,9 @@ impl RotatingFile {
         if self.size == 0 {
             return Ok(());
         }
-        match std::fs::rename(&self.path, self.backups.next_path(self.sources.since_epoch())) {
+
+        let backup = self.backups.next_path(self.sources.since_epoch());
+        match std::fs::rename(&self.path, backup) {
             // An earlier rotation could not create the new file, or another program has moved the old one.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => renamed?,
@@ -125,6 +129,7 @@ impl RotatingFile {
     fn clean_up(&self) {
         let backups = Arc::clone(&self.backups);
         let now = self.sources.since_epoch();
+
         drop(self.tasks.spawn_blocking(move || {
             if let Err(error) = backups.clean_up(now) {
                 tracing::warn!(%error, "cleaning up rotated audit logs failed; trying again after the next rotation");
@@ -182,6 +187,7 @@ mod tests {
         let directory = directory("rotation");
         let tasks = TaskTracker::new();
         let mut file = RotatingFile::open(&config(&directory, 1, 2, true), Sources, &tasks).unwrap();
+
         let line = Bytes::from([vec![b'x'; 400_000], b"\n".to_vec()].concat());
         for _ in 0..4 {
             // Two lines fit into a megabyte.
@@ -189,6 +195,7 @@ mod tests {
         }
         tasks.close();
         tasks.wait().await;
+
         let names = names(&directory);
         assert_eq!(names.len(), 3, "{names:?}");
         assert_eq!(names.last().unwrap(), "audit.log");
@@ -196,8 +203,11 @@ mod tests {
             names[..2].iter().all(|name| name.starts_with("audit-2") && name.ends_with(".log.gz")),
             "{names:?}"
         );
+
         let current = std::fs::metadata(directory.join("log/audit.log")).unwrap();
-        assert_eq!((current.len(), current.permissions().mode() & 0o777), (800_002, 0o600));
+        assert_eq!(current.len(), 800_002);
+        assert_eq!(current.permissions().mode() & 0o777, 0o600);
+
         std::fs::remove_dir_all(directory).unwrap();
     }
 
@@ -207,11 +217,14 @@ mod tests {
         let tasks = TaskTracker::new();
         let settings = config(&directory, 1, 0, false);
         let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
+
         file.write(&[Bytes::from(vec![b'x'; 1_000_000])]).unwrap();
         std::fs::rename(&settings.path, directory.join("log/moved")).unwrap();
         file.write(&[Bytes::from(vec![b'y'; 100_000])]).unwrap();
+
         assert_eq!(std::fs::metadata(&settings.path).unwrap().len(), 100_000);
         assert_eq!(names(&directory), ["audit.log", "moved"]);
+
         std::fs::remove_dir_all(directory).unwrap();
     }
 
@@ -220,23 +233,27 @@ mod tests {
         let directory = directory("restart");
         let tasks = TaskTracker::new();
         let settings = config(&directory, 1, 0, false);
+
         for _ in 0..2 {
             let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
             file.write(&[Bytes::from_static(b"a\n")]).unwrap();
         }
         assert_eq!(std::fs::read(&settings.path).unwrap(), b"a\na\n");
+
         let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
         let large = Bytes::from(vec![b'x'; 2_000_000]);
         file.write(&[large.clone(), Bytes::from_static(b"b\n")]).unwrap();
         tasks.close();
         tasks.wait().await;
         assert_eq!(std::fs::read(&settings.path).unwrap(), b"b\n");
+
         let names = names(&directory);
         let sizes: Vec<u64> = names
             .iter()
             .map(|name| std::fs::metadata(directory.join("log").join(name)).unwrap().len())
             .collect();
         assert_eq!(sizes, [4, 2_000_000, 2], "{names:?}");
+
         std::fs::remove_dir_all(directory).unwrap();
     }
 }
