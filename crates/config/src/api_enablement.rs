@@ -1,5 +1,5 @@
-//! Selection of the served versions of built-in resources: `--runtime-config`, and the feature gates that some resources
-//! need as well.
+//! Selection of the served versions of built-in resources: `--runtime-config`, and the feature gates that
+//! some resources need as well.
 //!
 //! Upstream: resourceconfig.MergeAPIResourceConfigs, storage.ResourceConfig
 
@@ -73,14 +73,19 @@ impl RuntimeConfig {
         let of_resource = format!("{of_version}/{plural}");
 
         let keys = [of_resource.as_str(), of_version.as_str(), stage, ALL];
-        keys.into_iter().find_map(|key| self.0.get(key).copied()).unwrap_or(stage == GA)
+        let decided = keys.into_iter().find_map(|key| self.0.get(key).copied());
+        decided.unwrap_or(stage == GA)
     }
 
-    /// Whether an API may be on that an invalid `key` is meant for. Alpha and beta versions are off unless a key turns
-    /// them on.
+    /// Whether an API may be on that an invalid `key` is meant for. Alpha and beta versions are off unless a
+    /// key turns them on.
     pub fn may_enable(&self, key: &str) -> bool {
-        let mut enabled = self.0.iter().filter(|(_, is_enabled)| **is_enabled);
-        stage(key) == GA || enabled.any(|(other, _)| other == ALL || stage(other) != GA)
+        if stage(key) == GA {
+            return true;
+        }
+
+        let enables_unstable = |key: &str| key == ALL || stage(key) != GA;
+        self.0.iter().any(|(key, is_enabled)| *is_enabled && enables_unstable(key))
     }
 
     /// Whether the flag enables a built-in resource in this version, and the gate that it needs is on.

@@ -35,12 +35,12 @@ pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag};
 pub use settings::{
     AdmissionConfig, AggregationConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle,
     AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode,
-    AuthorizationWebhookConfig, Build, Cidr, Config, ConfigurationKind, Connections, ControllersConfig,
-    EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KUBERNETES_VERSION, KubeletClient,
-    MembershipConfig, NamedCertificate, OidcConfig, ServiceAccountConfig, StoredAs, TlsFiles, TlsVersion,
-    TokenWebhookConfig, after_json_object, check_single_document, unknown_fields, warn_ignored,
+    AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig, Config, ConfigurationKind, Connections,
+    ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig, EndpointReconciler,
+    ExpiryConfig, FailurePolicy, FrontProxyConfig, KUBERNETES_VERSION, KubeletClient, MembershipConfig,
+    NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles,
+    TlsVersion, TokenWebhookConfig, after_json_object, check_single_document, unknown_fields, warn_ignored,
 };
-pub use settings::{DeletionConfig, Egress, EgressSelector, Network, ServingConfig, TcpProxy};
 pub use shared_leases::SharedLeases;
 pub use shutdown::ShutdownSignals;
 pub use sources::{Sources, micro_time};
@@ -48,10 +48,6 @@ pub use start_hooks::{StartHook, StartHooks};
 pub use storage_errors::{cache_status, storage_status, stored_status, undecodable_status};
 pub use ttl_cache::TtlCache;
 pub use watch_termination::{OpenWatch, WatchTermination};
-
-pub use settings::EncryptionConfig;
-
-pub use settings::ConcurrencyConfig;
 
 /// User names and groups of service accounts.
 pub mod service_account {

@@ -1,5 +1,5 @@
-//! Storage leases of objects that expire. Objects that are written at about the same time share one, because leases cost
-//! storage far more than keys do.
+//! Storage leases of objects that expire. Objects that are written at about the same time share one, because
+//! leases cost storage far more than keys do.
 
 use crate::settings::ExpiryConfig;
 use parking_lot::Mutex;
@@ -52,16 +52,19 @@ impl SharedLeases {
         if self.ttl.is_zero() {
             return Ok(None);
         }
-        let id = self.next(Instant::now());
+
+        let cell = self.next(Instant::now());
         let grant = || async { Ok(storage.lease_grant(self.ttl + self.reuse, None).await?.id) };
-        id.get_or_try_init(grant).await.copied().map(Some)
+        cell.get_or_try_init(grant).await.map(|id| Some(*id))
     }
 
     fn next(&self, now: Instant) -> Arc<OnceCell<LeaseId>> {
         let mut current = self.current.lock();
-        if current.objects == OBJECTS_MAX || current.reused_until.is_none_or(|until| now >= until) {
+        let is_too_old = current.reused_until.is_none_or(|until| now >= until);
+        if is_too_old || current.objects == OBJECTS_MAX {
             *current = SharedLease { reused_until: Some(now + self.reuse), ..SharedLease::default() };
         }
+
         current.objects += 1;
         Arc::clone(&current.id)
     }
@@ -82,7 +85,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     fn leases(ttl: u64, lease_reuse: u64) -> SharedLeases {
-        let (ttl, lease_reuse) = (Duration::from_secs(ttl), Duration::from_secs(lease_reuse));
+        let ttl = Duration::from_secs(ttl);
+        let lease_reuse = Duration::from_secs(lease_reuse);
         SharedLeases::new(ExpiryConfig { ttl, lease_reuse })
     }
 
@@ -90,8 +94,10 @@ mod tests {
     async fn objects_share_a_lease_for_a_while() {
         // Seconds: time to live, time of reuse by the setting and in effect.
         for (ttl, setting, reuse) in [(3600, 60, 60.0), (600, 60, 30.0), (5, 60, 0.25), (3600, 0, 0.0)] {
-            let (storage, leases, reuse) =
-                (Memory::new(), leases(ttl, setting), Duration::from_secs_f64(reuse));
+            let storage = Memory::new();
+            let leases = leases(ttl, setting);
+            let reuse = Duration::from_secs_f64(reuse);
+
             let first = leases.get(&storage).await.unwrap().unwrap();
             if !reuse.is_zero() {
                 tokio::time::advance(reuse - Duration::from_millis(1)).await;
@@ -100,16 +106,21 @@ mod tests {
                 assert!(left >= Duration::from_secs(ttl), "{left:?} of {ttl} s");
                 tokio::time::advance(Duration::from_millis(1)).await;
             }
+
             assert_ne!(leases.get(&storage).await.unwrap(), Some(first), "{ttl} {setting}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn no_lease_has_more_than_the_maximum_of_objects() {
-        let (storage, leases) = (Memory::new(), leases(3600, 60));
+        let storage = Memory::new();
+        let leases = leases(3600, 60);
         let all = futures_util::future::join_all((0..3500).map(|_| leases.get(&storage))).await;
+
         let mut objects: BTreeMap<LeaseId, u32> = BTreeMap::new();
-        all.into_iter().for_each(|lease| *objects.entry(lease.unwrap().unwrap()).or_default() += 1);
+        for lease in all {
+            *objects.entry(lease.unwrap().unwrap()).or_default() += 1;
+        }
         assert_eq!(objects.into_values().collect::<Vec<_>>(), [1000, 1000, 1000, 500]);
     }
 
@@ -120,11 +131,14 @@ mod tests {
 
     #[tokio::test]
     async fn forgotten_lease_is_not_given_again() {
-        let (storage, leases) = (Memory::new(), leases(3600, 60));
+        let storage = Memory::new();
+        let leases = leases(3600, 60);
         let first = leases.get(&storage).await.unwrap().unwrap();
+
         leases.forget(first);
         let second = leases.get(&storage).await.unwrap().unwrap();
         assert_ne!(second, first);
+
         leases.forget(first);
         assert_eq!(leases.get(&storage).await.unwrap(), Some(second));
     }

@@ -1,5 +1,5 @@
-//! Clock, UUIDs and random numbers. Only this module gets them from the system; all other code takes them as values, so
-//! that a test can replay it.
+//! Clock, UUIDs and random numbers. Only this module gets them from the system; all other code takes them as
+//! values, so that a test can replay it.
 
 use pintle_meta::time::MicroTime;
 use rand::Rng;
@@ -47,7 +47,8 @@ impl Sources {
     /// Random suffix of five characters for `generateName`.
     pub fn name_suffix(&self) -> String {
         let mut rng = rand::rng();
-        (0..5).map(|_| char::from(SUFFIX_LETTERS[rng.random_range(0..SUFFIX_LETTERS.len())])).collect()
+        let mut letter = || char::from(SUFFIX_LETTERS[rng.random_range(0..SUFFIX_LETTERS.len())]);
+        (0..5).map(|_| letter()).collect()
     }
 
     /// True with the probability `chance`, from 0 to 1.
@@ -67,6 +68,7 @@ impl Sources {
 
     /// Random duration in `[least, least + spread)`. Its distance from `least` is in whole seconds.
     pub fn spread(&self, least: Duration, spread: Duration) -> Duration {
-        least + Duration::from_secs(rand::rng().random_range(0..spread.as_secs().max(1)))
+        let seconds = rand::rng().random_range(0..spread.as_secs().max(1));
+        least + Duration::from_secs(seconds)
     }
 }

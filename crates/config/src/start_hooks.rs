@@ -1,5 +1,6 @@
-//! Start hooks: work that a server does once after its start, such as creating the bootstrap objects. Health checks show
-//! each hook. The task that does the work adds its hooks before the first request, and reports when they have passed.
+//! Start hooks: work that a server does once after its start, such as creating the bootstrap objects. Health
+//! checks show each hook. The task that does the work adds its hooks before the first request, and reports
+//! when they have passed.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -39,7 +40,7 @@ pub enum StartHook {
     KubernetesServiceCidr,
     /// The APIServices of the built-in groups are being created.
     Autoregistration,
-    /// They exist.
+    /// The APIServices of the built-in groups exist.
     AutoregisterCompletion,
     /// All bootstrap objects exist. Not in kube-apiserver.
     BootstrapObjects,
@@ -113,6 +114,7 @@ mod tests {
         }
         hooks.pass(StartHook::RbacBootstrapRoles);
         hooks.add(StartHook::RbacBootstrapRoles);
+
         assert_eq!(
             hooks.all(),
             [
@@ -122,6 +124,7 @@ mod tests {
             ]
         );
         assert!(hooks.has_passed(StartHook::RbacBootstrapRoles));
-        assert!(!hooks.has_passed(StartHook::Informers) && !hooks.has_passed(StartHook::IdentityLease));
+        assert!(!hooks.has_passed(StartHook::Informers));
+        assert!(!hooks.has_passed(StartHook::IdentityLease));
     }
 }

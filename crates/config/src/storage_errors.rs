@@ -23,6 +23,7 @@ pub fn cache_status(error: CacheError) -> Status {
 /// Status for a storage error.
 pub fn storage_status(error: &pintle_storage::Error) -> Status {
     use pintle_storage::{Error, Reason};
+
     match error {
         Error::Compacted { .. } => Status::expired("The provided resource version is too old"),
         // kube-apiserver sends 500 without a reason.
@@ -30,7 +31,8 @@ pub fn storage_status(error: &pintle_storage::Error) -> Status {
         // The request had no effect, so the client may send it again.
         Error::NotApplied(Reason::TooManyRequests) => Status::too_many_requests(error.to_string(), 1),
         Error::NotApplied(_) | Error::Unknown(_) | Error::LeaderLost => {
-            // The client gets the error. `background::storage_health` logs an outage once, not for each request.
+            // The client gets the error. `background::storage_health` logs an outage once, not for each
+            // request.
             tracing::debug!(%error, "storage request failed");
             Status::unclassified(error.to_string())
         }

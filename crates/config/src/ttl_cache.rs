@@ -11,7 +11,12 @@ use tokio::time::Instant;
 /// Values with their expiry times. When it is full, the least recently used one is removed.
 ///
 /// Upstream: cache.LRUExpireCache
-pub struct TtlCache<K, V>(RwLock<LruCache<K, (V, Instant)>>);
+pub struct TtlCache<K, V>(RwLock<LruCache<K, Entry<V>>>);
+
+struct Entry<V> {
+    value: V,
+    expires: Instant,
+}
 
 impl<K: Hash + Eq, V: Clone> TtlCache<K, V> {
     /// Cache of at most `capacity` values, and at least one. It takes memory only as it fills.
@@ -23,12 +28,12 @@ impl<K: Hash + Eq, V: Clone> TtlCache<K, V> {
 
     /// Value that has not expired. It becomes the most recently used one.
     pub fn get(&self, key: &K) -> Option<V> {
-        unexpired(self.0.write().get(key)?)
+        self.0.write().get(key)?.unexpired()
     }
 
     /// Like [`get`](Self::get), but does not count as a use, so that readers don't wait for each other.
     pub fn peek(&self, key: &K) -> Option<V> {
-        unexpired(self.0.read().peek(key)?)
+        self.0.read().peek(key)?.unexpired()
     }
 
     /// Keeps a value for `ttl`; not at all if that is zero, or longer than the clock can tell.
@@ -36,19 +41,22 @@ impl<K: Hash + Eq, V: Clone> TtlCache<K, V> {
         if ttl.is_zero() {
             return;
         }
+
         let now = Instant::now();
         let Some(expires) = now.checked_add(ttl) else { return };
 
         let mut entries = self.0.write();
-        while entries.peek_lru().is_some_and(|(_, (_, expires))| *expires <= now) {
+        while entries.peek_lru().is_some_and(|(_, entry)| entry.expires <= now) {
             entries.pop_lru();
         }
-        entries.put(key, (value, expires));
+        entries.put(key, Entry { value, expires });
     }
 }
 
-fn unexpired<V: Clone>((value, expires): &(V, Instant)) -> Option<V> {
-    if Instant::now() < *expires { Some(value.clone()) } else { None }
+impl<V: Clone> Entry<V> {
+    fn unexpired(&self) -> Option<V> {
+        if Instant::now() < self.expires { Some(self.value.clone()) } else { None }
+    }
 }
 
 /// Prints the number of entries, which may hold secrets.
@@ -70,10 +78,12 @@ mod tests {
         cache.insert("valid", Some(1), TTL);
         cache.insert("rejected", None, TTL);
         tokio::time::advance(TTL - Duration::from_secs(1)).await;
-        assert_eq!((cache.get(&"valid"), cache.peek(&"rejected")), (Some(Some(1)), Some(None)));
+        assert_eq!(cache.get(&"valid"), Some(Some(1)));
+        assert_eq!(cache.peek(&"rejected"), Some(None));
 
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert_eq!((cache.get(&"valid"), cache.peek(&"rejected")), (None, None));
+        assert_eq!(cache.get(&"valid"), None);
+        assert_eq!(cache.peek(&"rejected"), None);
         cache.insert("new", None, TTL);
         assert_eq!(format!("{cache:?}"), "TtlCache(1 entries)");
     }
@@ -85,7 +95,8 @@ mod tests {
         cache.insert("peeked", 2, TTL);
         cache.insert("disabled", 3, Duration::ZERO);
         assert_eq!(cache.get(&"disabled"), None);
-        assert_eq!((cache.get(&"used"), cache.peek(&"peeked")), (Some(1), Some(2)));
+        assert_eq!(cache.get(&"used"), Some(1));
+        assert_eq!(cache.peek(&"peeked"), Some(2));
 
         cache.insert("new", 4, TTL);
         assert_eq!(["used", "peeked", "new"].map(|key| cache.get(&key)), [Some(1), None, Some(4)]);

@@ -1,4 +1,5 @@
-//! End of watches when the server stops: one after the other, so that their clients do not all reconnect at once.
+//! End of watches when the server stops: one after the other, so that their clients do not all reconnect at
+//! once.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -23,10 +24,17 @@ struct Shared {
     grace_period: Duration,
     stopping: CancellationToken,
     open: TaskTracker,
-    /// Start, and time between the ends of two watches. Set by the first watch that ends.
-    schedule: OnceLock<(Instant, Duration)>,
-    /// Watches that have their time.
+    /// Set by the first watch that ends.
+    schedule: OnceLock<Schedule>,
+    /// Number of watches that have their end time.
     scheduled: AtomicU32,
+}
+
+#[derive(Debug)]
+struct Schedule {
+    start: Instant,
+    /// Time between the ends of two watches.
+    interval: Duration,
 }
 
 /// Open watch; it ends when this is dropped.
@@ -48,12 +56,13 @@ impl WatchTermination {
         }))
     }
 
-    /// Records a new watch.
+    /// Counts a watch until the result is dropped.
     pub fn open(&self) -> OpenWatch {
         OpenWatch { all: self.clone(), _open: self.0.open.token() }
     }
 
-    /// Waits until all watches have ended, for the grace period at most. Returns the number of those that have not.
+    /// Waits until all watches have ended, for the grace period at most. Returns the number of those that
+    /// have not.
     pub async fn finish(&self) -> usize {
         self.0.open.close();
         // The remaining ones are counted.
@@ -71,11 +80,14 @@ impl OpenWatch {
         if !stopping.is_cancelled() || grace_period.is_zero() {
             return now;
         }
-        let (start, interval) = *schedule.get_or_init(|| {
+
+        let schedule = schedule.get_or_init(|| {
             let count = u32::try_from(open.len()).unwrap_or(u32::MAX).max(1);
-            (now, (*grace_period / count).min(INTERVAL_MAX))
+            Schedule { start: now, interval: (*grace_period / count).min(INTERVAL_MAX) }
         });
-        start + interval * scheduled.fetch_add(1, Ordering::Relaxed)
+
+        let position = scheduled.fetch_add(1, Ordering::Relaxed);
+        schedule.start + schedule.interval * position
     }
 }
 
@@ -88,6 +100,7 @@ mod tests {
         let stopping = CancellationToken::new();
         let all = WatchTermination::new(Duration::from_secs(grace_period), stopping.clone());
         let watches: Vec<OpenWatch> = (0..count).map(|_| all.open()).collect();
+
         stopping.cancel();
         let now = Instant::now();
         let ends: Vec<u128> = watches.iter().map(|watch| (watch.end() - now).as_millis()).collect();
@@ -111,11 +124,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stalled_watches_do_not_delay_the_shutdown() {
         let all = WatchTermination::new(Duration::from_secs(10), CancellationToken::new());
-        let (stalled, now) = (all.open(), Instant::now());
+        let stalled = all.open();
+        let now = Instant::now();
         drop(all.open());
+
         assert_eq!(all.finish().await, 1);
         assert_eq!(now.elapsed().as_secs(), 11);
+
         drop(stalled);
-        assert_eq!((all.finish().await, now.elapsed().as_secs()), (0, 11));
+        assert_eq!(all.finish().await, 0);
+        assert_eq!(now.elapsed().as_secs(), 11);
     }
 }

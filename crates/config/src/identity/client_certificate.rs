@@ -5,20 +5,20 @@
 
 use super::User;
 use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use pintle_catalog::feature_gates::{FeatureGates, Gate};
 use pintle_tls::{CaBundle, Certificate, InvalidCertificate, Purpose, Subject};
 use rustls::pki_types::CertificateDer;
-use std::fmt::Write;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// OID of the subject attribute with the user's UID.
-const UID: &str = "1.3.6.1.4.1.57683.2";
+const UID_OID: &str = "1.3.6.1.4.1.57683.2";
 
-/// Certificate chain from a client's TLS handshake, which proved that the client has the private key. The chain is
-/// verified for each request: it may expire while the connection is open, or its CA may be removed.
+/// Certificate chain from a client's TLS handshake, which proved that the client has the private key. The
+/// chain is verified for each request: it may expire while the connection is open, or its CA may be removed.
 #[derive(Debug, Default)]
 pub struct ClientCertificate {
     /// Leaf first; empty if the client sent none.
@@ -35,8 +35,8 @@ struct Verification<T>(Mutex<Option<Verified<T>>>);
 struct Verified<T> {
     /// CA bundle that was used.
     authorities: Arc<CaBundle>,
-    /// Unix time in seconds in which the result is valid. Outside of it, also if the clock was set back, the chain is
-    /// verified again.
+    /// Unix time in seconds in which the result is valid. Outside of it, also if the clock was set back, the
+    /// chain is verified again.
     valid: Range<u64>,
     outcome: Result<T, InvalidCertificate>,
 }
@@ -47,27 +47,28 @@ impl ClientCertificate {
     /// # Errors
     /// [`InvalidCertificate`] if a certificate can't be parsed.
     pub fn read(chain: &[CertificateDer<'_>]) -> Result<ClientCertificate, InvalidCertificate> {
-        let chain =
-            chain.iter().map(|der| Certificate::parse(der.clone().into_owned())).collect::<Result<_, _>>()?;
+        let parse = |der: &CertificateDer<'_>| Certificate::parse(der.clone().into_owned());
+        let chain = chain.iter().map(parse).collect::<Result<_, _>>()?;
         Ok(ClientCertificate { chain, ..ClientCertificate::default() })
     }
 
-    /// Seconds until the certificate expires, below 0 if it has; `None` without a certificate. `now` is the time since
-    /// the Unix epoch.
+    /// Seconds until the certificate expires, below 0 if it has; `None` without a certificate. `now` is the
+    /// time since the Unix epoch.
     pub fn remaining_lifetime(&self, now: Duration) -> Option<i64> {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         self.chain.first().map(|leaf| leaf.not_after().saturating_sub(now))
     }
 
-    /// User of the certificate; `None` without a certificate, a CA bundle, or a common name. `now` is the time since
-    /// the Unix epoch.
+    /// User of the certificate; `None` without a certificate, a CA bundle, or a common name. `now` is the
+    /// time since the Unix epoch.
     pub fn user(
         &self,
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
         gates: FeatureGates,
     ) -> Result<Option<User>, InvalidCertificate> {
-        self.user.of(&self.chain, authorities, now, |leaf| user(leaf, gates)).map(Option::flatten)
+        let user = self.user.verify(&self.chain, authorities, now, |leaf| user(leaf, gates))?;
+        Ok(user.flatten())
     }
 
     /// Common name of a certificate that `authorities` verify; `None` without a certificate or a CA bundle.
@@ -76,34 +77,41 @@ impl ClientCertificate {
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
     ) -> Result<Option<String>, InvalidCertificate> {
-        self.common_name.of(&self.chain, authorities, now, |leaf| Ok(leaf.subject().common_name.clone()))
+        self.common_name.verify(&self.chain, authorities, now, |leaf| Ok(leaf.subject().common_name.clone()))
     }
 }
 
 impl<T: Clone> Verification<T> {
     /// Verifies a chain, and returns what `read` finds in its leaf.
-    fn of(
+    fn verify(
         &self,
         chain: &[Certificate],
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
         read: impl FnOnce(&Certificate) -> Result<T, InvalidCertificate>,
     ) -> Result<Option<T>, InvalidCertificate> {
-        let (Some(authorities), Some((leaf, rest))) = (authorities, chain.split_first()) else {
-            return Ok(None);
-        };
-        let mut verified = self.0.lock();
-        let is_current = |verified: &Verified<T>| {
-            Arc::ptr_eq(&verified.authorities, authorities) && verified.valid.contains(&now.as_secs())
-        };
-        if let Some(verified) = verified.as_ref().filter(|verified| is_current(verified)) {
+        let Some(authorities) = authorities else { return Ok(None) };
+        let Some((leaf, intermediates)) = chain.split_first() else { return Ok(None) };
+
+        let mut cached = self.0.lock();
+        if let Some(verified) = &*cached
+            && Arc::ptr_eq(&verified.authorities, authorities)
+            && verified.valid.contains(&now.as_secs())
+        {
             return verified.outcome.clone().map(Some);
         }
-        let until = authorities.verify(leaf, rest, Purpose::ClientAuth, now);
-        // A rejected certificate may become valid later.
-        let valid = now.as_secs()..until.as_ref().map_or(now.as_secs() + 1, |until| *until);
-        let outcome = until.and_then(|_until| read(leaf));
-        *verified = Some(Verified { authorities: Arc::clone(authorities), valid, outcome: outcome.clone() });
+
+        let (valid_until, outcome) = match authorities.verify(leaf, intermediates, Purpose::ClientAuth, now) {
+            Ok(until) => (until, read(leaf)),
+            // A rejected certificate may become valid later.
+            Err(error) => (now.as_secs() + 1, Err(error)),
+        };
+
+        *cached = Some(Verified {
+            authorities: Arc::clone(authorities),
+            valid: now.as_secs()..valid_until,
+            outcome: outcome.clone(),
+        });
         outcome.map(Some)
     }
 }
@@ -120,39 +128,38 @@ fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<User>, Invalid
     if subject.common_name.is_empty() {
         return Ok(None);
     }
-    let uid = if gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth) {
-        uid(subject).map_err(InvalidCertificate::Malformed)?
-    } else {
-        String::new()
-    };
-    let digest = digest(&SHA256, leaf.der());
-    let fingerprint = digest.as_ref().iter().fold(String::with_capacity(64), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    });
+
+    let uid =
+        if gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth) { uid(subject)? } else { String::new() };
+    let credential_id = format!("X509SHA256={}", fingerprint(leaf));
+
     Ok(Some(User {
         name: subject.common_name.clone(),
         uid,
         groups: subject.organizations.clone(),
-        extra: vec![(
-            "authentication.kubernetes.io/credential-id".to_owned(),
-            vec![format!("X509SHA256={fingerprint}")],
-        )],
+        extra: vec![("authentication.kubernetes.io/credential-id".to_owned(), vec![credential_id])],
     }))
+}
+
+/// SHA-256 of a certificate, in hexadecimal.
+fn fingerprint(certificate: &Certificate) -> String {
+    HEXLOWER.encode(digest(&SHA256, certificate.der()).as_ref())
 }
 
 /// UID in a subject, or "".
 ///
 /// Upstream: x509.parseUIDFromCert
-fn uid(subject: &Subject) -> Result<String, String> {
-    let uids = subject.attributes.iter().filter(|(oid, _)| oid == UID);
-    let uids: Vec<&str> = uids.map(|(_, value)| value.as_str()).collect();
-    match uids[..] {
-        [] => Ok(String::new()),
-        [""] => Err("UID cannot be an empty string".to_owned()),
-        [uid] => Ok(uid.to_owned()),
-        _ => Err(format!("expected 1 UID, but found multiple: [{}]", uids.join(" "))),
-    }
+fn uid(subject: &Subject) -> Result<String, InvalidCertificate> {
+    let attributes = subject.attributes.iter().filter(|(oid, _)| oid == UID_OID);
+    let uids: Vec<&str> = attributes.map(|(_, value)| value.as_str()).collect();
+
+    let problem = match uids[..] {
+        [] => return Ok(String::new()),
+        [""] => "UID cannot be an empty string".to_owned(),
+        [uid] => return Ok(uid.to_owned()),
+        _ => format!("expected 1 UID, but found multiple: [{}]", uids.join(" ")),
+    };
+    Err(InvalidCertificate::Malformed(problem))
 }
 
 #[cfg(test)]
@@ -190,10 +197,12 @@ mod tests {
     fn certificate_expires_on_open_connection() {
         let (issuer, authorities) = authority();
         let mut params = CertificateParams::default();
-        (params.not_before, params.not_after) = (date_time_ymd(2026, 1, 1), date_time_ymd(2026, 1, 2));
+        params.not_before = date_time_ymd(2026, 1, 1);
+        params.not_after = date_time_ymd(2026, 1, 2);
         params.distinguished_name.push(DnType::CommonName, "bob");
         let leaf = params.signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
         let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+
         let name = |authorities: &Arc<CaBundle>, second: u64| {
             let user = certificate.user(
                 Some(authorities),
@@ -202,12 +211,12 @@ mod tests {
             );
             user.map(|user| user.unwrap().name).map_err(|invalid| invalid.to_string())
         };
-        assert!(
-            name(&authorities, 0) == Ok("bob".to_owned())
-                && name(&authorities, 86_400) == Ok("bob".to_owned())
-        );
+
+        assert_eq!(name(&authorities, 0), Ok("bob".to_owned()));
+        assert_eq!(name(&authorities, 86_400), Ok("bob".to_owned()));
         assert!(name(&authorities, 86_401).unwrap_err().contains("certificate has expired"));
         assert_eq!(name(&authorities, 1), Ok("bob".to_owned()));
+
         // The CA was replaced.
         assert!(name(&self::authority().1, 1).unwrap_err().contains("signed by unknown authority"));
         assert!(matches!(certificate.user(None, Duration::ZERO, FeatureGates::default()), Ok(None)));

@@ -24,20 +24,23 @@ pub const MASTERS: &str = "system:masters";
 ///
 /// Upstream: headerrequest.unescapeExtraKey
 pub fn unescaped_extra_key(name: &str) -> String {
-    let is_escape = |rest: &str| rest.len() >= 2 && rest.bytes().take(2).all(|byte| byte.is_ascii_hexdigit());
-    let decoded = percent_encoding::percent_decode_str(name).decode_utf8_lossy();
     // As in Go, one invalid escape leaves all as they are.
-    if name.split('%').skip(1).all(is_escape) { decoded.into_owned() } else { name.to_owned() }
+    let is_escape = |rest: &str| rest.len() >= 2 && rest.bytes().take(2).all(|byte| byte.is_ascii_hexdigit());
+    if !name.split('%').skip(1).all(is_escape) {
+        return name.to_owned();
+    }
+
+    percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned()
 }
 
 /// User of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct User {
-    /// Unique name.
+    /// Unique among the users that exist at one time.
     pub name: String,
-    /// Unique over time, or "".
+    /// Tells the user from an earlier one with the same name; "" if unknown.
     pub uid: String,
-    /// Groups, in order.
+    /// In the order of the credential; a group may occur twice.
     pub groups: Vec<String>,
     /// Further attributes that the authenticator knows.
     pub extra: Vec<(String, Vec<String>)>,
@@ -49,12 +52,13 @@ impl User {
         self.groups.iter().any(|have| have == group)
     }
 
-    /// Name of the user's node if the user is a kubelet: `system:node:NAME` in the group `system:nodes`. It can be empty:
-    /// then the user is a kubelet whose node is not known, and must be rejected.
+    /// Name of the user's node if the user is a kubelet: `system:node:NAME` in the group `system:nodes`. It
+    /// can be empty: then the user is a kubelet whose node is not known, and must be rejected.
     ///
     /// Upstream: nodeidentifier.NodeIdentity
     pub fn node_name(&self) -> Option<&str> {
-        self.name.strip_prefix(NODE_PREFIX).filter(|_| self.is_in(NODES))
+        let node = self.name.strip_prefix(NODE_PREFIX)?;
+        if self.is_in(NODES) { Some(node) } else { None }
     }
 }
 

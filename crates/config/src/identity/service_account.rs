@@ -24,6 +24,7 @@ pub fn groups(namespace: &str) -> Vec<String> {
 /// Upstream: clientbuilder.DynamicControllerClientBuilder
 pub fn controller(name: &str) -> User {
     const NAMESPACE: &str = "kube-system";
+
     let mut groups = groups(NAMESPACE);
     groups.push(AUTHENTICATED.to_owned());
     User { name: user_name(NAMESPACE, name), groups, ..User::default() }
@@ -34,9 +35,10 @@ pub fn controller(name: &str) -> User {
 /// Upstream: serviceaccount.SplitUsername
 pub fn split_user_name(user: &str) -> Option<(&str, &str)> {
     let (namespace, name) = user.strip_prefix(PREFIX)?.split_once(':')?;
+
     let is_valid = names::name_is_dns_label(namespace, false).is_empty()
         && names::name_is_dns_subdomain(name, false).is_empty();
-    is_valid.then_some((namespace, name))
+    if is_valid { Some((namespace, name)) } else { None }
 }
 
 #[cfg(test)]
@@ -46,6 +48,7 @@ mod tests {
     #[test]
     fn user_names_are_split() {
         assert_eq!(split_user_name(&user_name("a", "b.c")), Some(("a", "b.c")));
+
         for other in
             ["bob", "system:serviceaccount:a", "system:serviceaccount:a:b:c", "system:serviceaccount::b"]
         {

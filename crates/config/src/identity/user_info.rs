@@ -14,6 +14,7 @@ pub fn user_info(user: &User) -> Value {
     if !user.groups.is_empty() {
         info.insert("groups", texts(&user.groups));
     }
+
     let mut extra: Map =
         user.extra.iter().map(|(key, values)| (key.as_str().into(), texts(values))).collect();
     if !extra.is_empty() {

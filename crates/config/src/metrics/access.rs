@@ -22,9 +22,9 @@ pub enum AuthenticationResult<'a> {
 pub enum AuthorizationResult {
     /// An authorizer allowed the request.
     Allowed,
-    /// An authorizer denied the request, or none allowed it.
+    /// An authorizer denied the request.
     Denied,
-    /// No authorizer allows the request.
+    /// No authorizer allowed or denied the request, so it is rejected.
     NoOpinion,
     /// An authorizer failed, and none allows the request.
     Error,
@@ -43,18 +43,42 @@ impl Attempts {
     }
 }
 
-static AUTHENTICATION: LazyLock<[Attempts; 3]> = LazyLock::new(|| {
-    ["success", "failure", "error"].map(|result| Attempts {
+struct AuthenticationAttempts {
+    success: Attempts,
+    failure: Attempts,
+    error: Attempts,
+}
+
+struct AuthorizationAttempts {
+    allowed: Attempts,
+    denied: Attempts,
+    no_opinion: Attempts,
+    error: Attempts,
+}
+
+static AUTHENTICATION: LazyLock<AuthenticationAttempts> = LazyLock::new(|| {
+    let attempts = |result: &'static str| Attempts {
         total: counter!("authentication_attempts", "result" => result),
         duration: histogram!("authentication_duration_seconds", "result" => result),
-    })
+    };
+    AuthenticationAttempts {
+        success: attempts("success"),
+        failure: attempts("failure"),
+        error: attempts("error"),
+    }
 });
 
-static AUTHORIZATION: LazyLock<[Attempts; 4]> = LazyLock::new(|| {
-    ["allowed", "denied", "no-opinion", "error"].map(|result| Attempts {
+static AUTHORIZATION: LazyLock<AuthorizationAttempts> = LazyLock::new(|| {
+    let attempts = |result: &'static str| Attempts {
         total: counter!("authorization_attempts_total", "result" => result),
         duration: histogram!("authorization_duration_seconds", "result" => result),
-    })
+    };
+    AuthorizationAttempts {
+        allowed: attempts("allowed"),
+        denied: attempts("denied"),
+        no_opinion: attempts("no-opinion"),
+        error: attempts("error"),
+    }
 });
 
 /// User names that kube-apiserver exports. All others are `email_id` or `other`.
@@ -67,26 +91,34 @@ const USER_NAMES: [&str; 7] = [
     "email_id",
     "other",
 ];
+/// Indexes of the last two labels, which stand for many users.
+const EMAIL_USERS: usize = 5;
+const OTHER_USERS: usize = 6;
 
 static USERS: LazyLock<[Counter; 7]> =
     LazyLock::new(|| USER_NAMES.map(|name| counter!("authenticated_user_requests", "username" => name)));
 
-/// Records the authentication of a request.
+/// Counts an attempt by its result. `duration` is the time since the request arrived.
 pub fn record_authentication(result: AuthenticationResult<'_>, duration: Duration) {
-    let at = match result {
+    match result {
         AuthenticationResult::Success(name) => {
-            USERS[user(name)].increment(1);
-            0
+            USERS[user_index(name)].increment(1);
+            AUTHENTICATION.success.record(duration);
         }
-        AuthenticationResult::Failure => 1,
-        AuthenticationResult::Error => 2,
-    };
-    AUTHENTICATION[at].record(duration);
+        AuthenticationResult::Failure => AUTHENTICATION.failure.record(duration),
+        AuthenticationResult::Error => AUTHENTICATION.error.record(duration),
+    }
 }
 
-/// Records the authorization of a request.
+/// Counts an attempt by its result. `duration` is the time that all authorizers took.
 pub fn record_authorization(result: AuthorizationResult, duration: Duration) {
-    AUTHORIZATION[result as usize].record(duration);
+    let attempts = match result {
+        AuthorizationResult::Allowed => &AUTHORIZATION.allowed,
+        AuthorizationResult::Denied => &AUTHORIZATION.denied,
+        AuthorizationResult::NoOpinion => &AUTHORIZATION.no_opinion,
+        AuthorizationResult::Error => &AUTHORIZATION.error,
+    };
+    attempts.record(duration);
 }
 
 static CERTIFICATES: LazyLock<Histogram> =
@@ -98,12 +130,15 @@ pub fn client_certificate_expires(seconds: i64) {
     CERTIFICATES.record(seconds as f64);
 }
 
-/// Position in [`USER_NAMES`].
+/// Index of a user's label in [`USER_NAMES`].
 ///
 /// Upstream: filters.compressUsername
-fn user(name: &str) -> usize {
-    let known = USER_NAMES[..5].iter().position(|known| *known == name);
-    known.unwrap_or(if name.contains('@') { 5 } else { 6 })
+fn user_index(name: &str) -> usize {
+    match USER_NAMES[..EMAIL_USERS].iter().position(|known| *known == name) {
+        Some(index) => index,
+        None if name.contains('@') => EMAIL_USERS,
+        None => OTHER_USERS,
+    }
 }
 
 #[cfg(test)]
@@ -119,7 +154,7 @@ mod tests {
             ("email_id", "other"),
             ("system:node:a", "other"),
         ] {
-            assert_eq!(USER_NAMES[user(name)], wanted, "{name}");
+            assert_eq!(USER_NAMES[user_index(name)], wanted, "{name}");
         }
     }
 }

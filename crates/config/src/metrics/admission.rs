@@ -12,9 +12,9 @@ pub const ADMISSION_OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "CONN
 /// Phase of admission: the label `type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionPhase {
-    /// Mutating.
+    /// Plugins may change the object.
     Admit,
-    /// Validating.
+    /// Plugins may only reject the request.
     Validate,
 }
 
@@ -23,36 +23,42 @@ pub enum AdmissionPhase {
 pub struct AdmissionDurations {
     plugin: Option<&'static str>,
     phase: AdmissionPhase,
-    /// By operation, first those of accepted requests. Created when they are used.
-    handles: [OnceLock<Histogram>; 2 * ADMISSION_OPERATIONS.len()],
+    accepted: ByOperation,
+    rejected: ByOperation,
 }
 
+/// In the order of [`ADMISSION_OPERATIONS`]. A series is created when it is first used.
+type ByOperation = [OnceLock<Histogram>; ADMISSION_OPERATIONS.len()];
+
 impl AdmissionDurations {
-    /// Durations of a plugin.
+    /// Series with the label `name`.
     pub fn of_plugin(name: &'static str, phase: AdmissionPhase) -> AdmissionDurations {
-        AdmissionDurations { plugin: Some(name), phase, handles: Default::default() }
+        AdmissionDurations { plugin: Some(name), ..AdmissionDurations::of_phase(phase) }
     }
 
-    /// Durations of a whole phase.
+    /// Series for all plugins of a phase together.
     pub fn of_phase(phase: AdmissionPhase) -> AdmissionDurations {
-        AdmissionDurations { plugin: None, phase, handles: Default::default() }
+        AdmissionDurations { plugin: None, phase, accepted: Default::default(), rejected: Default::default() }
     }
 
-    /// Records a duration. `operation` is a position in the list CREATE, UPDATE, DELETE, CONNECT.
+    /// Records a duration. `operation` is an index in [`ADMISSION_OPERATIONS`].
     pub fn record(&self, operation: usize, is_rejected: bool, duration: Duration) {
-        let handle = &self.handles[operation + usize::from(is_rejected) * ADMISSION_OPERATIONS.len()];
-        handle.get_or_init(|| self.handle(operation, is_rejected)).record(duration);
+        let histograms = if is_rejected { &self.rejected } else { &self.accepted };
+        let histogram = histograms[operation].get_or_init(|| self.histogram(operation, is_rejected));
+        histogram.record(duration);
     }
 
-    fn handle(&self, operation: usize, is_rejected: bool) -> Histogram {
+    fn histogram(&self, operation: usize, is_rejected: bool) -> Histogram {
+        let phase = match self.phase {
+            AdmissionPhase::Admit => "admit",
+            AdmissionPhase::Validate => "validate",
+        };
         let mut labels = vec![
             Label::from_static_parts("operation", ADMISSION_OPERATIONS[operation]),
             Label::from_static_parts("rejected", if is_rejected { "true" } else { "false" }),
-            Label::from_static_parts(
-                "type",
-                if self.phase == AdmissionPhase::Admit { "admit" } else { "validate" },
-            ),
+            Label::from_static_parts("type", phase),
         ];
+
         match self.plugin {
             Some(name) => {
                 labels.push(Label::from_static_parts("name", name));

@@ -1,5 +1,5 @@
-//! When this server committed its last revisions. Together with the time at which the watch cache received a change, it
-//! shows how long the change took to reach the clients that watch.
+//! When this server committed its last revisions. Together with the time at which the watch cache received a
+//! change, it shows how long the change took to reach the clients that watch.
 
 use pintle_storage::{ClusterIndex, Revision};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -34,7 +34,6 @@ pub enum ChangeOrigin {
 }
 
 impl CommitTimes {
-    /// Creates an empty memory.
     pub(crate) fn new() -> CommitTimes {
         CommitTimes { started: Instant::now(), slots: (0..REMEMBERED).map(|_| Slot::default()).collect() }
     }
@@ -44,6 +43,7 @@ impl CommitTimes {
         let revision = revision.get();
         let slot = self.slot(revision);
         let time = u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX);
+
         // A reader that sees the revision sees its time, too.
         slot.revision.store(0, Ordering::Release);
         slot.cluster.store(cluster.get(), Ordering::Release);
@@ -59,8 +59,16 @@ impl CommitTimes {
             slot.revision.load(Ordering::Acquire) == revision
                 && slot.cluster.load(Ordering::Acquire) == cluster.get()
         };
-        let time = is_known().then(|| slot.time.load(Ordering::Acquire));
-        let time = time.filter(|_| is_known())?;
+
+        if !is_known() {
+            return None;
+        }
+        let time = slot.time.load(Ordering::Acquire);
+
+        // A later commit may have taken the slot meanwhile.
+        if !is_known() {
+            return None;
+        }
         Some(self.started + std::time::Duration::from_nanos(time))
     }
 
@@ -85,6 +93,7 @@ mod tests {
             commits.committed(ClusterIndex::MAIN, revision.into());
             tokio::time::advance(Duration::from_millis(1)).await;
         }
+
         let get = |revision: u64| commits.get(ClusterIndex::MAIN, revision.into());
         assert_eq!(get(REMEMBERED as u64), None);
         let last = get(2 * REMEMBERED as u64).unwrap();

@@ -1,10 +1,12 @@
-//! Reloads of the configuration files of authentication, authorization and encryption, and of admission manifests.
+//! Reloads of the configuration files of authentication, authorization and encryption, and of admission
+//! manifests.
 //!
-//! Upstream: metrics.RecordAuthenticationConfigAutomaticReloadSuccess, metrics.RecordAuthorizationConfigAutomaticReloadSuccess
+//! Upstream: metrics.RecordAuthenticationConfigAutomaticReloadSuccess,
+//! metrics.RecordAuthorizationConfigAutomaticReloadSuccess
 
 use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use metrics::{Label, counter, gauge};
-use std::fmt::Write;
 use std::time::Duration;
 
 /// Metrics of the reloads of one file.
@@ -30,12 +32,7 @@ impl ConfigReloads {
 
     /// `sha256:HEX`, as labels have it.
     pub fn hash(content: &[u8]) -> String {
-        let mut hash = "sha256:".to_owned();
-        for byte in digest(&SHA256, content).as_ref() {
-            // Writing to a String can't fail.
-            let _written = write!(hash, "{byte:02x}");
-        }
-        hash
+        format!("sha256:{}", HEXLOWER.encode(digest(&SHA256, content).as_ref()))
     }
 
     /// Records a reload. `now` is the time since the Unix epoch.
@@ -44,7 +41,9 @@ impl ConfigReloads {
             Label::from_static_parts("status", if succeeded { "success" } else { "failure" }),
             Label::new("apiserver_id_hash", self.server_id_hash.clone()),
         ];
-        labels.extend(self.plugin.map(|plugin| Label::from_static_parts("plugin", plugin)));
+        if let Some(plugin) = self.plugin {
+            labels.push(Label::from_static_parts("plugin", plugin));
+        }
 
         let prefix = format!("apiserver_{}_config_controller_automatic_reload", self.file);
         counter!(format!("{prefix}s_total"), labels.clone()).increment(1);
@@ -68,6 +67,7 @@ mod tests {
             reloads.record(false, Duration::from_secs(9));
             ConfigReloads::new("authorization", "abc").record(true, Duration::ZERO);
         });
+
         let text = exporter.render(|_| true);
         // SHA-256 of "abc" (FIPS 180-4).
         let hash = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
@@ -79,6 +79,7 @@ mod tests {
         ] {
             assert!(text.contains(&wanted), "{text}");
         }
+
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         for name in names {
             assert!(descriptors().any(|descriptor| descriptor.name == name), "{name}");

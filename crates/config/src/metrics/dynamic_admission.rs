@@ -39,7 +39,9 @@ impl WebhookMetrics {
     /// Records a valid response, with its code if it is a denial.
     pub fn responded(&self, operation: &'static str, denial: Option<u16>, duration: Duration) {
         self.called(operation, denial.unwrap_or(200), denial.is_some(), duration);
-        denial.into_iter().for_each(|code| self.rejected(operation, "no_error", code));
+        if let Some(code) = denial {
+            self.rejected(operation, "no_error", code);
+        }
     }
 
     /// Records a call without a valid response.
@@ -61,6 +63,7 @@ impl WebhookMetrics {
         let rejected = Label::new("rejected", if is_rejected { "true" } else { "false" });
         let common = labels(&self.0, [Label::new("operation", operation), rejected]);
         let code = Label::new("code", code.min(CODE_MAX).to_string());
+
         counter!("apiserver_admission_webhook_request_total", labels(&common, [code])).increment(1);
         histogram!("apiserver_admission_webhook_admission_duration_seconds", common).record(duration);
     }
@@ -99,6 +102,7 @@ impl ConditionMetrics {
             Ok(false) => "apiserver_admission_match_condition_exclusions_total",
             Err(_) => "apiserver_admission_match_condition_evaluation_errors_total",
         };
+
         let all = labels(&self.0, [Label::new("operation", operation)]);
         counter!(name, all.clone()).increment(1);
         histogram!("apiserver_admission_match_condition_evaluation_seconds", all).record(duration);
@@ -113,13 +117,14 @@ pub fn validating_policy_checked(
     message: &str,
     duration: Duration,
 ) {
-    let all =
-        labels(&policy_labels(policy, binding, Some(message)), [Label::new("enforcement_action", action)]);
+    let common = policy_labels(policy, binding, Some(message));
+    let all = labels(&common, [Label::new("enforcement_action", action)]);
+
     counter!("apiserver_validating_admission_policy_check_total", all.clone()).increment(1);
     histogram!("apiserver_validating_admission_policy_check_duration_seconds", all).record(duration);
 }
 
-/// Records a mutation.
+/// Records one mutation of a policy, with its message if it failed.
 pub fn mutating_policy_checked(policy: &str, binding: &str, error: Option<&str>, duration: Duration) {
     let all = policy_labels(policy, binding, error).to_vec();
     counter!("apiserver_mutating_admission_policy_check_total", all.clone()).increment(1);
@@ -135,5 +140,6 @@ fn policy_labels(policy: &str, binding: &str, message: Option<&str>) -> [Label; 
         }
         Some(_) => "invalid_error",
     };
+
     [Label::new("error_type", error_type), shared("policy", policy), shared("policy_binding", binding)]
 }

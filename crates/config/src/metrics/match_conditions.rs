@@ -9,6 +9,7 @@ use std::time::Duration;
 pub fn record_match_conditions(webhook: &str, duration: Duration, is_excluded: bool, has_failed: bool) {
     let labels = [("type", "Webhook".to_owned()), ("name", webhook.to_owned())];
     histogram!("apiserver_authorization_match_condition_evaluation_seconds", &labels).record(duration);
+
     if is_excluded {
         counter!("apiserver_authorization_match_condition_exclusions_total", &labels).increment(1);
     }

@@ -1,5 +1,5 @@
-//! Metrics of the API server, with kube-apiserver's names, labels and buckets. Dashboards and alerts for kube-apiserver
-//! work unchanged.
+//! Metrics of the API server, with kube-apiserver's names, labels and buckets. Dashboards and alerts for
+//! kube-apiserver work unchanged.
 //!
 //! ```text
 //! config_reload   reloads of configuration files
@@ -13,8 +13,9 @@
 //! unsent_changes  latency of watches
 //! work_queue      loops that run beside requests
 //! ```
-//! Labels have values from the server, never from a client, so that the number of series is bounded. Handles of metrics
-//! that each request records are looked up once. `run/scrape.rs` has the metrics that are read when Prometheus asks.
+//! Labels have values from the server, never from a client, so that the number of series is bounded. Handles
+//! of metrics that each request records are looked up once. `run/scrape.rs` has the metrics that are read
+//! when Prometheus asks.
 
 mod access;
 mod admission;

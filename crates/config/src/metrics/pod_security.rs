@@ -28,6 +28,7 @@ impl PodSecurityRecorder<'_> {
             version if version > NEWEST => Label::new("policy_version", "future"),
             version => Label::new("policy_version", version.to_string()),
         };
+
         let own = [
             Label::new("decision", if is_allowed { "allow" } else { "deny" }),
             Label::new("mode", mode.as_str()),
@@ -42,7 +43,7 @@ impl PodSecurityRecorder<'_> {
         counter!("pod_security_exemptions_total", self.labels([]))
     }
 
-    /// Invalid labels of a namespace.
+    /// Counter of evaluations in namespaces with invalid labels.
     pub fn error(&self) -> Counter {
         counter!("pod_security_errors_total", self.labels([Label::new("fatal", "false")]))
     }

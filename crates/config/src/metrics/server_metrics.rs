@@ -11,9 +11,9 @@ pub struct ServerMetrics {
     pub exporter: Exporter,
     /// One scrape at a time: several would only delay each other.
     pub scraping: tokio::sync::Mutex<()>,
-    /// Requests by resource.
+    /// Handles for each resource and verb that was requested.
     pub requests: RequestMetrics,
-    /// Requests in flight.
+    /// Source of `apiserver_current_inflight_requests`.
     pub in_flight: InFlight,
     /// Times of recent commits, for the latency of their watch events.
     pub commits: Arc<CommitTimes>,

@@ -1,4 +1,5 @@
-//! Metrics of loops that run beside requests. An item of a work queue is a piece of work that waits for its loop.
+//! Metrics of loops that run beside requests. An item of a work queue is a piece of work that waits for its
+//! loop.
 //!
 //! Upstream: workqueue.defaultQueueMetrics
 
@@ -25,7 +26,7 @@ struct Metrics {
     working_since: Mutex<Option<Instant>>,
 }
 
-/// Item that waits.
+/// Item that counts for the depth of its queue until it is run or dropped.
 #[derive(Debug)]
 pub struct WaitingItem {
     queue: WorkQueue,
@@ -34,7 +35,10 @@ pub struct WaitingItem {
 
 /// Item in progress, until this is dropped.
 #[derive(Debug)]
-struct WorkingItem<'a>(&'a Metrics, Instant);
+struct WorkingItem<'a> {
+    metrics: &'a Metrics,
+    since: Instant,
+}
 
 /// All work queues of this process.
 static QUEUES: Mutex<Vec<Weak<Metrics>>> = Mutex::new(Vec::new());
@@ -52,16 +56,18 @@ impl WorkQueue {
             longest: gauge!("workqueue_longest_running_processor_seconds", "name" => name),
             working_since: Mutex::default(),
         });
+
         let mut queues = QUEUES.lock();
         queues.retain(|queue| queue.strong_count() > 0);
         queues.push(Arc::downgrade(&metrics));
         WorkQueue(metrics)
     }
 
-    /// Adds an item.
+    /// Counts an item, which waits from now on.
     pub fn add(&self) -> WaitingItem {
         self.0.adds.increment(1);
         self.0.depth.increment(1);
+
         WaitingItem { queue: self.clone(), since: Instant::now() }
     }
 
@@ -77,13 +83,15 @@ impl WorkQueue {
 }
 
 impl WaitingItem {
-    /// Works on the item.
+    /// Runs `work`, and records how long the item waited and how long it took.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> T {
-        let (queue, now) = (self.queue.clone(), Instant::now());
+        let queue = self.queue.clone();
+        let now = Instant::now();
         queue.0.waited.record(now - self.since);
         drop(self);
+
         *queue.0.working_since.lock() = Some(now);
-        let _working = WorkingItem(&queue.0, now);
+        let _working = WorkingItem { metrics: &queue.0, since: now };
         work.await
     }
 }
@@ -96,8 +104,8 @@ impl Drop for WaitingItem {
 
 impl Drop for WorkingItem<'_> {
     fn drop(&mut self) {
-        *self.0.working_since.lock() = None;
-        self.0.worked.record(self.1.elapsed());
+        *self.metrics.working_since.lock() = None;
+        self.metrics.worked.record(self.since.elapsed());
     }
 }
 
@@ -125,9 +133,13 @@ mod tests {
             let line = text.lines().find(|line| line.starts_with(name)).unwrap();
             line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()
         };
-        let (first, second) = (queue.add(), queue.add());
+
+        let first = queue.add();
+        let second = queue.add();
         tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!((value("workqueue_adds_total"), value("workqueue_depth")), (2.0, 2.0));
+        assert_eq!(value("workqueue_adds_total"), 2.0);
+        assert_eq!(value("workqueue_depth"), 2.0);
+
         first
             .run(async {
                 tokio::time::advance(Duration::from_secs(3)).await;
@@ -136,6 +148,7 @@ mod tests {
                 assert_eq!(value("workqueue_depth"), 1.0);
             })
             .await;
+
         drop(second);
         observe_work_queues();
         assert_eq!(value("workqueue_unfinished_work_seconds") + value("workqueue_depth"), 0.0);

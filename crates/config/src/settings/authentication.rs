@@ -8,7 +8,8 @@ use std::time::Duration;
 pub struct AuthenticationConfig {
     /// Whether requests without credentials are accepted, as `system:anonymous`.
     pub anonymous: bool,
-    /// Whether `--anonymous-auth` is set. An AuthenticationConfiguration can't decide about anonymous requests then.
+    /// Whether `--anonymous-auth` is set. An AuthenticationConfiguration can't decide about anonymous
+    /// requests then.
     pub anonymous_is_set: bool,
     /// Static token file.
     pub token_file: Option<PathBuf>,
@@ -57,7 +58,8 @@ pub struct FrontProxyConfig {
 pub struct ServiceAccountConfig {
     /// Accepted issuers of bound tokens. The first one issues new tokens.
     pub issuers: Vec<String>,
-    /// URL of the JSON web key set in the discovery document. If `None`, it is at `/openid/v1/jwks` of this server.
+    /// URL of the JSON web key set in the discovery document. If `None`, it is at `/openid/v1/jwks` of this
+    /// server.
     pub jwks_uri: Option<String>,
     /// PEM files with the public or private keys that verify tokens.
     pub key_files: Vec<PathBuf>,

@@ -8,7 +8,8 @@ use std::time::Duration;
 /// Authorizers.
 #[derive(Clone, Debug, Default)]
 pub struct AuthorizationConfig {
-    /// Authorization modes, in order. If `config_file` is set, the server takes them from the file when it starts.
+    /// Authorization modes, in order. If `config_file` is set, the server takes them from the file when it
+    /// starts.
     pub modes: Vec<AuthorizationMode>,
     /// File with the policies of the mode ABAC.
     pub policy_file: Option<PathBuf>,

@@ -1,4 +1,5 @@
-//! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are errors.
+//! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are
+//! errors.
 
 use pintle_meta::{GroupVersion, Value};
 use pintle_schema::decode::{self, Decoded};
@@ -38,9 +39,11 @@ impl ConfigurationKind {
         Ok(value)
     }
 
-    /// Like [`decode_as`](Self::decode_as), but returns the errors about unknown and duplicate fields beside the document.
+    /// Like [`decode_as`](Self::decode_as), but returns the errors about unknown and duplicate fields beside
+    /// the document.
     pub fn decode_leniently(&self, text: &[u8], type_name: &str) -> Result<Decoded, String> {
         let parsed = yaml::first_document(text).map_err(|error| error.to_string())?.parsed;
+
         let found = decode::type_meta_of(&parsed.value).map_err(|error| error.to_string())?;
         if found.kind.is_empty() {
             return Err("Object 'Kind' is missing".to_owned());
@@ -48,18 +51,25 @@ impl ConfigurationKind {
         if found.api_version.is_empty() {
             return Err("Object 'apiVersion' is missing".to_owned());
         }
-        let is_known = GroupVersion::parse(&found.api_version)
-            .is_ok_and(|found| found.group == self.group && self.versions.contains(&found.version.as_str()));
-        let Some(ty) =
-            pintle_catalog::configuration(type_name).filter(|_| is_known && found.kind == self.kind)
-        else {
-            let (kind, version) = (&found.kind, &found.api_version);
-            return Err(format!("no kind {kind:?} is registered for version {version:?}"));
+
+        let kind = &found.kind;
+        let version = &found.api_version;
+        let ty = match pintle_catalog::configuration(type_name) {
+            Some(ty) if *kind == self.kind && self.accepts_version(version) => ty,
+            _ => return Err(format!("no kind {kind:?} is registered for version {version:?}")),
         };
-        let Decoded { value, strict } = decode::value(parsed.value, ty).map_err(|error| error.to_string())?;
-        let duplicates = parsed.duplicates.join("\n  ");
-        let duplicates = (!duplicates.is_empty()).then(|| format!("yaml: unmarshal errors:\n  {duplicates}"));
-        Ok(Decoded { value, strict: duplicates.into_iter().chain(strict).collect() })
+
+        let mut decoded = decode::value(parsed.value, ty).map_err(|error| error.to_string())?;
+        if !parsed.duplicates.is_empty() {
+            let duplicates = parsed.duplicates.join("\n  ");
+            decoded.strict.insert(0, format!("yaml: unmarshal errors:\n  {duplicates}"));
+        }
+        Ok(decoded)
+    }
+
+    fn accepts_version(&self, api_version: &str) -> bool {
+        let Ok(found) = GroupVersion::parse(api_version) else { return false };
+        found.group == self.group && self.versions.contains(&found.version.as_str())
     }
 }
 
@@ -81,6 +91,7 @@ mod tests {
         let head = "apiVersion: apiserver.config.k8s.io/v1beta1\nkind: AuthorizationConfiguration\n";
         let decoded = decode(&format!("{head}authorizers: [{{type: RBAC, name: rbac}}]")).unwrap();
         assert_eq!(decoded.get("authorizers").unwrap().as_list().unwrap()[0].text_at(&["name"]), "rbac");
+
         for (rest, error) in [
             (
                 "authorizers: [{typo: RBAC}]\nother: 1",

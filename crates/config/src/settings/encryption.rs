@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-/// Settings of encryption at rest.
+/// `--encryption-provider-config` and its options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EncryptionConfig {
     /// EncryptionConfiguration file; without one, nothing is encrypted.

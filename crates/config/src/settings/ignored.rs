@@ -1,7 +1,7 @@
-//! Parts of configuration files that have no effect. None is dropped silently: it is an error, or a warning in the log.
-//! Warnings name lines and fields, never values, which may be secrets.
+//! Parts of configuration files that have no effect. None is dropped silently: it is an error, or a warning
+//! in the log. Warnings name lines and fields, never values, which may be secrets.
 
-use pintle_meta::{Map, Str, Value};
+use pintle_meta::Value;
 use pintle_schema::yaml;
 use serde::de::IgnoredAny;
 use std::path::Path;
@@ -11,15 +11,15 @@ pub fn warn_ignored(path: &Path, what: &str) {
     tracing::warn!(file = %path.display(), "part of a configuration file has no effect: {what}");
 }
 
-/// Warns of all that follows the first document of a file, which kube-apiserver ignores, too. Syntax errors in that document
-/// are left to its decoder.
+/// Warns of all that follows the first document of a file, which kube-apiserver ignores, too. Syntax errors
+/// in that document are left to its decoder.
 ///
 /// # Errors
 /// If settings follow a JSON object. kube-apiserver rejects that, and they may be restrictions.
 pub fn check_single_document(path: &Path, text: &[u8]) -> Result<(), String> {
-    let Some(warning) = yaml::first_document(text).ok().and_then(|first| first.warning) else {
-        return Ok(());
-    };
+    let Ok(first) = yaml::first_document(text) else { return Ok(()) };
+    let Some(warning) = first.warning else { return Ok(()) };
+
     if after_json_object(text).contains(&b':') {
         return Err("more settings follow the end of the JSON object".to_owned());
     }
@@ -30,24 +30,33 @@ pub fn check_single_document(path: &Path, text: &[u8]) -> Result<(), String> {
 
 /// What follows the JSON object that `text` begins with; nothing if it begins with none.
 pub fn after_json_object(text: &[u8]) -> &[u8] {
-    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
-    if text.trim_ascii_start().starts_with(b"{") && matches!(values.next(), Some(Ok(_))) {
-        return &text[values.byte_offset()..];
+    if !text.trim_ascii_start().starts_with(b"{") {
+        return &[];
     }
-    &[]
+
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    match values.next() {
+        Some(Ok(_)) => &text[values.byte_offset()..],
+        Some(Err(_)) | None => &[],
+    }
 }
 
-/// One text for each member of `object` that is not `known`. `prefix` is the path of the object, with a dot at its end.
+/// One text for each member of `object` that is not `known`. `prefix` is the path of the object, with a dot
+/// at its end.
 pub fn unknown_fields(object: &Value, prefix: &str, known: &[&str]) -> Vec<String> {
-    let members = object.as_map().into_iter().flat_map(Map::iter);
-    let unknown = members.filter(|(name, _)| !known.contains(&name.as_str()));
-    let text = |(name, value): (&Str, &Value)| match value {
-        // Without a space after the colon, `{token:secret}` is one name.
-        Value::Null => format!("unknown field without a value at \"{prefix}*\""),
-        _ if name.contains([':', '=', ' ']) => {
-            format!("unknown field with a malformed name at \"{prefix}*\"")
-        }
-        _ => format!("unknown field \"{prefix}{name}\""),
-    };
-    unknown.map(text).collect()
+    let Some(members) = object.as_map() else { return Vec::new() };
+
+    let unknown = members.iter().filter(|(name, _)| !known.contains(&name.as_str()));
+    unknown.map(|(name, value)| unknown_field(prefix, name, value)).collect()
+}
+
+/// Omits a name that may contain a secret: without a space after the colon, `{token:secret}` is one name.
+fn unknown_field(prefix: &str, name: &str, value: &Value) -> String {
+    if value.is_null() {
+        format!("unknown field without a value at \"{prefix}*\"")
+    } else if name.contains([':', '=', ' ']) {
+        format!("unknown field with a malformed name at \"{prefix}*\"")
+    } else {
+        format!("unknown field \"{prefix}{name}\"")
+    }
 }

@@ -39,11 +39,14 @@ impl MembershipConfig {
         let mut hashed = Vec::new();
         for part in [self.hostname.as_str(), "kube-apiserver"] {
             // Host names have at most 255 bytes.
-            hashed.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_be_bytes());
+            let length = u16::try_from(part.len()).unwrap_or(u16::MAX);
+            hashed.extend(length.to_be_bytes());
             hashed.extend(part.as_bytes());
         }
+
         let hash = digest(&SHA256, &hashed);
-        format!("apiserver-{}", BASE32_NOPAD.encode(&hash.as_ref()[..16]).to_lowercase())
+        let suffix = BASE32_NOPAD.encode(&hash.as_ref()[..16]).to_lowercase();
+        format!("apiserver-{suffix}")
     }
 }
 
@@ -56,6 +59,7 @@ mod tests {
         let id = |hostname: &str| {
             MembershipConfig { hostname: hostname.to_owned(), ..MembershipConfig::default() }.server_id()
         };
+
         // Computed as kube-apiserver does, for the name of a node of kind.
         assert_eq!(id("kind-control-plane"), "apiserver-c7uylvfxlbqccnk6myfkwetzze");
         assert_ne!(id("a"), id("b"));

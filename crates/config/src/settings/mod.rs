@@ -1,5 +1,5 @@
-//! Settings of the API server: plain values, validated by the code that parses the command line; and the decoder of
-//! configuration files.
+//! Settings of the API server: plain values, validated by the code that parses the command line; and the
+//! decoder of configuration files.
 
 mod audit;
 mod authentication;
@@ -33,7 +33,7 @@ pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
 pub use serving::ServingConfig;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -43,7 +43,7 @@ use std::time::Duration;
 pub struct Config {
     /// Whether privileged containers are allowed.
     pub allow_privileged: bool,
-    /// Feature gates.
+    /// `--feature-gates`, applied to the defaults.
     pub feature_gates: pintle_schema::FeatureGates,
     /// Listening address. Port 0 selects a free port.
     pub bind_address: SocketAddr,
@@ -51,13 +51,13 @@ pub struct Config {
     pub advertise_address: IpAddr,
     /// What the server publishes of itself in the cluster.
     pub membership: MembershipConfig,
-    /// TLS files and options.
+    /// `--tls-*` and `--client-ca-file`.
     pub tls: TlsFiles,
     /// Accepted credentials.
     pub authentication: AuthenticationConfig,
-    /// Authorizers.
+    /// `--authorization-*`.
     pub authorization: AuthorizationConfig,
-    /// Audit logging.
+    /// `--audit-*`.
     pub audit: AuditConfig,
     /// Enabled admission plugins and their settings.
     pub admission: AdmissionConfig,
@@ -65,7 +65,8 @@ pub struct Config {
     pub runtime_config: crate::RuntimeConfig,
     /// Whether this server fills the rules of aggregated ClusterRoles, as a controller manager does.
     pub aggregated_cluster_roles: bool,
-    /// Whether this server creates the ServiceAccount `default` in every namespace, as a controller manager does.
+    /// Whether this server creates the ServiceAccount `default` in every namespace, as a controller manager
+    /// does.
     pub default_service_accounts: bool,
     /// Whether connections to Services go to one of their endpoints instead of their ClusterIP.
     pub route_to_endpoints: bool,
@@ -87,12 +88,12 @@ pub struct Config {
     pub serving: ServingConfig,
     /// Proxies for outgoing connections.
     pub egress: EgressSelector,
-    /// Settings of deletes.
+    /// Garbage collection, and the parallelism of `deletecollection`.
     pub deletion: DeletionConfig,
-    /// Settings of the kubelet client.
+    /// `--kubelet-*`.
     pub kubelets: KubeletClient,
-    /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an old
-    /// revision.
+    /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an
+    /// old revision.
     pub watch_history_bytes: usize,
     /// Memory limit of the process, in bytes; `None` for that of its cgroup, or else the machine's memory.
     pub memory_limit: Option<NonZero<usize>>,
@@ -100,14 +101,15 @@ pub struct Config {
     pub storage_prefix: String,
     /// Encoding of stored objects. Existing objects are read in either encoding.
     pub stored_as: StoredAs,
-    /// Encryption at rest.
+    /// `--encryption-provider-config*`.
     pub encryption: EncryptionConfig,
     /// Time to live of objects that expire.
     pub expiry: ExpiryConfig,
-    /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a copy.
+    /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a
+    /// copy.
     pub storage_in_process: bool,
-    /// Interval of storage compaction; zero disables it. The API servers of a cluster share the work, so all should
-    /// have the same value.
+    /// Interval of storage compaction; zero disables it. The API servers of a cluster share the work, so all
+    /// should have the same value.
     pub compaction_interval: Duration,
     /// Interval at which the size of storage is read for metrics; zero disables it.
     pub storage_size_interval: Duration,
@@ -142,10 +144,10 @@ pub struct TlsFiles {
     pub named: Vec<NamedCertificate>,
     /// CA bundle that verifies client certificates. Without it, client certificates are ignored.
     pub client_ca: Option<PathBuf>,
-    /// Minimum TLS version.
+    /// Clients that only have older versions are rejected.
     pub min_version: TlsVersion,
-    /// Cipher suites for TLS 1.2 by IANA name; empty for all secure ones. Those of TLS 1.3 are not configurable, as in
-    /// Go.
+    /// Cipher suites for TLS 1.2 by IANA name; empty for all secure ones. Those of TLS 1.3 are not
+    /// configurable, as in Go.
     pub cipher_suites: Vec<String>,
 }
 
@@ -183,10 +185,11 @@ impl Default for AdmissionConfig {
 /// Limits of client connections.
 #[derive(Clone, Copy, Debug)]
 pub struct Connections {
-    /// Probability, from 0 to 0.02, that the server sends GOAWAY for an HTTP/2 request, so that the client reconnects.
+    /// Probability, from 0 to 0.02, that the server sends GOAWAY for an HTTP/2 request, so that the client
+    /// reconnects.
     pub goaway_chance: f64,
-    /// Maximum age of a connection, watches on it included. Connections close up to 20 % earlier, so that not all close
-    /// at once.
+    /// Maximum age of a connection, watches on it included. Connections close up to 20 % earlier, so that not
+    /// all close at once.
     pub age_max: Option<Duration>,
     /// Maximum number of concurrent streams of an HTTP/2 connection.
     pub streams_max: u32,
@@ -209,7 +212,7 @@ pub struct KubeletClient {
     pub address_types: Vec<String>,
     /// Port of kubelets whose node has none in its status.
     pub port: u16,
-    /// Connect timeout.
+    /// Time limit for opening a connection.
     pub timeout: Duration,
 }
 
@@ -254,7 +257,8 @@ pub const KUBERNETES_VERSION: &str = "v1.36.2";
 pub struct AggregationConfig {
     /// Client certificate and key, by which they know that the user in the headers is authenticated.
     pub identity: Option<(PathBuf, PathBuf)>,
-    /// Whether their redirects reach clients, which would send their credentials to the new location (CVE-2022-3172).
+    /// Whether their redirects reach clients, which would send their credentials to the new location
+    /// (CVE-2022-3172).
     pub forwards_redirects: bool,
 }
 
@@ -280,12 +284,8 @@ impl Cidr {
     /// Address number `n` of the range. Number 0 is the network address.
     pub fn address(&self, n: u32) -> IpAddr {
         match self.network {
-            IpAddr::V4(network) => {
-                IpAddr::V4(std::net::Ipv4Addr::from_bits(network.to_bits().wrapping_add(n)))
-            }
-            IpAddr::V6(network) => {
-                IpAddr::V6(std::net::Ipv6Addr::from_bits(network.to_bits().wrapping_add(n.into())))
-            }
+            IpAddr::V4(network) => IpAddr::V4(Ipv4Addr::from_bits(network.to_bits().wrapping_add(n))),
+            IpAddr::V6(network) => IpAddr::V6(Ipv6Addr::from_bits(network.to_bits().wrapping_add(n.into()))),
         }
     }
 }

@@ -10,18 +10,20 @@ mod requests;
 mod server;
 mod storage;
 
+use MetricType::{Counter, CounterFromStart, Gauge, Histogram};
+use Stability::{Alpha, Beta, Stable};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram};
 
 /// Descriptor of a metric.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Descriptor {
-    /// Name.
+    /// Exported name, without the suffixes of a histogram's series.
     pub name: &'static str,
-    /// Type.
     pub metric_type: MetricType,
-    /// How stable kube-apiserver keeps name, labels and buckets; `None` for metrics that only this server has.
+    /// How stable kube-apiserver keeps name, labels and buckets; `None` for metrics that only this server
+    /// has.
     pub stability: Option<Stability>,
-    /// Help text.
+    /// Ends with a full stop.
     pub help: &'static str,
 }
 
@@ -49,9 +51,6 @@ pub(crate) enum Stability {
     Alpha,
 }
 
-use MetricType::{Counter, CounterFromStart, Gauge, Histogram};
-use Stability::{Alpha, Beta, Stable};
-
 const TOPICS: &[&[Descriptor]] = &[
     access::DESCRIPTORS,
     admission::DESCRIPTORS,
@@ -63,11 +62,12 @@ const TOPICS: &[&[Descriptor]] = &[
     storage::DESCRIPTORS,
 ];
 
-/// All metrics.
+/// All metrics, by topic and then by name.
 pub(crate) fn descriptors() -> impl Iterator<Item = &'static Descriptor> {
     TOPICS.iter().copied().flatten()
 }
 
+/// Metric that kube-apiserver has, too.
 const fn new(
     name: &'static str,
     metric_type: MetricType,
@@ -77,6 +77,7 @@ const fn new(
     Descriptor { name, metric_type, stability: Some(stability), help }
 }
 
+/// Metric that only this server has.
 const fn ours(name: &'static str, metric_type: MetricType, help: &'static str) -> Descriptor {
     Descriptor { name, metric_type, stability: None, help }
 }
@@ -99,6 +100,7 @@ pub fn describe_metrics() {
             Some(Alpha) => format!("[ALPHA] {help}"),
             None => help.to_owned(),
         };
+
         match metric_type {
             Counter => describe_counter!(name, help),
             CounterFromStart => {
@@ -118,6 +120,7 @@ mod tests {
     #[test]
     fn descriptors_are_sorted_unique_and_complete() {
         assert!(TOPICS.iter().all(|topic| topic.is_sorted_by_key(|descriptor| descriptor.name)));
+
         for descriptor in descriptors() {
             assert_eq!(descriptors().filter(|other| other.name == descriptor.name).count(), 1);
             if let Histogram(bounds) = descriptor.metric_type {

@@ -4,7 +4,8 @@ use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::{Alpha, Beta, Stable};
 use super::{Descriptor, new};
 
-/// Powers of ten from 10 ns. Two are not the nearest numbers, because kube-apiserver computes them by multiplication.
+/// Powers of ten from 10 ns. Two are not the nearest numbers, because kube-apiserver computes them by
+/// multiplication.
 const WORK_QUEUE_SECONDS: &[f64] =
     &[1e-8, 1e-7, 1e-6, 9.999_999_999_999_999e-6, 9.999_999_999_999_999e-5, 0.001, 0.01, 0.1, 1.0, 10.0];
 

@@ -41,6 +41,7 @@ impl EgressSelector {
             "master" => Network::ControlPlane.name().to_owned(),
             name => name.to_lowercase(),
         };
+
         let name_path = format!("{path}.name");
         let entry = match Network::parse(&name) {
             Some(Network::Cluster) => &mut self.cluster,
@@ -51,6 +52,7 @@ impl EgressSelector {
                 return Err(FieldError::not_supported(name_path, &name.into(), &names));
             }
         };
+
         if entry.is_some() {
             return Err(FieldError::duplicate(name_path, &name.into()));
         }
@@ -63,7 +65,6 @@ impl EgressSelector {
 fn connection(connection: &Value, path: &str) -> Result<Egress, FieldError> {
     let protocol = connection.text_at(&["proxyProtocol"]);
     let transport = &connection["transport"];
-    let tcp = &transport["tcp"];
     let uds = &transport["uds"];
 
     let transport_path = format!("{path}.transport");
@@ -72,16 +73,20 @@ fn connection(connection: &Value, path: &str) -> Result<Egress, FieldError> {
         "Direct" => Err(FieldError::forbidden(transport_path, "config must be absent for direct connect")),
         "GRPC" if uds.is_null() => Err(FieldError::required(transport_path, "UDS must be set with GRPC")),
         "GRPC" => socket(uds, &transport_path).map(Egress::Grpc),
-        "HTTPConnect" => match (tcp.is_null(), uds.is_null()) {
-            (false, true) => tcp_proxy(tcp, &format!("{transport_path}.tcp")).map(Egress::ConnectOverTcp),
-            (true, false) => socket(uds, &transport_path).map(Egress::ConnectOverUnix),
-            (true, true) => Err(FieldError::required(transport_path, "One of TCP or UDS must be set")),
-            (false, false) => Err(FieldError::forbidden(transport_path, "TCP and UDS cannot both be set")),
-        },
+        "HTTPConnect" => http_connect(transport, transport_path),
         _ => {
             let protocols = ["Direct", "HTTPConnect", "GRPC"];
             Err(FieldError::not_supported(format!("{path}.proxyProtocol"), &protocol.into(), &protocols))
         }
+    }
+}
+
+fn http_connect(transport: &Value, path: String) -> Result<Egress, FieldError> {
+    match (&transport["tcp"], &transport["uds"]) {
+        (Value::Null, Value::Null) => Err(FieldError::required(path, "One of TCP or UDS must be set")),
+        (tcp, Value::Null) => tcp_proxy(tcp, &format!("{path}.tcp")).map(Egress::ConnectOverTcp),
+        (Value::Null, uds) => socket(uds, &path).map(Egress::ConnectOverUnix),
+        _ => Err(FieldError::forbidden(path, "TCP and UDS cannot both be set")),
     }
 }
 
@@ -112,6 +117,7 @@ fn tcp_proxy(tcp: &Value, path: &str) -> Result<TcpProxy, FieldError> {
     let (host, port) = host_and_port(&url.host, default_port)
         .ok_or_else(|| invalid_url("must have a host, and no port above 65535"))?;
     let server_name = config.text_at(&["tlsServerName"]);
+
     Ok(TcpProxy {
         host,
         port,
@@ -137,6 +143,7 @@ fn client_tls(config: &Value, path: &str) -> Result<ClientTls, FieldError> {
         name => Some(Pem::from(PathBuf::from(name))),
     };
     let files = ClientFiles { ca: file("caBundle"), certificate: file("clientCert"), key: file("clientKey") };
+
     if files.certificate.is_none() || files.key.is_none() {
         return Err(FieldError::required(path, "Using TLS requires clientCert and clientKey"));
     }
@@ -166,13 +173,15 @@ mod tests {
         let Egress::ConnectOverTcp(proxy) = selector.to(Network::ControlPlane) else {
             panic!("{selector:?}")
         };
-        assert_eq!((proxy.host.as_str(), proxy.port), ("::1", 8));
+        assert_eq!(proxy.host.as_str(), "::1");
+        assert_eq!(proxy.port, 8);
         assert!(selector.configured(Network::Etcd).is_none());
     }
 
     #[test]
     fn invalid_connections_are_rejected() {
         let tls = "tlsConfig: {clientCert: /absent.crt, clientKey: /absent.key}";
+
         for (protocol, transport, error) in [
             ("direct", "null", "proxyProtocol: Unsupported value: \"direct\""),
             ("Direct", "{}", "transport: Forbidden: config must be absent for direct connect"),
@@ -201,8 +210,10 @@ mod tests {
     #[test]
     fn names_are_known_and_unique() {
         let direct = |name: &str| format!("{{name: {name}, connection: {{proxyProtocol: Direct}}}}");
+
         let twice = read(&format!("{}, {}", direct("master"), direct("ControlPlane"))).unwrap_err();
         assert_eq!(twice, "egressSelections[1].name: Duplicate value: \"controlplane\"");
+
         assert!(read(&direct("nodes")).unwrap_err().contains("name: Unsupported value: \"nodes\""));
     }
 }

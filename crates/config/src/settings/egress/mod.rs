@@ -43,7 +43,7 @@ pub enum Egress {
 pub struct TcpProxy {
     /// Name or IP address, without brackets.
     pub host: String,
-    /// Port.
+    /// That of the URL, or else 80 or 443.
     pub port: u16,
     /// Certificates for an `https://` URL.
     pub tls: Option<ClientTls>,

@@ -1,7 +1,11 @@
-//! Metrics of requests. The labels come from the resource that serves a request, never from its URL, so that clients
-//! can't create series. Handles are looked up once per resource, verb and scope.
+//! Metrics of requests. The labels come from the resource that serves a request, never from its URL, so that
+//! clients can't create series. Handles are looked up once per resource, verb and scope.
 //!
 //! Upstream: metrics.MonitorRequest
+
+mod labels;
+
+pub use labels::{DryRun, EndpointLabels, Scope, SystemClient, VerbLabel};
 
 use foldhash::HashMap;
 use metrics::{Counter, Gauge, Histogram, Label, counter, gauge, histogram};
@@ -24,72 +28,25 @@ struct Key {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum EndpointId {
-    /// Address of a resource's version, and index of the subresource. The address is not used again,
-    /// because the entry keeps the resource.
-    Resource(usize, Option<usize>),
+    /// The address of a resource's version is not used again, because the entry keeps the resource.
+    Resource {
+        version_address: usize,
+        subresource: Option<usize>,
+    },
     Path(&'static str),
-    /// Name and API version of a status page.
-    StatusPage(&'static str, &'static str),
+    StatusPage {
+        name: &'static str,
+        version: &'static str,
+    },
 }
 
-/// Label `verb`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[expect(missing_docs, reason = "they are the values of the label")]
-pub enum VerbLabel {
-    Get,
-    List,
-    Watch,
-    Post,
-    Put,
-    Patch,
-    Apply,
-    Delete,
-    Connect,
-    Other,
-}
-
-/// Label `scope`: what the path of a request names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Scope {
-    /// No resource.
-    None,
-    /// A cluster-scoped resource, or a resource in all namespaces.
-    Cluster,
-    /// A resource in one namespace.
-    Namespace,
-    /// An object. It may not exist yet.
-    Object,
-}
-
-/// Label `dry_run`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum DryRun {
-    /// The request has no such parameter.
-    No,
-    /// Nothing is stored.
-    All,
-    /// The parameter is invalid.
-    Invalid,
-}
-
-/// Component of the control plane that sent a request, by its User-Agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "they are the names of the components")]
-pub enum SystemClient {
-    KubeApiserver,
-    KubeControllerManager,
-    KubeScheduler,
-}
-
-/// Labels of an endpoint, besides the resource.
-#[derive(Clone, Copy, Debug)]
-pub struct EndpointLabels {
-    /// What the client does.
-    pub verb: VerbLabel,
-    /// What the path names.
-    pub scope: Scope,
-    /// Whether it is a dry run.
-    pub dry_run: DryRun,
+/// Labels that name what is requested; "" for those that don't apply.
+#[derive(Clone, Copy, Debug, Default)]
+struct ResourceNames<'a> {
+    group: &'a str,
+    version: &'a str,
+    resource: &'a str,
+    subresource: &'a str,
 }
 
 /// Response code, and the client if it is part of the control plane.
@@ -124,15 +81,22 @@ impl RequestMetrics {
         labels: EndpointLabels,
     ) -> Arc<EndpointMetrics> {
         let served = &resource.versions[version];
-        let id = EndpointId::Resource(std::ptr::from_ref(served).addr(), subresource);
+        let id = EndpointId::Resource { version_address: std::ptr::from_ref(served).addr(), subresource };
+
         self.get_or_create(id, labels, || {
-            let subresource = subresource.map_or("", |at| served.subresources[at].name.as_str());
-            let names = [&resource.group, &served.name, &resource.names.plural, subresource];
+            let names = ResourceNames {
+                group: &resource.group,
+                version: &served.name,
+                resource: &resource.names.plural,
+                subresource: subresource.map_or("", |index| served.subresources[index].name.as_str()),
+            };
+
             if served.deprecated.is_some() {
                 let removed = served.removed_release.as_deref().unwrap_or_default().to_owned();
-                let names = names_of(names).into_iter().chain([Label::new("removed_release", removed)]);
-                gauge!("apiserver_requested_deprecated_apis", names.collect::<Vec<_>>()).set(1);
+                let labels = with(&names.labels(), [Label::new("removed_release", removed)]);
+                gauge!("apiserver_requested_deprecated_apis", labels).set(1);
             }
+
             EndpointMetrics::new(Some(Arc::clone(resource)), names, "apiserver", labels)
         })
     }
@@ -140,13 +104,13 @@ impl RequestMetrics {
     /// Metrics of a path that is no resource. kube-apiserver has it as the subresource, without a component.
     pub fn path(&self, path: &'static str, verb: VerbLabel) -> Arc<EndpointMetrics> {
         let labels = EndpointLabels { verb, scope: Scope::None, dry_run: DryRun::No };
-        self.get_or_create(EndpointId::Path(path), labels, || {
-            EndpointMetrics::new(None, ["", "", "", path], "", labels)
-        })
+        let names = ResourceNames { subresource: path, ..ResourceNames::default() };
+
+        self.get_or_create(EndpointId::Path(path), labels, || EndpointMetrics::new(None, names, "", labels))
     }
 
-    /// Metrics of `/statusz` or `/flagz`, which kube-apiserver counts as resources. `version` is that of a structured
-    /// response in `config.k8s.io`, and empty for text.
+    /// Metrics of `/statusz` or `/flagz`, which kube-apiserver counts as resources. `version` is that of a
+    /// structured response in `config.k8s.io`, and empty for text.
     pub fn status_page(
         &self,
         name: &'static str,
@@ -155,8 +119,10 @@ impl RequestMetrics {
     ) -> Arc<EndpointMetrics> {
         let labels = EndpointLabels { verb, scope: Scope::None, dry_run: DryRun::No };
         let group = if version.is_empty() { "" } else { "config.k8s.io" };
-        self.get_or_create(EndpointId::StatusPage(name, version), labels, || {
-            EndpointMetrics::new(None, [group, version, name, ""], "apiserver", labels)
+        let names = ResourceNames { group, version, resource: name, subresource: "" };
+
+        self.get_or_create(EndpointId::StatusPage { name, version }, labels, || {
+            EndpointMetrics::new(None, names, "apiserver", labels)
         })
     }
 
@@ -171,36 +137,48 @@ impl RequestMetrics {
         if let Some(found) = self.0.read().get(&key) {
             return Arc::clone(found);
         }
-        Arc::clone(self.0.write().entry(key).or_insert_with(|| Arc::new(new())))
+
+        let mut endpoints = self.0.write();
+        let metrics = endpoints.entry(key).or_insert_with(|| Arc::new(new()));
+        Arc::clone(metrics)
     }
 }
 
 impl EndpointMetrics {
     fn new(
         resource: Option<Arc<Resource>>,
-        names: [&str; 4],
+        names: ResourceNames<'_>,
         component: &'static str,
         labels: EndpointLabels,
     ) -> EndpointMetrics {
         let EndpointLabels { verb, scope, dry_run } = labels;
-        let mut labels = names_of(names);
+        let mut labels = names.labels();
         labels.extend([
             Label::from_static_parts("verb", verb.text()),
             Label::from_static_parts("scope", scope.text()),
             Label::from_static_parts("component", component),
         ]);
+
         let with_dry_run = with(&labels, [Label::from_static_parts("dry_run", dry_run.text())]);
-        let is_read = matches!(verb, VerbLabel::Get | VerbLabel::List);
+        let duration = histogram!("apiserver_request_duration_seconds", with_dry_run);
+        let sli_duration = match dry_run {
+            DryRun::No => Some(histogram!("apiserver_request_sli_duration_seconds", labels.clone())),
+            DryRun::All | DryRun::Invalid => None,
+        };
+        let response_sizes = match verb {
+            VerbLabel::Get | VerbLabel::List => Some(histogram!("apiserver_response_sizes", labels.clone())),
+            _ => None,
+        };
+
         EndpointMetrics {
             _resource: resource,
-            group: names[0].to_owned(),
-            version: names[1].to_owned(),
-            resource: names[2].to_owned(),
+            group: names.group.to_owned(),
+            version: names.version.to_owned(),
+            resource: names.resource.to_owned(),
             dry_run: dry_run.text(),
-            duration: histogram!("apiserver_request_duration_seconds", with_dry_run),
-            sli_duration: (dry_run == DryRun::No)
-                .then(|| histogram!("apiserver_request_sli_duration_seconds", labels.clone())),
-            response_sizes: is_read.then(|| histogram!("apiserver_response_sizes", labels.clone())),
+            duration,
+            sli_duration,
+            response_sizes,
             totals: RwLock::default(),
             watch_events: OnceLock::new(),
             labels,
@@ -220,6 +198,7 @@ impl EndpointMetrics {
     ) {
         self.total(code, client).increment(1);
         self.duration.record(duration);
+
         if let Some(sli_duration) = &self.sli_duration {
             sli_duration.record(duration.saturating_sub(waited));
         }
@@ -237,14 +216,21 @@ impl EndpointMetrics {
         if let Some(found) = find(&self.totals.read()) {
             return found;
         }
+
         let mut totals = self.totals.write();
+        // Another request may have created it meanwhile.
         if let Some(found) = find(&totals) {
             return found;
         }
+
         let own = [Label::from_static_parts("dry_run", self.dry_run), Label::new("code", code.to_string())];
+        let mut labels = with(&self.labels, own);
         // A label without a value is the same as none.
-        let client = client.map(|client| Label::from_static_parts("system_client", client.name()));
-        let total = counter!("apiserver_request_total", with(&self.labels, own.into_iter().chain(client)));
+        if let Some(client) = client {
+            labels.push(Label::from_static_parts("system_client", client.name()));
+        }
+
+        let total = counter!("apiserver_request_total", labels);
         totals.push((key, total.clone()));
         total
     }
@@ -263,7 +249,7 @@ impl EndpointMetrics {
     /// Number and sizes of the events that watches of this resource were sent.
     pub fn watch_events(&self) -> &(Counter, Histogram) {
         self.watch_events.get_or_init(|| {
-            let labels = self.resource_labels(["group", "version", "resource"]);
+            let labels = self.watch_labels();
             (
                 counter!("apiserver_watch_events_total", labels.clone()),
                 histogram!("apiserver_watch_events_sizes", labels),
@@ -273,114 +259,39 @@ impl EndpointMetrics {
 
     /// Records how long the initial events of a watch took.
     pub fn watch_listed(&self, scope: Scope, duration: Duration) {
-        let labels = self.resource_labels(["group", "version", "resource"]);
-        let labels = with(&labels, [Label::from_static_parts("scope", scope.text())]);
+        let labels = with(&self.watch_labels(), [Label::from_static_parts("scope", scope.text())]);
         histogram!("apiserver_watch_list_duration_seconds", labels).record(duration);
     }
 
     /// Records a watch that ended because its client was too slow.
     pub fn watch_expired(&self) {
-        let labels = self.resource_labels(["group", "resource"]);
+        let labels =
+            vec![Label::new("group", self.group.clone()), Label::new("resource", self.resource.clone())];
         counter!("apiserver_terminated_watchers_total", labels).increment(1);
     }
 
-    fn resource_labels<const N: usize>(&self, names: [&'static str; N]) -> Vec<Label> {
-        let value = |name| match name {
-            "group" => self.group.clone(),
-            "version" => self.version.clone(),
-            _ => self.resource.clone(),
-        };
-        names.into_iter().map(|name| Label::new(name, value(name))).collect()
+    fn watch_labels(&self) -> Vec<Label> {
+        vec![
+            Label::new("group", self.group.clone()),
+            Label::new("version", self.version.clone()),
+            Label::new("resource", self.resource.clone()),
+        ]
     }
 }
 
-fn names_of(names: [&str; 4]) -> Vec<Label> {
-    let keys = ["group", "version", "resource", "subresource"];
-    keys.into_iter().zip(names).map(|(key, name)| Label::new(key, name.to_owned())).collect()
+impl ResourceNames<'_> {
+    fn labels(self) -> Vec<Label> {
+        vec![
+            Label::new("group", self.group.to_owned()),
+            Label::new("version", self.version.to_owned()),
+            Label::new("resource", self.resource.to_owned()),
+            Label::new("subresource", self.subresource.to_owned()),
+        ]
+    }
 }
 
 fn with(labels: &[Label], others: impl IntoIterator<Item = Label>) -> Vec<Label> {
     labels.iter().cloned().chain(others).collect()
-}
-
-impl VerbLabel {
-    fn text(self) -> &'static str {
-        match self {
-            VerbLabel::Get => "GET",
-            VerbLabel::List => "LIST",
-            VerbLabel::Watch => "WATCH",
-            VerbLabel::Post => "POST",
-            VerbLabel::Put => "PUT",
-            VerbLabel::Patch => "PATCH",
-            VerbLabel::Apply => "APPLY",
-            VerbLabel::Delete => "DELETE",
-            VerbLabel::Connect => "CONNECT",
-            VerbLabel::Other => "other",
-        }
-    }
-
-    /// Verb of a request to a path that is no resource.
-    pub fn of_method(method: &http::Method) -> VerbLabel {
-        match method.as_str() {
-            "GET" | "HEAD" => VerbLabel::Get,
-            "POST" => VerbLabel::Post,
-            "PUT" => VerbLabel::Put,
-            "PATCH" => VerbLabel::Patch,
-            "DELETE" => VerbLabel::Delete,
-            "CONNECT" => VerbLabel::Connect,
-            _ => VerbLabel::Other,
-        }
-    }
-}
-
-impl Scope {
-    fn text(self) -> &'static str {
-        match self {
-            Scope::None => "",
-            Scope::Cluster => "cluster",
-            Scope::Namespace => "namespace",
-            Scope::Object => "resource",
-        }
-    }
-}
-
-impl DryRun {
-    fn text(self) -> &'static str {
-        match self {
-            DryRun::No => "",
-            DryRun::All => "All",
-            DryRun::Invalid => "invalid",
-        }
-    }
-
-    /// Value for the parameters `dryRun` of a request.
-    ///
-    /// Upstream: metrics.cleanDryRun
-    pub fn of<'a>(mut parameters: impl Iterator<Item = &'a str>) -> DryRun {
-        match parameters.next() {
-            None => DryRun::No,
-            Some("All") if parameters.all(|value| value == "All") => DryRun::All,
-            Some(_) => DryRun::Invalid,
-        }
-    }
-}
-
-impl SystemClient {
-    /// Component with this User-Agent, such as `kube-scheduler/v1.36.0 (linux/amd64)`.
-    pub fn of_user_agent(text: &[u8]) -> Option<SystemClient> {
-        let all =
-            [SystemClient::KubeApiserver, SystemClient::KubeControllerManager, SystemClient::KubeScheduler];
-        let rest = |client: &SystemClient| text.strip_prefix(client.name().as_bytes());
-        all.into_iter().find(|client| rest(client).is_some_and(|rest| rest.starts_with(b"/")))
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            SystemClient::KubeApiserver => "kube-apiserver",
-            SystemClient::KubeControllerManager => "kube-controller-manager",
-            SystemClient::KubeScheduler => "kube-scheduler",
-        }
-    }
 }
 
 #[cfg(test)]
@@ -404,16 +315,14 @@ mod tests {
                 let pods = metrics.resource(&pods(), 0, None, labels);
                 pods.finished(code, None, Duration::from_millis(7), Duration::ZERO, 100);
             }
+
             let scheduler = SystemClient::of_user_agent(b"kube-scheduler/v1.36.0 (linux/amd64)");
-            metrics.resource(&pods(), 0, None, labels).finished(
-                200,
-                scheduler,
-                Duration::ZERO,
-                Duration::ZERO,
-                0,
-            );
+            let endpoint = metrics.resource(&pods(), 0, None, labels);
+            endpoint.finished(200, scheduler, Duration::ZERO, Duration::ZERO, 0);
+
             metrics.path("/livez", VerbLabel::Get).finished(200, None, Duration::ZERO, Duration::ZERO, 2);
         });
+
         let text = exporter.render(|name| name == "apiserver_request_total");
         let lines: Vec<&str> = text.lines().skip(1).collect();
         let pods =
@@ -425,6 +334,7 @@ mod tests {
             format!(r#"apiserver_request_total{{code="500",{pods},verb="LIST",version="v1"}} 1"#),
         ];
         assert_eq!(lines, wanted);
+
         let sizes = exporter.render(|name| name == "apiserver_response_sizes");
         assert!(
             sizes.contains(
@@ -441,6 +351,7 @@ mod tests {
             let pods = RequestMetrics::default().resource(&pods(), 0, None, labels);
             pods.finished(201, None, Duration::ZERO, Duration::ZERO, 0);
         });
+
         assert!(
             exporter.render(|name| name.ends_with("request_duration_seconds")).contains(r#"dry_run="All""#)
         );
@@ -463,17 +374,5 @@ mod tests {
         };
         assert_eq!(sum("apiserver_request_duration_seconds"), "6");
         assert_eq!(sum("apiserver_request_sli_duration_seconds"), "2");
-    }
-
-    #[test]
-    fn labels_from_clients_are_bounded() {
-        assert_eq!(DryRun::of([].into_iter()), DryRun::No);
-        assert_eq!(DryRun::of(["All", "All"].into_iter()), DryRun::All);
-        assert_eq!(DryRun::of([""].into_iter()), DryRun::Invalid);
-        assert_eq!(DryRun::of(["All", "x"].into_iter()), DryRun::Invalid);
-        assert_eq!(VerbLabel::of_method(&http::Method::from_bytes(b"BREW").unwrap()), VerbLabel::Other);
-        for agent in ["kube-scheduler", "kube-schedulers/v1", "kubectl/v1.36.0", ""] {
-            assert_eq!(SystemClient::of_user_agent(agent.as_bytes()), None, "{agent}");
-        }
     }
 }

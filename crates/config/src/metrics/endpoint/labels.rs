@@ -1,0 +1,163 @@
+//! Labels of requests. Each has few values, whatever a client sends.
+
+/// Label `verb`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "they are the values of the label")]
+pub enum VerbLabel {
+    Get,
+    List,
+    Watch,
+    Post,
+    Put,
+    Patch,
+    Apply,
+    Delete,
+    Connect,
+    Other,
+}
+
+/// Label `scope`: what the path of a request names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Scope {
+    /// No resource.
+    None,
+    /// A cluster-scoped resource, or a resource in all namespaces.
+    Cluster,
+    /// A resource in one namespace.
+    Namespace,
+    /// An object. It may not exist yet.
+    Object,
+}
+
+/// Label `dry_run`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum DryRun {
+    /// The request has no such parameter.
+    No,
+    /// Nothing is stored.
+    All,
+    /// The parameter is invalid.
+    Invalid,
+}
+
+/// Component of the control plane that sent a request, by its User-Agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "they are the names of the components")]
+pub enum SystemClient {
+    KubeApiserver,
+    KubeControllerManager,
+    KubeScheduler,
+}
+
+/// Labels of an endpoint, besides the resource.
+#[derive(Clone, Copy, Debug)]
+pub struct EndpointLabels {
+    /// What the client does.
+    pub verb: VerbLabel,
+    /// What the path names.
+    pub scope: Scope,
+    /// Whether it is a dry run.
+    pub dry_run: DryRun,
+}
+
+impl VerbLabel {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            VerbLabel::Get => "GET",
+            VerbLabel::List => "LIST",
+            VerbLabel::Watch => "WATCH",
+            VerbLabel::Post => "POST",
+            VerbLabel::Put => "PUT",
+            VerbLabel::Patch => "PATCH",
+            VerbLabel::Apply => "APPLY",
+            VerbLabel::Delete => "DELETE",
+            VerbLabel::Connect => "CONNECT",
+            VerbLabel::Other => "other",
+        }
+    }
+
+    /// Verb of a request to a path that is no resource.
+    pub fn of_method(method: &http::Method) -> VerbLabel {
+        match method.as_str() {
+            "GET" | "HEAD" => VerbLabel::Get,
+            "POST" => VerbLabel::Post,
+            "PUT" => VerbLabel::Put,
+            "PATCH" => VerbLabel::Patch,
+            "DELETE" => VerbLabel::Delete,
+            "CONNECT" => VerbLabel::Connect,
+            _ => VerbLabel::Other,
+        }
+    }
+}
+
+impl Scope {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Scope::None => "",
+            Scope::Cluster => "cluster",
+            Scope::Namespace => "namespace",
+            Scope::Object => "resource",
+        }
+    }
+}
+
+impl DryRun {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            DryRun::No => "",
+            DryRun::All => "All",
+            DryRun::Invalid => "invalid",
+        }
+    }
+
+    /// Value for the parameters `dryRun` of a request.
+    ///
+    /// Upstream: metrics.cleanDryRun
+    pub fn of<'a>(mut parameters: impl Iterator<Item = &'a str>) -> DryRun {
+        match parameters.next() {
+            None => DryRun::No,
+            Some("All") if parameters.all(|value| value == "All") => DryRun::All,
+            Some(_) => DryRun::Invalid,
+        }
+    }
+}
+
+impl SystemClient {
+    /// Component with this User-Agent, such as `kube-scheduler/v1.36.0 (linux/amd64)`.
+    pub fn of_user_agent(text: &[u8]) -> Option<SystemClient> {
+        let all =
+            [SystemClient::KubeApiserver, SystemClient::KubeControllerManager, SystemClient::KubeScheduler];
+
+        all.into_iter().find(|client| {
+            let after_name = text.strip_prefix(client.name().as_bytes());
+            after_name.is_some_and(|rest| rest.starts_with(b"/"))
+        })
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            SystemClient::KubeApiserver => "kube-apiserver",
+            SystemClient::KubeControllerManager => "kube-controller-manager",
+            SystemClient::KubeScheduler => "kube-scheduler",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_from_clients_are_bounded() {
+        assert_eq!(DryRun::of([].into_iter()), DryRun::No);
+        assert_eq!(DryRun::of(["All", "All"].into_iter()), DryRun::All);
+        assert_eq!(DryRun::of([""].into_iter()), DryRun::Invalid);
+        assert_eq!(DryRun::of(["All", "x"].into_iter()), DryRun::Invalid);
+
+        assert_eq!(VerbLabel::of_method(&http::Method::from_bytes(b"BREW").unwrap()), VerbLabel::Other);
+
+        for agent in ["kube-scheduler", "kube-schedulers/v1", "kubectl/v1.36.0", ""] {
+            assert_eq!(SystemClient::of_user_agent(agent.as_bytes()), None, "{agent}");
+        }
+    }
+}
