@@ -1,5 +1,5 @@
-//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and extension API
-//! servers.
+//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and
+//! extension API servers.
 
 use crate::cached_resource::CachedResource;
 use base64::Engine;
@@ -42,27 +42,30 @@ impl std::fmt::Debug for Loopback {
     }
 }
 
-/// Port of a Service.
+/// Port of a Service, as a ServiceReference names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServicePort {
-    /// Namespace of the Service.
+    /// Namespace in which the Service and its EndpointSlices are.
     pub namespace: Str,
-    /// Name of the Service.
+    /// `metadata.name` of the Service.
     pub name: Str,
-    /// Number of the port.
+    /// A `port` in the Service's `spec.ports`, not a target port; 443 by default.
     pub port: u16,
 }
 
 #[derive(Debug)]
-struct ServiceResolver(Arc<ClusterServices>, ServicePort);
+struct ServiceResolver {
+    services: Arc<ClusterServices>,
+    target: ServicePort,
+}
 
 impl Resolver for ServiceResolver {
     fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
-        self.0.address(&self.1).boxed()
+        self.services.address(&self.target).boxed()
     }
 
     fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
-        self.0.addresses(&self.1).boxed()
+        self.services.addresses(&self.target).boxed()
     }
 }
 
@@ -70,10 +73,12 @@ impl ServicePort {
     /// Reads a ServiceReference; `None` if it is null.
     pub fn of(reference: &Value) -> Option<ServicePort> {
         reference.as_map()?;
+
+        let port = reference["port"].as_int().and_then(|port| u16::try_from(port).ok());
         Some(ServicePort {
             namespace: reference.text_at(&["namespace"]).into(),
             name: reference.text_at(&["name"]).into(),
-            port: reference["port"].as_int().and_then(|port| u16::try_from(port).ok()).unwrap_or(443),
+            port: port.unwrap_or(443),
         })
     }
 
@@ -116,8 +121,9 @@ impl ClusterServices {
         })
     }
 
-    /// Makes webhooks at the Service `default/kubernetes` go to the address on which this server listens, with
-    /// `token`. That is how a webhook is called that an extension server serves. Only the first call counts.
+    /// Makes webhooks at the Service `default/kubernetes` go to the address on which this server listens,
+    /// with `token`. That is how a webhook is called that an extension server serves. Only the first call
+    /// counts.
     ///
     /// Upstream: webhook.NewDefaultAuthenticationInfoResolverWrapper
     pub fn set_loopback(&self, mut address: SocketAddr, token: String) {
@@ -125,6 +131,7 @@ impl ClusterServices {
             // The port is open for both IP families, and a host may lack IPv6.
             address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
+
         self.loopback.get_or_init(|| Loopback { address, token });
     }
 
@@ -141,15 +148,18 @@ impl ClusterServices {
     ) -> Result<WebhookClient, String> {
         let parse = |url: String| url.parse::<Uri>().map_err(|error| format!("invalid URL {url:?}: {error}"));
         let path = clean_path(config.text_at(&["service", "path"]));
+
         let mut kubeconfig = match (ServicePort::of(&config["service"]), self.loopback.get()) {
             (Some(service), Some(Loopback { address, token })) if service.is_api_server() => {
-                let kubeconfig = Kubeconfig::for_loopback(parse(format!("https://{address}{path}"))?, token)?;
+                let url = parse(format!("https://{address}{path}"))?;
+                let kubeconfig = Kubeconfig::for_loopback(url, token)?;
                 return WebhookClient::new(kubeconfig).map_err(|error| error.to_string());
             }
             (Some(service), _) => {
                 let url = parse(format!("https://{}:{}{path}", service.host(), service.port))?;
+                let resolver = ServiceResolver { services: Arc::clone(self), target: service };
                 Kubeconfig::for_server(url)
-                    .with_resolver(Arc::new(ServiceResolver(Arc::clone(self), service)))
+                    .with_resolver(Arc::new(resolver))
                     .with_egress(self.egress.to(Network::Cluster))
             }
             (None, _) => {
@@ -164,15 +174,17 @@ impl ClusterServices {
         if !authorities.is_empty() {
             kubeconfig = kubeconfig.with_authorities(authorities);
         }
-        WebhookClient::new(kubeconfig.with_user_of(users)?).map_err(|error| error.to_string())
+
+        let kubeconfig = kubeconfig.with_user_of(users)?;
+        WebhookClient::new(kubeconfig).map_err(|error| error.to_string())
     }
 
-    /// The Service, if it exists.
+    /// Reads the Service from the watch cache; `None` only if storage lacks it, too.
     ///
     /// # Errors
     /// Errors of the watch cache, as text.
-    pub async fn service(&self, at: &ServicePort) -> Result<Option<Arc<Value>>, String> {
-        let read = |freshness| self.services.get(&at.namespace, &at.name, freshness);
+    pub async fn service(&self, target: &ServicePort) -> Result<Option<Arc<Value>>, String> {
+        let read = |freshness| self.services.get(&target.namespace, &target.name, freshness);
         match read(Freshness::Any).await {
             Ok(Some(service)) => Ok(Some(service)),
             // It may have been created a moment ago.
@@ -184,23 +196,29 @@ impl ClusterServices {
     ///
     /// # Errors
     /// Errors of the watch cache, as text.
-    pub async fn slices(&self, at: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
-        let all = self.slices.list(&at.namespace, Freshness::Any).await.map_err(|status| status.message)?;
-        let own = all.iter().filter(|entry| at.owns(entry));
-        own.map(|entry| self.slices.object(entry).map_err(|status| status.message)).collect()
+    pub async fn slices(&self, target: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
+        let in_namespace = self.slices.list(&target.namespace, Freshness::Any).await;
+        let in_namespace = in_namespace.map_err(|status| status.message)?;
+
+        in_namespace
+            .iter()
+            .filter(|entry| target.owns(entry))
+            .map(|entry| self.slices.object(entry).map_err(|status| status.message))
+            .collect()
     }
 
-    /// Returns a future that completes at the next change of the Service or its EndpointSlices; never if they can't be
-    /// watched, so callers also poll.
-    pub async fn next_change(&self, at: &ServicePort) -> impl Future<Output = ()> + Send + use<> {
+    /// Returns a future that completes at the next change of the Service or its EndpointSlices; never if they
+    /// can't be watched, so callers also poll.
+    pub async fn next_change(&self, target: &ServicePort) -> impl Future<Output = ()> + Send + use<> {
         let request = |scope| WatchRequest::new(Start::Live(Freshness::Any)).scope(scope);
-        let in_namespace = WatchScope::namespace(at.namespace.clone());
-        let of_service = request(in_namespace.clone().named(at.name.clone()));
-        let service = at.clone();
+        let in_namespace = WatchScope::namespace(target.namespace.clone());
+        let of_service = request(in_namespace.clone().named(target.name.clone()));
+        let service = target.clone();
         let of_slices = request(in_namespace).filter(move |slice: &Entry| service.owns(slice));
 
         let services = self.services.view().watch(of_service).await;
         let slices = self.slices.view().watch(of_slices).await;
+
         async move {
             let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
                 return std::future::pending().await;
@@ -218,47 +236,60 @@ impl ClusterServices {
     ///
     /// # Errors
     /// kube-apiserver's text.
-    pub async fn address(&self, at: &ServicePort) -> Result<(String, u16), String> {
-        let mut addresses = self.addresses(at).await?;
+    pub async fn address(&self, target: &ServicePort) -> Result<(String, u16), String> {
+        let mut addresses = self.addresses(target).await?;
         let chosen = usize::try_from(Sources.below(addresses.len() as u64)).unwrap_or_default();
         Ok(addresses.swap_remove(chosen))
     }
 
     /// All hosts and ports that a connection may go to: at least one.
-    async fn addresses(&self, at: &ServicePort) -> Result<Vec<(String, u16)>, String> {
-        let service = self.service(at).await?.ok_or_else(|| format!("service {:?} not found", at.name))?;
-        let cluster_ip = service.text_at(&["spec", "clusterIP"]);
+    async fn addresses(&self, target: &ServicePort) -> Result<Vec<(String, u16)>, String> {
+        let Some(service) = self.service(target).await? else {
+            return Err(format!("service {:?} not found", target.name));
+        };
+
         if service.text_at(&["spec", "type"]) == "ExternalName" {
             if self.routes_to_endpoints {
                 return Err(r#"unsupported service type "ExternalName""#.to_owned());
             }
-            return Ok(vec![(service.text_at(&["spec", "externalName"]).to_owned(), at.port)]);
+            let host = service.text_at(&["spec", "externalName"]);
+            return Ok(vec![(host.to_owned(), target.port)]);
         }
+
+        let cluster_ip = service.text_at(&["spec", "clusterIP"]);
         if cluster_ip == "None" && !self.routes_to_endpoints {
             return Err(r#"cannot route to service with ClusterIP "None""#.to_owned());
         }
-
-        let port = at
-            .find_in(&service)
-            .ok_or_else(|| format!("no service port {} found for service {:?}", at.port, at.name))?;
+        let Some(port) = target.find_in(&service) else {
+            return Err(format!("no service port {} found for service {:?}", target.port, target.name));
+        };
         if !self.routes_to_endpoints {
-            return Ok(vec![(cluster_ip.to_owned(), at.port)]);
+            return Ok(vec![(cluster_ip.to_owned(), target.port)]);
         }
 
-        let slices = self.slices(at).await?;
-        let primary_family = service.texts_at(&["spec", "ipFamilies"]).next().unwrap_or_default();
-        let (primary, others): (Vec<_>, Vec<_>) =
-            slices.iter().partition(|slice| slice.text_at(&["addressType"]) == primary_family);
-
-        for slices in [primary, others] {
-            let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"])));
-            let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
-            if !ready.is_empty() {
-                return Ok(ready);
-            }
+        let slices = self.slices(target).await?;
+        let endpoints = preferred_endpoints(&service, &slices, port.text_at(&["name"]));
+        if endpoints.is_empty() {
+            return Err(format!("no endpoints available for service {:?}", target.name));
         }
-        Err(format!("no endpoints available for service {:?}", at.name))
+        Ok(endpoints)
     }
+}
+
+/// Ready endpoints in the primary IP family of a Service; those of the other family if there are none.
+fn preferred_endpoints(service: &Value, slices: &[Arc<Value>], port_name: &str) -> Vec<(String, u16)> {
+    let primary_family = service.texts_at(&["spec", "ipFamilies"]).next().unwrap_or_default();
+    let (primary, others): (Vec<_>, Vec<_>) =
+        slices.iter().partition(|slice| slice.text_at(&["addressType"]) == primary_family);
+
+    for slices in [primary, others] {
+        let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port_name));
+        let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
+        if !ready.is_empty() {
+            return ready;
+        }
+    }
+    Vec::new()
 }
 
 /// Addresses of the ready endpoints of an EndpointSlice, with the number of the port that has this name.
@@ -268,9 +299,13 @@ pub(crate) fn ready_endpoints<'a>(
 ) -> impl Iterator<Item = (&'a str, u16)> + use<'a> {
     let named = slice.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == port_name);
     let port = named.and_then(|port| u16::try_from(port["port"].as_int()?).ok());
-    let ready = slice
+
+    slice
         .items_at(&["endpoints"])
         .iter()
-        .filter(|endpoint| endpoint["conditions"]["ready"].as_bool() != Some(false));
-    ready.filter_map(move |endpoint| endpoint.texts_at(&["addresses"]).next().zip(port))
+        .filter(|endpoint| endpoint["conditions"]["ready"].as_bool() != Some(false))
+        .filter_map(move |endpoint| {
+            let address = endpoint.texts_at(&["addresses"]).next()?;
+            Some((address, port?))
+        })
 }

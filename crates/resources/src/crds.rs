@@ -22,13 +22,13 @@ pub const CRD_PLURAL: &str = "customresourcedefinitions";
 const VERSION: &str = "v1";
 
 /// How long a request waits for a CRD that was created just now.
-const WAIT: Duration = Duration::from_secs(5);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 /// Seconds after which clients should try again while the server starts.
 const RETRY_AFTER: u32 = 5;
 /// Number of the last writes that are remembered.
-const OWN_WRITES: usize = 1000;
+const OWN_WRITES_MAX: usize = 1000;
 
-/// CustomResourceDefinitions.
+/// The CRDs of the cluster, as requests and the CRD controller share them.
 #[derive(Debug)]
 pub struct Crds {
     cached: CachedResource,
@@ -43,7 +43,7 @@ pub struct Crds {
 /// State of a CRD that the served resources include.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncedCrd {
-    /// Revision of the CRD.
+    /// Modification revision of the CRD when it was synced.
     revision: Revision,
     /// What it defines; `None` until it is established.
     definition: Option<Definition>,
@@ -92,12 +92,12 @@ impl Crds {
         &self.synced_revision
     }
 
-    /// CRDs in the watch cache.
+    /// The stored CRDs, which may be newer than the served resources.
     pub fn cached(&self) -> &CachedResource {
         &self.cached
     }
 
-    /// CRD in v1.
+    /// Decodes the CRD of an entry, in v1.
     ///
     /// # Errors
     /// 500 if the stored bytes are not a CRD.
@@ -109,31 +109,37 @@ impl Crds {
     /// names are in use.
     ///
     /// # Errors
-    /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and errors of
-    /// storage.
+    /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and
+    /// errors of storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
         let unavailable = || {
             let text = "the definitions of custom resources are not loaded yet";
             Status::service_unavailable(text).retry_after(RETRY_AFTER)
         };
+
         let mut synced = self.synced.subscribe();
         if synced.borrow().is_none() {
             return Err(unavailable());
         }
+
         let name = Str::from(format!("{plural}.{group}"));
         if name.contains('/') {
             return Ok(false);
         }
-        let (key, deadline) = (self.cached.key("", &name), Instant::now() + WAIT);
+
+        let key = self.cached.key("", &name);
+        let deadline = Instant::now() + SYNC_TIMEOUT;
         loop {
             let found = self.cached.view().get(&key, Freshness::Latest).await.map_err(cache_status)?;
             let Some(entry) = found.entry else { return Ok(false) };
             let crd = self.read(&entry)?;
+
             let state = synced.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
             if state.is_some_and(|state| state.revision >= entry.mod_revision()) {
                 if is_true(&crd, "Established") {
                     return Ok(true);
                 }
+
                 // Otherwise the controller has yet to write the conditions.
                 if has_condition(&crd, "NamesAccepted") && has_current_spec_conditions(&crd) {
                     if is_true(&crd, "NamesAccepted") {
@@ -142,6 +148,7 @@ impl Crds {
                     return Ok(false);
                 }
             }
+
             if timeout_at(deadline, synced.changed()).await.is_err() {
                 return Err(unavailable());
             }
@@ -153,6 +160,7 @@ impl Crds {
         if !resource.is_custom() {
             return None;
         }
+
         // The served resources may have changed since the request began, and the CRD may be deleted. The
         // generation is the revision that first made this resource.
         let name = crd_name(resource);
@@ -168,7 +176,7 @@ impl Crds {
     /// Revision of the synced CRD with this name, if it makes `resource`.
     fn revision_defining(&self, name: &Str, resource: &Resource) -> Option<Revision> {
         let state = *self.synced.borrow().as_ref()?.get(name)?;
-        (state.definition == Some(Definition::of(resource))).then_some(state.revision)
+        if state.definition == Some(Definition::of(resource)) { Some(state.revision) } else { None }
     }
 
     /// Sets the CRDs that the served resources include.
@@ -178,14 +186,16 @@ impl Crds {
 
     /// Notes that this server has written an object of `resource`.
     pub fn wrote(&self, resource: &Resource, revision: Revision) {
-        if resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL {
-            let mut own = self.own_writes.lock();
-            own.push_back(revision);
-            if own.len() > OWN_WRITES {
-                own.pop_front();
-            }
-            self.own_write_noted.notify_one();
+        if resource.group != API_EXTENSIONS_GROUP || resource.names.plural != CRD_PLURAL {
+            return;
         }
+
+        let mut own_writes = self.own_writes.lock();
+        own_writes.push_back(revision);
+        if own_writes.len() > OWN_WRITES_MAX {
+            own_writes.pop_front();
+        }
+        self.own_write_noted.notify_one();
     }
 
     /// Waits until a write of a CRD was noted since the last call. That can be after its watch event. For one
@@ -204,7 +214,7 @@ fn crd_name(resource: &Resource) -> Str {
     Str::from(format!("{}.{}", resource.names.plural, resource.group))
 }
 
-/// CRD of an entry in v1.
+/// Decodes the CRD of an entry, in v1.
 ///
 /// # Errors
 /// 500 if the stored bytes are not a CRD.

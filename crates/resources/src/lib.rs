@@ -1,5 +1,5 @@
-//! What the stages of a request look up: the context of the request, the served resources, CRDs and their conversion,
-//! extension API servers, and the addresses of Services.
+//! What the stages of a request look up: the context of the request, the served resources, CRDs and their
+//! conversion, extension API servers, and the addresses of Services.
 //!
 //! Nothing here decides about a request, or writes to storage.
 

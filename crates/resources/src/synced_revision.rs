@@ -1,4 +1,4 @@
-//! How far a loop that follows a resource of the watch cache has got.
+//! Progress of a controller that watches a resource in the watch cache.
 
 use pintle_config::cache_status;
 use pintle_meta::Status;
@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// Time that the loop gets after the watch cache has reached a revision.
-const WAIT: Duration = Duration::from_secs(5);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Revision up to which the server has acted on all changes of a resource.
 #[derive(Debug, Default)]
@@ -32,7 +32,8 @@ impl SyncedRevision {
         // The loop only runs after a change.
         let needed = revision.min(view.last_event());
         let mut synced = self.0.subscribe();
-        if timeout(WAIT, synced.wait_for(|synced| *synced >= Some(needed))).await.is_err() {
+        let caught_up = synced.wait_for(|synced| *synced >= Some(needed));
+        if timeout(SYNC_TIMEOUT, caught_up).await.is_err() {
             return Err(Status::service_unavailable("the server has not read all CRDs and APIServices yet"));
         }
         Ok(())

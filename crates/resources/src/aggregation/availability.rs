@@ -3,6 +3,7 @@
 //! Upstream: remote.AvailableConditionController.sync
 
 use super::Extension;
+use super::extension::CompletedCheck;
 use crate::cluster_services::{ServicePort, ready_endpoints};
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -22,9 +23,9 @@ const PASSED: &str = "Passed";
 /// Outcome of a check: the reason and message of the condition `Available`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Availability {
-    /// Reason of the condition.
+    /// `Passed`, or what has failed, such as `MissingEndpoints`.
     pub reason: &'static str,
-    /// Message of the condition.
+    /// Details, in the words of kube-apiserver.
     pub message: String,
 }
 
@@ -35,12 +36,16 @@ struct ListFailure {
 }
 
 impl Availability {
+    fn new(reason: &'static str, message: String) -> Availability {
+        Availability { reason, message }
+    }
+
     /// Whether the check has passed.
     pub fn is_available(&self) -> bool {
         self.reason == PASSED
     }
 
-    /// Status of the condition.
+    /// Status of the condition: `Unknown` if the Service or its EndpointSlices could not be read.
     pub fn status(&self) -> &'static str {
         match self.reason {
             PASSED => "True",
@@ -54,53 +59,64 @@ impl Extension {
     /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its resources.
     pub async fn check(&self, max_age: Duration) -> Availability {
         let _alone = self.checking.lock().await;
-        if let Some((recent, _)) =
-            self.state.read().checked.as_ref().filter(|(_, ended)| ended.elapsed() < max_age)
+        if let Some(recent) = &self.state.read().checked
+            && recent.ended.elapsed() < max_age
         {
-            return recent.clone();
+            return recent.availability.clone();
         }
 
-        let (list, (reason, message)) = match self.find_service_problem().await {
-            Err(problem) => (None, problem),
-            Ok(()) => match self.request_list_with_retries().await {
-                Ok(list) => (Some(list), (PASSED, "all checks passed".to_owned())),
-                Err(failure) => (failure.response, ("FailedDiscoveryCheck", failure.message)),
-            },
-        };
+        let (availability, list) = self.probe().await;
         // Before the outcome is known: a client that has seen the condition expects the resources.
         self.refresh_discovery(list.as_ref()).await;
 
-        let outcome = Availability { reason, message };
-        self.state.write().checked = Some((outcome.clone(), Instant::now()));
-        outcome
+        let completed = CompletedCheck { availability: availability.clone(), ended: Instant::now() };
+        self.state.write().checked = Some(completed);
+        availability
     }
 
-    async fn find_service_problem(&self) -> Result<(), (&'static str, String)> {
+    /// Also returns the server's response at the path of its version, if there is one.
+    async fn probe(&self) -> (Availability, Option<Response<Bytes>>) {
+        if let Err(unavailable) = self.check_service().await {
+            return (unavailable, None);
+        }
+
+        match self.request_list_with_retries().await {
+            Ok(list) => (Availability::new(PASSED, "all checks passed".to_owned()), Some(list)),
+            Err(failure) => (Availability::new("FailedDiscoveryCheck", failure.message), failure.response),
+        }
+    }
+
+    /// Checks that the Service exists and, if it has the type ClusterIP, has the port and a ready endpoint.
+    async fn check_service(&self) -> Result<(), Availability> {
         let ServicePort { namespace, name, port } = &self.service;
         let named = format!("service/{name} in {namespace:?}");
-        let unknown = |reason, why| (reason, format!("{named} cannot be checked due to: {why}"));
-        let service =
-            self.services.service(&self.service).await.map_err(|why| unknown("ServiceAccessError", why))?;
-        let service = service.ok_or_else(|| ("ServiceNotFound", format!("{named} is not present")))?;
-        if service.text_at(&["spec", "type"]) == "ClusterIP" {
-            let found = self.service.find_in(&service);
-            let port = found
-                .ok_or_else(|| ("ServicePortError", format!("{named} is not listening on port {port}")))?
-                .text_at(&["name"]);
-            let slices = self
-                .services
-                .slices(&self.service)
-                .await
-                .map_err(|why| unknown("EndpointsAccessError", why))?;
-            if slices.is_empty() {
-                return Err(("EndpointsNotFound", format!("cannot find endpointslices for {named}")));
-            }
-            if slices.iter().all(|slice| ready_endpoints(slice, port).next().is_none()) {
-                return Err((
-                    "MissingEndpoints",
-                    format!("endpointslices for {named} have no addresses with port name {port:?}"),
-                ));
-            }
+        let unknown =
+            |reason, why| Availability::new(reason, format!("{named} cannot be checked due to: {why}"));
+
+        let service = self.services.service(&self.service).await;
+        let Some(service) = service.map_err(|why| unknown("ServiceAccessError", why))? else {
+            return Err(Availability::new("ServiceNotFound", format!("{named} is not present")));
+        };
+        if service.text_at(&["spec", "type"]) != "ClusterIP" {
+            return Ok(());
+        }
+
+        let Some(service_port) = self.service.find_in(&service) else {
+            let message = format!("{named} is not listening on port {port}");
+            return Err(Availability::new("ServicePortError", message));
+        };
+        let port_name = service_port.text_at(&["name"]);
+
+        let slices = self.services.slices(&self.service).await;
+        let slices = slices.map_err(|why| unknown("EndpointsAccessError", why))?;
+        if slices.is_empty() {
+            let message = format!("cannot find endpointslices for {named}");
+            return Err(Availability::new("EndpointsNotFound", message));
+        }
+        if slices.iter().all(|slice| ready_endpoints(slice, port_name).next().is_none()) {
+            let message =
+                format!("endpointslices for {named} have no addresses with port name {port_name:?}");
+            return Err(Availability::new("MissingEndpoints", message));
         }
         Ok(())
     }
@@ -109,8 +125,10 @@ impl Extension {
         if let Ok(list) = self.request_list().await {
             return Ok(list);
         }
+
         self.close_idle_connections();
-        let (list, _others) = select_ok((0..RETRIES).map(|_| self.request_list().boxed())).await?;
+        let retries = (0..RETRIES).map(|_| self.request_list().boxed());
+        let (list, _others) = select_ok(retries).await?;
         Ok(list)
     }
 
@@ -118,8 +136,9 @@ impl Extension {
     async fn request_list(&self) -> Result<Response<Bytes>, ListFailure> {
         let url = self.url(&self.path()).await.map_err(|message| ListFailure { message, response: None })?;
         let accept = HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static("application/json"))]);
-        let (why, response) = match self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await
-        {
+        let fetched = self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await;
+
+        let (why, response) = match fetched {
             Ok(response) if response.status().is_success() => return Ok(response),
             Ok(response) => {
                 (format!("bad status from {url}: {}", response.status().as_u16()), Some(response))

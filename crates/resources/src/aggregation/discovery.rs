@@ -11,6 +11,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Map, Object, Value};
 use pintle_schema::yaml;
 use std::collections::HashMap;
+use std::fmt;
 
 const ACCEPT: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,\
                       application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
@@ -26,6 +27,42 @@ pub(super) struct Discovery {
     pub(super) is_current: bool,
 }
 
+/// Why the resources of an extension server are not known.
+#[derive(Debug)]
+enum DiscoveryError {
+    Unreachable,
+    /// The request for `/apis` has no response, for this reason.
+    Request(String),
+    UnexpectedStatus {
+        path: String,
+        status: StatusCode,
+    },
+    /// The body is not a document of the expected kind.
+    WrongKind {
+        expected: &'static str,
+    },
+    ScopeMismatch {
+        resource: String,
+        subresource: String,
+    },
+}
+
+impl fmt::Display for DiscoveryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DiscoveryError::Unreachable => f.write_str("the server is unreachable"),
+            DiscoveryError::Request(reason) => f.write_str(reason),
+            DiscoveryError::UnexpectedStatus { path, status } => {
+                write!(f, "{path} has the status code {}", status.as_u16())
+            }
+            DiscoveryError::WrongKind { expected } => write!(f, "the response is no {expected}"),
+            DiscoveryError::ScopeMismatch { resource, subresource } => {
+                write!(f, "the scopes of {resource} and its subresource {subresource} do not match")
+            }
+        }
+    }
+}
+
 impl Extension {
     /// Fetches the resources again. `list` is the server's response at the path of its version; `None` if it
     /// is unreachable. That may be an error: `/apis` also counts for a server that is not available.
@@ -33,12 +70,14 @@ impl Extension {
         let known = self.state.read().discovery.clone();
         let fetched = match list {
             Some(list) => self.fetch_discovery(&known, list).await,
-            None => Err("the server is unreachable".to_owned()),
+            None => Err(DiscoveryError::Unreachable),
         };
+
         let discovery = match fetched {
             Ok(discovery) => discovery,
             Err(error) => {
                 if known.is_current {
+                    let error = error.to_string();
                     tracing::info!(api_service = %self.name, error, "discovery failed; marking the version as stale");
                 }
                 Discovery { is_current: false, ..known }
@@ -47,33 +86,40 @@ impl Extension {
         self.state.write().discovery = discovery;
     }
 
-    async fn fetch_discovery(&self, known: &Discovery, list: &Response<Bytes>) -> Result<Discovery, String> {
+    async fn fetch_discovery(
+        &self,
+        known: &Discovery,
+        list: &Response<Bytes>,
+    ) -> Result<Discovery, DiscoveryError> {
         let mut headers = HeaderMap::new();
         headers.insert(header::ACCEPT, HeaderValue::from_static(ACCEPT));
         if let Some(etag) = &known.etag {
             headers.insert(header::IF_NONE_MATCH, etag.clone());
         }
-        let url = self.url("/apis").await?;
-        let response = self.fetch(&aggregator(), http::Method::GET, url, headers, TIMEOUT).await?;
 
-        let (resources, etag) = match response.status() {
+        let url = self.url("/apis").await.map_err(DiscoveryError::Request)?;
+        let response = self.fetch(&aggregator(), http::Method::GET, url, headers, TIMEOUT).await;
+        let response = response.map_err(DiscoveryError::Request)?;
+
+        match response.status() {
             StatusCode::NOT_MODIFIED if known.etag.is_some() => {
-                return Ok(Discovery { is_current: true, ..known.clone() });
+                Ok(Discovery { is_current: true, ..known.clone() })
             }
-            StatusCode::SERVICE_UNAVAILABLE => return Err("/apis has the status code 503".to_owned()),
+            status @ StatusCode::SERVICE_UNAVAILABLE => {
+                Err(DiscoveryError::UnexpectedStatus { path: "/apis".to_owned(), status })
+            }
             StatusCode::OK if is_aggregated(response.headers()) => {
                 let groups = document(response.body(), "APIGroupDiscoveryList")?;
-                (
-                    of_groups(&groups, &self.group, &self.version),
-                    response.headers().get(header::ETAG).cloned(),
-                )
+                let resources = of_groups(&groups, &self.group, &self.version);
+                let etag = response.headers().get(header::ETAG).cloned();
+                Ok(Discovery { resources: Some(resources), etag, is_current: true })
             }
             _ if list.status() == StatusCode::OK => {
-                (of_list(&document(list.body(), "APIResourceList")?)?, None)
+                let list = document(list.body(), "APIResourceList")?;
+                Ok(Discovery { resources: Some(of_list(&list)?), etag: None, is_current: true })
             }
-            _ => return Err(format!("{} has the status code {}", self.path(), list.status().as_u16())),
-        };
-        Ok(Discovery { resources: Some(resources), etag, is_current: true })
+            _ => Err(DiscoveryError::UnexpectedStatus { path: self.path(), status: list.status() }),
+        }
     }
 }
 
@@ -88,6 +134,7 @@ fn is_aggregated(headers: &HeaderMap) -> bool {
         .map(|(name, value)| (name.trim().to_lowercase(), value.trim().trim_matches('"')))
         .collect();
     let parameter = |name: &str| parameters.get(name).copied().unwrap_or_default();
+
     is_json
         && parameter("g") == "apidiscovery.k8s.io"
         && matches!(parameter("v"), "v2" | "v2beta1")
@@ -97,14 +144,15 @@ fn is_aggregated(headers: &HeaderMap) -> bool {
 /// Parses an object that has this kind or none. An empty body is an empty object.
 ///
 /// Upstream: runtime.DecodeInto
-fn document(body: &[u8], kind: &str) -> Result<Value, String> {
+fn document(body: &[u8], kind: &'static str) -> Result<Value, DiscoveryError> {
     if body.trim_ascii().is_empty() {
         return Ok(Value::map());
     }
+
     let document = parse(body).or_else(|_| yaml::parse(body).map(|parsed| parsed.value));
     match document {
         Ok(document @ (Value::Map(_) | Value::Null)) if ["", kind].contains(&document.kind()) => Ok(document),
-        _ => Err(format!("the response is no {kind}")),
+        _ => Err(DiscoveryError::WrongKind { expected: kind }),
     }
 }
 
@@ -119,49 +167,80 @@ fn of_groups(list: &Value, group: &str, version: &str) -> Value {
 /// The resources of an APIResourceList.
 ///
 /// Upstream: endpoints.ConvertGroupVersionIntoToDiscovery
-fn of_list(list: &Value) -> Result<Value, String> {
+fn of_list(list: &Value) -> Result<Value, DiscoveryError> {
     let entries = list.items_at(&["resources"]);
-    let mut resources: Vec<(Map, Vec<Value>)> = Vec::new();
-    let mut places = HashMap::new();
-    for entry in entries.iter().filter(|entry| !entry.text_at(&["name"]).contains('/')) {
-        let mut own = entry.as_map().cloned().unwrap_or_default();
-        own.insert("resource", entry.text_at(&["name"]));
-        own.insert("responseKind", kind(entry));
-        own.insert("scope", scope(entry));
-        own.insert("singularResource", entry.text_at(&["singularName"]));
-        places.insert(entry.text_at(&["name"]), resources.len());
-        resources.push((own, Vec::new()));
+    let mut resources: Vec<ListedResource> = Vec::new();
+    let mut index_by_plural = HashMap::new();
+
+    for entry in entries {
+        let name = entry.text_at(&["name"]);
+        if !name.contains('/') {
+            index_by_plural.insert(name, resources.len());
+            resources.push(ListedResource::new(entry));
+        }
     }
 
     for entry in entries {
         let Some((plural, name)) = entry.text_at(&["name"]).split_once('/') else { continue };
-        // A subresource may exist without its resource.
-        let at = *places.entry(plural).or_insert_with(|| {
-            let mut parent = Map::new();
-            parent.insert("resource", plural);
-            parent.insert("scope", scope(entry));
-            resources.push((parent, Vec::new()));
+
+        let index = *index_by_plural.entry(plural).or_insert_with(|| {
+            resources.push(ListedResource::implied_by_subresource(plural, entry));
             resources.len() - 1
         });
-        let (parent, subresources) = &mut resources[at];
-        if parent.get("scope") != Some(&scope(entry).into()) {
-            return Err(format!("the scopes of {plural} and its subresource {name} do not match"));
+        let parent = &mut resources[index];
+        if parent.fields.get("scope") != Some(&scope(entry).into()) {
+            return Err(DiscoveryError::ScopeMismatch {
+                resource: plural.to_owned(),
+                subresource: name.to_owned(),
+            });
         }
-
-        let response_kind = if entry.kind().is_empty() { Value::Null } else { kind(entry) };
-        let verbs = entry["verbs"].clone();
-        subresources
-            .push([("subresource", name.into()), ("responseKind", response_kind), ("verbs", verbs)].into());
+        parent.add_subresource(name, entry);
     }
 
-    let complete = |(mut own, subresources): (Map, Vec<Value>)| {
-        own.insert("subresources", Value::from_iter(subresources));
-        resource(&own.into())
-    };
-    Ok(resources.into_iter().map(complete).collect())
+    Ok(resources.into_iter().map(ListedResource::finish).collect())
 }
 
-/// Canonical form of an APIResourceDiscovery. It always has a `responseKind`, without which old clients panic.
+/// Resource of an APIResourceList, with the entries of its subresources so far.
+struct ListedResource {
+    fields: Map,
+    subresources: Vec<Value>,
+}
+
+impl ListedResource {
+    fn new(entry: &Value) -> ListedResource {
+        let mut fields = entry.as_map().cloned().unwrap_or_default();
+        fields.insert("resource", entry.text_at(&["name"]));
+        fields.insert("responseKind", kind(entry));
+        fields.insert("scope", scope(entry));
+        fields.insert("singularResource", entry.text_at(&["singularName"]));
+        ListedResource { fields, subresources: Vec::new() }
+    }
+
+    /// A subresource may be listed without its resource.
+    fn implied_by_subresource(plural: &str, entry: &Value) -> ListedResource {
+        let mut fields = Map::new();
+        fields.insert("resource", plural);
+        fields.insert("scope", scope(entry));
+        ListedResource { fields, subresources: Vec::new() }
+    }
+
+    fn add_subresource(&mut self, name: &str, entry: &Value) {
+        let response_kind = if entry.kind().is_empty() { Value::Null } else { kind(entry) };
+        self.subresources.push(Value::from([
+            ("subresource", name.into()),
+            ("responseKind", response_kind),
+            ("verbs", entry["verbs"].clone()),
+        ]));
+    }
+
+    fn finish(mut self) -> Value {
+        self.fields.insert("subresources", Value::from_iter(self.subresources));
+        resource(&self.fields.into())
+    }
+}
+
+/// Canonical form of an APIResourceDiscovery. It always has a `responseKind`, without which old clients
+/// panic.
 fn resource(given: &Value) -> Value {
     let mut resource = Map::new();
     resource.insert("resource", given.text_at(&["resource"]));
@@ -228,6 +307,7 @@ mod tests {
             "singularResource":"","verbs":null,"subresources":[{"subresource":"c",
             "responseKind":{"group":"","version":"","kind":""},"verbs":null}]}]"#,
         );
+
         assert_eq!(of_list(&list).unwrap(), expected);
         assert!(of_list(&json(r#"{"resources":[{"name":"a"},{"name":"a/b","namespaced":true}]}"#)).is_err());
     }

@@ -26,7 +26,7 @@ const FETCH_OPTIONS: FetchOptions =
 /// Characters that are escaped in the name of a header and in a segment of a path.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
-/// Extension API server.
+/// Server to which the requests for one version of an API group are proxied.
 #[derive(Debug)]
 pub struct Extension {
     /// Name of the APIService.
@@ -49,13 +49,18 @@ pub struct Extension {
 /// What the checks have found.
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
-    /// The outcome of the last one, and when it ended.
-    pub(super) checked: Option<(Availability, Instant)>,
+    pub(super) checked: Option<CompletedCheck>,
     pub(super) discovery: Discovery,
     pub(super) openapi: OpenApi,
 }
 
-/// Resource of an extension server.
+#[derive(Clone, Debug)]
+pub(super) struct CompletedCheck {
+    pub(super) availability: Availability,
+    pub(super) ended: Instant,
+}
+
+/// Resource of an extension server: an APIResourceDiscovery in canonical form.
 #[derive(Clone, Debug)]
 pub struct ExtensionResource(pub(super) Value);
 
@@ -68,29 +73,20 @@ impl Extension {
         former: Option<&Extension>,
     ) -> Extension {
         let spec = &object["spec"];
-        let client = || {
-            let bundle =
-                base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
-            let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
-            let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
-            let tls =
-                client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
-            let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere)
-                .with_egress(aggregation.services.egress.to(Network::Cluster));
-            Ok(HttpClient::new(dialer.with_server_name(Some(service.host())), HttpOptions::default()))
+        let state = match former {
+            Some(former) if former.object.uid() == object.uid() => former.state.read().clone(),
+            _ => State::default(),
         };
-        let state = former
-            .filter(|former| former.object.uid() == object.uid())
-            .map(|former| former.state.read().clone());
+
         Extension {
             name: object.name().into(),
             group: spec.text_at(&["group"]).into(),
             version: spec.text_at(&["version"]).into(),
-            client: client(),
+            client: new_client(spec, &service, aggregation),
             service,
             services: Arc::clone(&aggregation.services),
             object: Arc::clone(object),
-            state: RwLock::new(State { checked: None, ..state.unwrap_or_default() }),
+            state: RwLock::new(State { checked: None, ..state }),
             checking: tokio::sync::Mutex::default(),
         }
     }
@@ -107,12 +103,12 @@ impl Extension {
 
     /// Outcome of the last check by this server.
     pub fn availability(&self) -> Option<Availability> {
-        self.state.read().checked.as_ref().map(|(availability, _)| availability.clone())
+        self.state.read().checked.as_ref().map(|check| check.availability.clone())
     }
 
     /// Whether the last check has passed.
     pub fn is_available(&self) -> bool {
-        self.state.read().checked.as_ref().is_some_and(|(availability, _)| availability.is_available())
+        self.state.read().checked.as_ref().is_some_and(|check| check.availability.is_available())
     }
 
     /// Its last good resources, as a list for aggregated discovery; `None` if it has never sent any.
@@ -127,15 +123,24 @@ impl Extension {
 
     /// Like [`discovery`](Self::discovery), for controllers.
     pub fn resources(&self) -> Option<Vec<ExtensionResource>> {
-        Some(self.discovery()?.items_at(&[]).iter().cloned().map(ExtensionResource).collect())
+        let discovery = self.discovery()?;
+        Some(discovery.items_at(&[]).iter().cloned().map(ExtensionResource).collect())
     }
 
-    /// Path of a collection, or of the object with this name. `namespace` is ignored if the resource is cluster-scoped.
+    /// Path of a collection, or of the object with this name. `namespace` is ignored if the resource is
+    /// cluster-scoped.
     pub fn path_of(&self, resource: &ExtensionResource, namespace: &str, name: Option<&str>) -> String {
-        let namespace = resource.is_namespaced().then_some(["namespaces", namespace]);
-        let segments = namespace.into_iter().flatten().chain([resource.plural()]).chain(name);
-        segments
-            .fold(self.path(), |path, segment| format!("{path}/{}", utf8_percent_encode(segment, ESCAPED)))
+        let escape = |segment| utf8_percent_encode(segment, ESCAPED);
+
+        let mut path = self.path();
+        if resource.is_namespaced() {
+            path = format!("{path}/namespaces/{}", escape(namespace));
+        }
+        path = format!("{path}/{}", escape(resource.plural()));
+        if let Some(name) = name {
+            path = format!("{path}/{}", escape(name));
+        }
+        path
     }
 
     /// Sends a request of `user`. Its URL is only a path with a query, and its headers must not name a user.
@@ -145,12 +150,13 @@ impl Extension {
     pub async fn send(&self, user: &User, mut request: Request<Body>) -> Result<Response<Incoming>, String> {
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned();
         *request.uri_mut() = self.url(&target).await?;
-        name_user(user, request.headers_mut())?;
+        identify_user(user, request.headers_mut())?;
+
         self.client()?.send(request).await
     }
 
-    /// URL of a path with a query. Its host is the address of the Service, or that of a random endpoint, which
-    /// is also what `NO_PROXY` is compared with.
+    /// URL of a path with a query. Its host is the address of the Service, or that of a random endpoint,
+    /// which is also what `NO_PROXY` is compared with.
     pub(super) async fn url(&self, target: &str) -> Result<Uri, String> {
         let (host, port) = self.services.address(&self.service).await?;
         let url = format!("https://{}{target}", authority(&host, &port.to_string()));
@@ -182,7 +188,9 @@ impl Extension {
         if let Some(etag) = etag {
             headers.insert(header::IF_NONE_MATCH, etag.clone());
         }
-        self.fetch(user, method, self.url(path).await?, headers, timeout).await
+
+        let url = self.url(path).await?;
+        self.fetch(user, method, url, headers, timeout).await
     }
 
     /// Like [`read`](Self::read), with one of its [URLs](Self::url) and these headers.
@@ -194,20 +202,25 @@ impl Extension {
         mut headers: HeaderMap,
         timeout: Duration,
     ) -> Result<Response<Bytes>, String> {
-        name_user(user, &mut headers)?;
+        identify_user(user, &mut headers)?;
         let mut request = Request::new(Bytes::new());
         *request.method_mut() = method;
         *request.uri_mut() = url;
         *request.headers_mut() = headers;
 
-        let response = tokio::time::timeout(timeout, self.client()?.fetch(request, FETCH_OPTIONS)).await;
-        let (head, body) = response.map_err(|_late| "context deadline exceeded")??.into_parts();
-        Ok(Response::from_parts(head, body.map_err(|error| error.to_string())?))
+        let exchange = self.client()?.fetch(request, FETCH_OPTIONS);
+        let Ok(response) = tokio::time::timeout(timeout, exchange).await else {
+            return Err("context deadline exceeded".to_owned());
+        };
+
+        let (head, body) = response?.into_parts();
+        let body = body.map_err(|error| error.to_string())?;
+        Ok(Response::from_parts(head, body))
     }
 }
 
 impl ExtensionResource {
-    /// Name of the resource.
+    /// Name of the resource in URLs.
     pub fn plural(&self) -> &str {
         self.0.text_at(&["resource"])
     }
@@ -228,26 +241,44 @@ impl ExtensionResource {
     }
 }
 
-/// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything for a ClusterIP
-/// to one endpoint.
+/// Client that verifies the server as the `spec` of its APIService says.
+fn new_client(spec: &Value, service: &ServicePort, aggregation: &Aggregation) -> Result<HttpClient, String> {
+    let bundle = base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
+    let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
+    let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
+    let tls = client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
+
+    let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere)
+        .with_egress(aggregation.services.egress.to(Network::Cluster))
+        .with_server_name(Some(service.host()));
+    Ok(HttpClient::new(dialer, HttpOptions::default()))
+}
+
+/// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything for a
+/// ClusterIP to one endpoint.
 pub(super) fn client_tls(
     config: &AggregationConfig,
     ca: Option<Pem>,
     is_insecure: bool,
 ) -> Result<ClientTls, TlsError> {
-    let (certificate, key) =
-        config.identity.clone().map(|(certificate, key)| (certificate.into(), key.into())).unzip();
+    let mut files = ClientFiles { ca, certificate: None, key: None };
+    if let Some((certificate, key)) = config.identity.clone() {
+        files.certificate = Some(certificate.into());
+        files.key = Some(key.into());
+    }
+
     let trust = if is_insecure { DefaultTrust::SkipVerify } else { DefaultTrust::SystemRoots };
-    ClientTls::load(ClientFiles { ca, certificate, key }, trust, "http/1.1")
+    ClientTls::load(files, trust, "http/1.1")
 }
 
-fn name_user(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
+fn identify_user(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
     add_user_headers(user, headers).map_err(|error| format!("the user can't be sent in headers: {error}"))
 }
 
 /// Upstream: transport.SetAuthProxyHeaders
 fn add_user_headers(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
+
     headers.insert("x-remote-user", value(&user.name)?);
     if !user.uid.is_empty() {
         headers.insert("x-remote-uid", value(&user.uid)?);
@@ -255,6 +286,7 @@ fn add_user_headers(user: &User, headers: &mut HeaderMap) -> Result<(), http::Er
     for group in &user.groups {
         headers.try_append("x-remote-group", value(group)?)?;
     }
+
     for (key, values) in &user.extra {
         let name = HeaderName::try_from(format!("x-remote-extra-{}", utf8_percent_encode(key, ESCAPED)))?;
         for text in values {

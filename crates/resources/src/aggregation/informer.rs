@@ -76,6 +76,7 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
             if let Ok(ended) = timeout(WATCH_TIMEOUT, self.watch()).await {
                 ended?;
             }
+
             self.recovered();
             sleep(RESTART_DELAY).await;
         }
@@ -107,6 +108,7 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
             "{}?allowWatchBookmarks=true&resourceVersion={version}&watch=true",
             client.path("", None)
         );
+
         let response = client.send(Method::GET, &path, None).await?;
         if !response.status().is_success() {
             return client.read(response).await.map(drop);
@@ -120,15 +122,16 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
                 if line.len() > DOCUMENT_MAX {
                     return Err(client.unavailable("a watch event is too large"));
                 }
+
                 if part.ends_with(b"\n") {
-                    self.event(&std::mem::take(&mut line))?;
+                    self.report_event(&std::mem::take(&mut line))?;
                 }
             }
         }
-        self.event(&line)
+        self.report_event(&line)
     }
 
-    fn event(&mut self, line: &[u8]) -> Result<(), Status> {
+    fn report_event(&mut self, line: &[u8]) -> Result<(), Status> {
         if line.trim_ascii().is_empty() {
             return Ok(());
         }
@@ -145,6 +148,7 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
             "ERROR" => return Err(Status::from_document(object)),
             _ => return Err(self.client.unavailable("a watch event has an unknown type")),
         }
+
         self.resource_version = object.resource_version().to_owned();
         self.recovered();
         Ok(())
@@ -158,7 +162,9 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
 
     fn changed(&mut self, object: &Value) {
         let former = self.known.insert(key(object), object.uid().into());
-        if let Some(uid) = former.filter(|uid| *uid != object.uid()) {
+        if let Some(uid) = former
+            && uid != object.uid()
+        {
             self.deleted(key(object), uid);
         }
         (self.handler)(ExtensionEvent::Changed(object));

@@ -91,26 +91,40 @@ impl Aggregation {
         self.known.read().iter().flat_map(|known| known.extensions().cloned()).collect()
     }
 
-    /// Replaces the APIServices. An extension whose object has the same UID and specification keeps its state.
+    /// Replaces the APIServices. An extension whose object has the same UID and specification keeps its
+    /// state.
     pub fn sync(&self, objects: &[Arc<Value>]) {
-        let (before, mut now) = (self.api_services().unwrap_or_default(), ApiServices::default());
+        let previous = self.api_services().unwrap_or_default();
+        let mut current = ApiServices::default();
+
         for object in objects {
-            let (name, spec) = (Str::from(object.name()), &object["spec"]);
-            let number = |key: &str| spec[key].as_int().unwrap_or_default();
-            now.priorities.insert(
-                name.clone(),
-                Priority { group: number("groupPriorityMinimum"), version: number("versionPriority") },
-            );
+            let name = Str::from(object.name());
+            let spec = &object["spec"];
+            current.priorities.insert(name.clone(), Priority::of(spec));
+
+            let Some(service) = ServicePort::of(&spec["service"]) else { continue };
             let can_be_proxied = !matches!(spec.text_at(&["group"]), "" | API_REGISTRATION_GROUP);
-            if let Some(service) = ServicePort::of(&spec["service"]).filter(|_| can_be_proxied) {
-                let extension = match before.extensions.get(&name) {
-                    Some(known) if known.is_of(object) => Arc::clone(known),
-                    former => Arc::new(Extension::new(object, service, self, former.map(|former| &**former))),
-                };
-                now.extensions.insert(name, extension);
+            if !can_be_proxied {
+                continue;
             }
+
+            let extension = match previous.extensions.get(&name) {
+                Some(known) if known.is_of(object) => Arc::clone(known),
+                former => Arc::new(Extension::new(object, service, self, former.map(Arc::as_ref))),
+            };
+            current.extensions.insert(name, extension);
         }
-        *self.known.write() = Some(Arc::new(now));
+
+        *self.known.write() = Some(Arc::new(current));
+    }
+}
+
+impl Priority {
+    fn of(spec: &Value) -> Priority {
+        Priority {
+            group: spec["groupPriorityMinimum"].as_int().unwrap_or_default(),
+            version: spec["versionPriority"].as_int().unwrap_or_default(),
+        }
     }
 }
 
@@ -120,16 +134,19 @@ impl ApiServices {
         if self.extensions.is_empty() {
             return None;
         }
-        self.extensions.get(format!("{version}.{group}").as_str()).filter(|found| found.group == group)
+
+        let name = format!("{version}.{group}");
+        self.extensions.get(name.as_str()).filter(|found| found.group == group)
     }
 
-    /// All extensions.
+    /// All extensions, in the order of the names of their APIServices.
     pub fn extensions(&self) -> impl Iterator<Item = &Arc<Extension>> {
         self.extensions.values()
     }
 
     /// Priorities of a version. One without an APIService belongs to a CRD that is very new.
     pub fn priority(&self, group: &str, version: &str) -> Priority {
-        self.priorities.get(format!("{version}.{group}").as_str()).copied().unwrap_or(CUSTOM_PRIORITY)
+        let name = format!("{version}.{group}");
+        self.priorities.get(name.as_str()).copied().unwrap_or(CUSTOM_PRIORITY)
     }
 }

@@ -32,9 +32,9 @@ const PAGES_MAX: usize = 1000;
 /// proxy in between.
 #[derive(Clone, Debug)]
 pub struct ExtensionClient {
-    /// The server.
+    /// Server that gets the requests.
     pub extension: Arc<Extension>,
-    /// The resource.
+    /// The resource, as it was discovered when the client was made.
     pub resource: ExtensionResource,
     user: User,
 }
@@ -60,8 +60,14 @@ impl ExtensionClient {
         });
 
         let mut seen = HashSet::new();
-        let all = extensions.into_iter().flat_map(|extension| ExtensionClient::all(extension, user));
-        all.filter(|client| seen.insert(client.group_resource())).collect()
+        let mut clients = Vec::new();
+        for client in extensions.into_iter().flat_map(|extension| ExtensionClient::all(extension, user)) {
+            let is_first = seen.insert(client.group_resource());
+            if is_first {
+                clients.push(client);
+            }
+        }
+        clients
     }
 
     /// Clients for the discovered resources of one extension server.
@@ -110,6 +116,7 @@ impl ExtensionClient {
         let kind = self.kind();
         let mut list = ExtensionList::default();
         let mut query = format!("limit={PAGE_SIZE}");
+
         for _ in 0..PAGES_MAX {
             let path = format!("{}?{query}", self.path(namespace, None));
             let page = self.request(Method::GET, &path, None).await?;
@@ -117,6 +124,7 @@ impl ExtensionClient {
             if page.kind() == "Status" {
                 return Err(self.unavailable("a response is not a list"));
             }
+
             for item in page.items_at(&["items"]) {
                 // The items of a typed list have no kind.
                 let mut item = item.clone();
@@ -143,7 +151,9 @@ impl ExtensionClient {
         let exchange = async {
             let response = self.send(Method::DELETE, &path, Some(options)).await?;
             let is_deleted = response.status().is_success();
-            // The body of a success may be anything, or empty. It is read so that the connection can be used again.
+
+            // The body of a success may be anything, or empty. It is read so that the connection can be used
+            // again.
             match self.read(response).await {
                 Err(status) if !is_deleted => Err(status),
                 Ok(_) | Err(_) => Ok(()),
@@ -164,11 +174,16 @@ impl ExtensionClient {
         if namespace.is_empty() && self.resource.is_namespaced() && name.is_none() {
             return format!("{}/{}", self.extension.path(), escape(self.resource.plural()));
         }
+
         self.extension.path_of(&self.resource, namespace, name)
     }
 
     async fn request(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, Status> {
-        self.with_timeout(async { self.read(self.send(method, path, body).await?).await }).await
+        let exchange = async {
+            let response = self.send(method, path, body).await?;
+            self.read(response).await
+        };
+        self.with_timeout(exchange).await
     }
 
     async fn with_timeout<T>(&self, exchange: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
@@ -193,9 +208,11 @@ impl ExtensionClient {
                 if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
             request = request.header(header::CONTENT_TYPE, media_type);
         }
+
         let body = body.map(to_json).unwrap_or_default();
         let request = request.method(method).body(response::whole(body));
         let request = request.map_err(|error| self.unavailable(error))?;
+
         self.extension.send(&self.user, request).await.map_err(|why| self.unavailable(why))
     }
 

@@ -56,7 +56,7 @@ impl Extension {
         let mut v2 = None;
         if v2_outcome == Outcome::Changed {
             let prefix = self.path();
-            v2 = self.make(&known.v2, move |document| Some(own_part(document, &prefix))).await;
+            v2 = self.build(&known.v2, move |document| Some(part_below(document, &prefix))).await;
         }
 
         let mut v3 = None;
@@ -64,10 +64,10 @@ impl Extension {
             && !known.v2.body.is_empty()
             && (v2_outcome == Outcome::Changed || !known.is_converted);
         if v3_outcome == Outcome::Changed {
-            v3 = self.make(&known.v3, |document| Some(Document::v3(&document))).await;
+            v3 = self.build(&known.v3, |document| Some(Document::v3(&document))).await;
             known.is_converted = false;
         } else if needs_conversion {
-            v3 = self.make(&known.v2, |document| Some(Document::v3(&v3_of_v2(&document)?))).await;
+            v3 = self.build(&known.v2, |document| Some(Document::v3(&v3_of_v2(&document)?))).await;
             known.v3 = Fetched::default();
             known.is_converted = true;
         }
@@ -95,24 +95,29 @@ impl Extension {
             },
             Err(error) => error,
         };
+
         tracing::info!(api_service = %self.name, path, error, "OpenAPI document not fetched; keeping the last one");
         Outcome::Unchanged
     }
 
-    /// What `make` makes of a document, on a blocking thread; `None` if it is invalid or too large.
-    async fn make<T: Send + Sync + 'static>(
+    /// Parses a document and passes it to `convert`, on a blocking thread. `None` if it is invalid, or if
+    /// `convert` finds it too large.
+    async fn build<T: Send + Sync + 'static>(
         &self,
         fetched: &Fetched,
-        make: impl FnOnce(Value) -> Option<T> + Send + 'static,
+        convert: impl FnOnce(Value) -> Option<T> + Send + 'static,
     ) -> Option<Arc<T>> {
         let body = fetched.body.clone();
-        let made = tokio::task::spawn_blocking(move || {
-            parse(&body).ok().filter(|document| document.get("paths").is_some()).map(make)
+        let task = tokio::task::spawn_blocking(move || match parse(&body) {
+            Ok(document) if document.get("paths").is_some() => {
+                convert(document).ok_or("it would be too large in version 3")
+            }
+            _ => Err("it is no OpenAPI document in JSON"),
         });
-        let error = match made.await {
-            Ok(Some(Some(made))) => return Some(Arc::new(made)),
-            Ok(Some(None)) => "it would be too large in version 3".to_owned(),
-            Ok(None) => "it is no OpenAPI document in JSON".to_owned(),
+
+        let error = match task.await {
+            Ok(Ok(built)) => return Some(Arc::new(built)),
+            Ok(Err(reason)) => reason.to_owned(),
             Err(error) => error.to_string(),
         };
         tracing::info!(api_service = %self.name, error, "OpenAPI document is invalid; keeping the last one");
@@ -124,7 +129,7 @@ impl Extension {
 /// describe the APIs of others.
 ///
 /// Upstream: aggregator.FilterSpecByPaths
-fn own_part(mut document: Value, prefix: &str) -> Value {
+fn part_below(mut document: Value, prefix: &str) -> Value {
     let used_before = used_definitions(&document);
     if let Some(Value::Map(paths)) = document.entry_at(&["paths"]) {
         paths.retain(|path, _| path.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('/')));
@@ -141,12 +146,14 @@ fn own_part(mut document: Value, prefix: &str) -> Value {
 fn used_definitions(document: &Value) -> HashSet<String> {
     let mut used = HashSet::new();
     let mut unvisited = vec![&document["paths"], &document["parameters"], &document["responses"]];
+
     while let Some(value) = unvisited.pop() {
         if let Some(name) = value.text_at(&["$ref"]).strip_prefix("#/definitions/")
             && used.insert(name.to_owned())
         {
             unvisited.push(&document["definitions"][name]);
         }
+
         match value {
             Value::Map(map) => unvisited.extend(map.values()),
             Value::List(list) => unvisited.extend(list.iter()),
@@ -166,7 +173,8 @@ mod tests {
             "paths": {"/apis/a/v1/": {"get": {"$ref": "#/definitions/own"}}, "/apis/a/v2/": {"$ref": "#/definitions/other"}},
             "definitions": {"own": {"items": {"$ref": "#/definitions/part"}}, "part": {}, "other": {}, "unused": {}}
         }"##;
-        let part = own_part(parse(document).unwrap(), "/apis/a/v1");
+        let part = part_below(parse(document).unwrap(), "/apis/a/v1");
+
         let keys =
             |name: &str| part[name].as_map().unwrap().keys().map(ToString::to_string).collect::<Vec<_>>();
         assert_eq!(keys("paths"), ["/apis/a/v1/"]);

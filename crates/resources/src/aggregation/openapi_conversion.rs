@@ -8,8 +8,8 @@ use std::cell::Cell;
 
 const METHODS: [&str; 7] = ["get", "put", "post", "delete", "options", "head", "patch"];
 
-/// Maximum size of the `content` of all requests and responses, in bytes. Version 3 repeats a schema for each
-/// media type, so a small document could become a huge one.
+/// Maximum size of the `content` of all requests and responses, in bytes. Version 3 repeats a schema for
+/// every media type, so a small document could become a huge one.
 const CONTENT_MAX: usize = 32 * 1024 * 1024;
 
 /// Bytes that are left of [`CONTENT_MAX`]; `None` once it is exceeded.
@@ -19,18 +19,22 @@ type Budget = Cell<Option<usize>>;
 pub(super) fn v3_of_v2(document: &Value) -> Option<Value> {
     let budget = &Budget::new(Some(CONTENT_MAX));
     let produces = &document["produces"];
+
+    let schemas = map_values(&document["definitions"], schema);
+    let security_schemes = map_values(&document["securityDefinitions"], security_scheme);
+    let responses = map_values(&document["responses"], |given| response(given, produces, budget));
+
     let mut components = Map::new();
-    insert(&mut components, "schemas", each(&document["definitions"], schema));
-    insert(&mut components, "securitySchemes", each(&document["securityDefinitions"], security_scheme));
-    let responses = each(&document["responses"], |given| response(given, produces, budget));
-    insert(&mut components, "responses", responses);
+    insert_unless_empty(&mut components, "schemas", schemas);
+    insert_unless_empty(&mut components, "securitySchemes", security_schemes);
+    insert_unless_empty(&mut components, "responses", responses);
 
     let mut converted = Map::new();
     converted.insert("openapi", "3.0.0");
     converted.insert("info", document["info"].clone());
-    converted.insert("paths", each(&document["paths"], |given| path(given, budget)));
+    converted.insert("paths", map_values(&document["paths"], |given| path(given, budget)));
     converted.insert("components", components);
-    insert(&mut converted, "externalDocs", document["externalDocs"].clone());
+    insert_unless_empty(&mut converted, "externalDocs", document["externalDocs"].clone());
 
     if budget.get().is_some() { Some(converted.into()) } else { None }
 }
@@ -42,25 +46,30 @@ fn path(given: &Value, budget: &Budget) -> Value {
             converted.insert(method, operation(given, budget));
         }
     }
-    insert(&mut converted, "parameters", given.items_at(&["parameters"]).iter().map(parameter).collect());
+
+    let parameters = given.items_at(&["parameters"]).iter().map(parameter).collect();
+    insert_unless_empty(&mut converted, "parameters", parameters);
     converted.into()
 }
 
 fn operation(given: &Value, budget: &Budget) -> Value {
     let mut converted =
         copy(given, &["tags", "summary", "description", "externalDocs", "operationId", "deprecated"]);
+
     let is_body =
         |parameter: &&Value| parameter.text_at(&["name"]) == "body" && !parameter["schema"].is_null();
     let (bodies, others): (Vec<&Value>, Vec<&Value>) =
         given.items_at(&["parameters"]).iter().partition(is_body);
 
-    insert(&mut converted, "parameters", others.into_iter().map(parameter).collect());
+    insert_unless_empty(&mut converted, "parameters", others.into_iter().map(parameter).collect());
     if let Some(body) = bodies.last() {
         let mut request = Map::new();
-        insert(&mut request, "content", content(&body["schema"], &given["consumes"], budget));
+        insert_unless_empty(&mut request, "content", content(&body["schema"], &given["consumes"], budget));
         converted.insert("requestBody", request);
     }
-    converted.insert("responses", each(&given["responses"], |own| response(own, &given["produces"], budget)));
+
+    let responses = map_values(&given["responses"], |inner| response(inner, &given["produces"], budget));
+    converted.insert("responses", responses);
     converted.into()
 }
 
@@ -68,20 +77,22 @@ fn response(given: &Value, produces: &Value, budget: &Budget) -> Value {
     if let Some(reference) = reference(given, "#/responses/", "#/components/responses/") {
         return reference;
     }
+
     let mut converted = copy(given, &["description"]);
     if let Some(body) = given.get("schema") {
-        insert(&mut converted, "content", content(body, produces, budget));
+        insert_unless_empty(&mut converted, "content", content(body, produces, budget));
     }
     converted.into()
 }
 
-/// The same schema for each of the media types; nothing if that exceeds the budget.
+/// The same schema for every media type; null if that exceeds the budget.
 fn content(body: &Value, media_types: &Value, budget: &Budget) -> Value {
     let Some(left) = budget.get() else { return Value::Null };
     let media = Value::from([("schema", schema(body))]);
 
     let schemas_size = to_json(&media).len().saturating_mul(media_types.items_at(&[]).len());
-    budget.set(left.checked_sub(schemas_size.saturating_add(to_json(media_types).len())));
+    let size = schemas_size.saturating_add(to_json(media_types).len());
+    budget.set(left.checked_sub(size));
     if budget.get().is_none() {
         return Value::Null;
     }
@@ -94,29 +105,33 @@ fn parameter(given: &Value) -> Value {
     if let Some(reference) = reference(given, "#/parameters/", "#/components/parameters/") {
         return reference;
     }
+
     let mut converted = copy(given, &["name", "in", "description", "required", "allowEmptyValue"]);
-    let own = match given.get("schema") {
-        Some(own) => schema(own),
+    let inner = match given.get("schema") {
+        Some(inner) => schema(inner),
         None => {
             let mut simple = copy(given, &["type", "format", "uniqueItems"]);
             simple.retain(|key, _| !is_extension(key));
             simple.into()
         }
     };
-    converted.insert("schema", own);
+    converted.insert("schema", inner);
     converted.into()
 }
 
 fn schema(given: &Value) -> Value {
     let Some(fields) = given.as_map() else {
         // `items` may be a list, and `additionalProperties` a boolean.
-        return given.as_list().map_or_else(|| given.clone(), |items| items.iter().map(schema).collect());
+        return match given.as_list() {
+            Some(items) => items.iter().map(schema).collect(),
+            None => given.clone(),
+        };
     };
 
     let mut converted = fields.clone();
     for (key, value) in converted.iter_mut() {
         match key.as_str() {
-            "properties" => *value = each(value, schema),
+            "properties" => *value = map_values(value, schema),
             "items" | "additionalProperties" | "additionalItems" | "allOf" | "anyOf" | "oneOf" | "not" => {
                 *value = schema(value);
             }
@@ -131,6 +146,7 @@ fn schema(given: &Value) -> Value {
     if converted.is_empty() {
         return reference;
     }
+
     // Version 3 ignores the siblings of a reference.
     converted.insert("allOf", Value::from_iter([reference]));
     converted.into()
@@ -164,7 +180,7 @@ fn is_extension(key: &str) -> bool {
 }
 
 /// An object with all values of `given` converted.
-fn each(given: &Value, convert: impl Fn(&Value) -> Value) -> Value {
+fn map_values(given: &Value, convert: impl Fn(&Value) -> Value) -> Value {
     let mut entries = given.as_map().cloned().unwrap_or_default();
     for (_, value) in entries.iter_mut() {
         *value = convert(value);
@@ -172,8 +188,7 @@ fn each(given: &Value, convert: impl Fn(&Value) -> Value) -> Value {
     entries.into()
 }
 
-/// Inserts a value unless it is empty.
-fn insert(object: &mut Map, key: &str, value: Value) {
+fn insert_unless_empty(object: &mut Map, key: &str, value: Value) {
     if !value.is_empty() {
         object.insert(key, value);
     }

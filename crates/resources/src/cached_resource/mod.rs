@@ -1,5 +1,5 @@
-//! Objects of a built-in resource in the watch cache, decoded. Authentication, authorization and admission look up objects
-//! here.
+//! Objects of a built-in resource in the watch cache, decoded. Authentication, authorization and admission
+//! look up objects here.
 
 mod entry_memo;
 mod object_in_use;
@@ -40,9 +40,11 @@ pub struct CachedResource {
 impl CachedResource {
     /// The resource with this group and plural, which must be built in and stored.
     pub fn new(cache: &WatchCache, group: &str, plural: &str) -> CachedResource {
-        let is_it = |resource: &&Arc<Resource>| resource.group == group && resource.names.plural == plural;
-        let resource = catalog().resources().iter().find(is_it).expect("the resource is built in");
+        let is_wanted =
+            |resource: &&Arc<Resource>| resource.group == group && resource.names.plural == plural;
+        let resource = catalog().resources().iter().find(is_wanted).expect("the resource is built in");
         let storage = resource.storage.as_ref().expect("the resource is stored");
+
         CachedResource {
             view: cache.resource(&storage.prefix),
             resource: Arc::clone(resource),
@@ -50,7 +52,7 @@ impl CachedResource {
         }
     }
 
-    /// The resource.
+    /// The catalog's description of the resource, whatever the flags of this server turn on.
     pub fn resource(&self) -> &Resource {
         &self.resource
     }
@@ -84,6 +86,7 @@ impl CachedResource {
         if name.is_empty() || name.contains('/') || namespace.contains('/') {
             return Ok(None);
         }
+
         let found = self.view.get(&self.key(namespace, name), freshness).await.map_err(cache_status)?;
         found.entry.map(|entry| self.object(&entry)).transpose()
     }
@@ -109,6 +112,7 @@ impl CachedResource {
         if let Some(object) = entry.id().and_then(|id| self.decoded.get(id)) {
             return Ok(object);
         }
+
         let object = Arc::new(self.decode(entry)?);
         if let Some(id) = entry.id() {
             self.decoded.keep(id, entry.size(), Arc::clone(&object));
@@ -127,6 +131,6 @@ impl CachedResource {
     }
 
     fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {
-        (self.resource.scope == Scope::Namespaced).then_some(namespace)
+        if self.resource.scope == Scope::Namespaced { Some(namespace) } else { None }
     }
 }

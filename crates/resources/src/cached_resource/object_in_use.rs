@@ -22,7 +22,7 @@ impl ObjectInUse {
 
 impl PartialEq for ObjectInUse {
     fn eq(&self, other: &ObjectInUse) -> bool {
-        (&self.key, self.created) == (&other.key, other.created)
+        self.key == other.key && self.created == other.created
     }
 }
 
@@ -32,7 +32,8 @@ impl CachedResource {
     /// The object with this name, if the watch cache has it.
     pub fn in_use(&self, namespace: &str, name: &str) -> Option<ObjectInUse> {
         let key = self.key(namespace, name);
-        created(&self.view, &key).map(|created| ObjectInUse { view: self.view.clone(), key, created })
+        let created = created(&self.view, &key)?;
+        Some(ObjectInUse { view: self.view.clone(), key, created })
     }
 }
 

@@ -12,7 +12,7 @@ pub struct AuditAnnotations {
 }
 
 impl AuditAnnotations {
-    /// Collects annotations.
+    /// Annotations of a request that may be audited. The default ignores all.
     pub fn enabled() -> AuditAnnotations {
         AuditAnnotations { is_enabled: AtomicBool::new(true), entries: Mutex::default() }
     }
@@ -22,11 +22,13 @@ impl AuditAnnotations {
         self.is_enabled.store(false, Ordering::Relaxed);
     }
 
-    /// Adds an annotation. The first value of a key is kept. `value` is only called if the request is audited.
+    /// Adds an annotation. The first value of a key is kept. `value` is only called if the request is
+    /// audited.
     pub fn add<V: Into<String>>(&self, key: &str, value: impl FnOnce() -> V) {
         if !self.is_enabled.load(Ordering::Relaxed) {
             return;
         }
+
         let mut entries = self.entries.lock();
         match entries.binary_search_by(|(present, _)| present.as_str().cmp(key)) {
             Ok(_) => tracing::debug!(key, "audit annotation exists already; keeping its first value"),
@@ -55,8 +57,10 @@ mod tests {
         annotations.add("b", || "1");
         annotations.add("b", || "2");
         annotations.add("a", || "3");
+
         let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
         assert_eq!(annotations.all(), [pair("a", "3"), pair("b", "1")]);
+
         annotations.disable();
         annotations.add("c", || -> &str { unreachable!("the request is not audited") });
         assert_eq!(annotations.all().len(), 2);

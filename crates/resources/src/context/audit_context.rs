@@ -1,4 +1,5 @@
-//! What the stages of a request know and its audit events contain: the object in its body, and the impersonated user.
+//! What the stages of a request know and its audit events contain: the object in its body, and the
+//! impersonated user.
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -7,7 +8,8 @@ use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Str, Value};
 use pintle_schema::yaml;
 
-/// Audited request. Its stages record here what they know. They may do so at any time, even while an event is encoded.
+/// Audited request. Its stages record here what they know. They may do so at any time, even while an event is
+/// encoded.
 ///
 /// Upstream: audit.AuditContext
 #[derive(Debug)]
@@ -20,11 +22,11 @@ pub struct AuditContext {
 /// Data that the stages recorded.
 #[derive(Debug, Default)]
 pub struct AuditContent {
-    /// Object in the body of the request.
+    /// Identifies the object in the body of the request.
     pub object: ObjectIdentity,
     /// That object or a patch, as JSON; only if the audit level includes it.
     pub request_object: Option<Bytes>,
-    /// Impersonated user.
+    /// `None` if the request acts as its authenticated user.
     pub impersonated: Option<Impersonated>,
 }
 
@@ -44,21 +46,22 @@ pub struct ObjectIdentity {
 /// User as whom a request acts.
 #[derive(Debug)]
 pub struct Impersonated {
-    /// The user.
+    /// Name, groups and extras from the impersonation headers.
     pub user: User,
-    /// Verb that allowed constrained impersonation, such as `impersonate:user-info`; "" for other impersonation.
+    /// Verb that allowed constrained impersonation, such as `impersonate:user-info`; "" for other
+    /// impersonation.
     pub constraint: String,
 }
 
 impl AuditContext {
-    /// Whether the level is Request or higher, so that events may contain parts of objects.
-    pub fn records_objects(&self) -> bool {
-        self.records_objects
-    }
-
     /// Context of a request. `records_objects`: the audit level includes objects.
     pub fn new(records_objects: bool, omits_managed_fields: bool) -> AuditContext {
         AuditContext { records_objects, omits_managed_fields, content: Mutex::default() }
+    }
+
+    /// Whether the level is Request or higher, so that events may contain parts of objects.
+    pub fn records_objects(&self) -> bool {
+        self.records_objects
     }
 
     /// Records the object of a create or update, as it was decoded: with defaults, before admission.
@@ -72,6 +75,7 @@ impl AuditContext {
             resource_version: object.resource_version().into(),
         };
         self.content.lock().object = identity;
+
         self.record_document(object);
     }
 
@@ -80,6 +84,7 @@ impl AuditContext {
         if !self.records_objects {
             return;
         }
+
         let json = if self.omits_managed_fields {
             let mut document = document.clone();
             remove_managed_fields(&mut document);
@@ -97,12 +102,19 @@ impl AuditContext {
         if !self.records_objects {
             return;
         }
-        let parsed = parse(patch).ok().or_else(|| yaml::parse(patch).ok().map(|parsed| parsed.value));
-        let document = parsed.unwrap_or_else(|| String::from_utf8_lossy(patch).into_owned().into());
+
+        let document = if let Ok(json) = parse(patch) {
+            json
+        } else if let Ok(yaml) = yaml::parse(patch) {
+            yaml.value
+        } else {
+            Value::from(String::from_utf8_lossy(patch).into_owned())
+        };
         self.content.lock().request_object = Some(to_json(&document).into());
     }
 
-    /// Records the user as whom the request acts. `constraint` is the verb that allowed constrained impersonation, or "".
+    /// Records the user as whom the request acts. `constraint` is the verb that allowed constrained
+    /// impersonation, or "".
     ///
     /// Upstream: audit.LogImpersonatedUser
     pub fn record_impersonation(&self, user: &User, constraint: &str) {
@@ -110,7 +122,7 @@ impl AuditContext {
         self.content.lock().impersonated = Some(impersonated);
     }
 
-    /// Recorded data.
+    /// Locks the recorded data. Stages that record wait until the guard is dropped.
     pub fn content(&self) -> MutexGuard<'_, AuditContent> {
         self.content.lock()
     }
@@ -121,14 +133,21 @@ impl AuditContext {
 /// Upstream: audit.copyWithoutManagedFields
 pub fn remove_managed_fields(document: &mut Value) {
     const KEY: &str = "managedFields";
+
     document.remove_meta(KEY);
     let Some(map) = document.as_map_mut() else { return };
+
     if let Some(items) = map.get_mut("items").and_then(Value::as_list_mut) {
-        items.make_mut().iter_mut().for_each(|item| drop(item.remove_meta(KEY)));
+        for item in items.make_mut() {
+            item.remove_meta(KEY);
+        }
     }
+
     if let Some(rows) = map.get_mut("rows").and_then(Value::as_list_mut) {
         let objects = rows.make_mut().iter_mut().filter_map(|row| row.as_map_mut()?.get_mut("object"));
-        objects.for_each(|object| drop(object.remove_meta(KEY)));
+        for object in objects {
+            object.remove_meta(KEY);
+        }
     }
 }
 
@@ -153,6 +172,7 @@ mod tests {
             context.record_patch(patch.as_bytes());
             assert_eq!(recorded(&context), json);
         }
+
         let metadata = AuditContext::new(false, false);
         metadata.record_patch(b"{}");
         assert_eq!(recorded(&metadata), "");
@@ -180,6 +200,7 @@ mod tests {
         let context = AuditContext::new(false, false);
         let object = br#"{"metadata":{"name":"a","namespace":"b","uid":"c","resourceVersion":"7"}}"#;
         context.record_object(&parse(object).unwrap());
+
         let content = context.content();
         let identity = &content.object;
         assert_eq!((&*identity.name, &*identity.namespace, &*identity.uid), ("a", "b", "c"));

@@ -1,5 +1,5 @@
-//! Context that the stages of a request share: request info, query, client connection, the warnings of its response,
-//! what they add to its audit events and metrics, and their times and spans.
+//! Context that the stages of a request share: request info, query, client connection, the warnings of its
+//! response, what they add to its audit events and metrics, and their times and spans.
 
 mod audit_annotations;
 mod audit_context;

@@ -11,6 +11,7 @@ pub fn check_object_name(name: &str) -> Result<(), Status> {
     if problems.is_empty() {
         return Ok(());
     }
+
     let name = pintle_meta::field::go_quote(name);
     Err(Status::bad_request(format!("Name parameter invalid: {name}: {}", problems.join(";"))))
 }

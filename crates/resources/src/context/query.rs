@@ -10,9 +10,10 @@ pub struct Query(Arc<[(String, String)]>);
 impl Query {
     /// Parses a query string. Drops parameters with a semicolon or an invalid escape, as Go does.
     pub fn parse(text: &str) -> Query {
-        let readable = |pair: &&str| !pair.is_empty() && !pair.contains(';') && escapes_are_valid(pair);
-        let pairs = text.split('&').filter(readable);
-        Query(pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()).into_owned()).collect())
+        let is_valid = |pair: &&str| !pair.is_empty() && !pair.contains(';') && escapes_are_valid(pair);
+        let pairs = text.split('&').filter(is_valid);
+        let decoded = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()).into_owned());
+        Query(decoded.collect())
     }
 
     /// Query of a request: the one in its extensions if it is decoded already.
@@ -39,7 +40,8 @@ impl Query {
     /// Boolean parameter `key`; `None` if it is absent.
     pub fn flag_if_given(&self, key: &str) -> Option<bool> {
         let value = self.first(key)?;
-        Some(!(value == "0" || value.eq_ignore_ascii_case("false")))
+        let is_false = value == "0" || value.eq_ignore_ascii_case("false");
+        Some(!is_false)
     }
 
     /// Integer parameter `key`; `None` if it is absent.
@@ -48,23 +50,23 @@ impl Query {
     /// The message of Go's `strconv.ParseInt`.
     pub fn integer(&self, key: &str) -> Result<Option<i64>, String> {
         let Some(text) = self.first(key) else { return Ok(None) };
+        if let Ok(number) = text.parse() {
+            return Ok(Some(number));
+        }
+
         let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
-        let problem = match text.parse() {
-            Ok(number) => return Ok(Some(number)),
-            Err(_) if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => {
-                "invalid syntax"
-            }
-            Err(_) => "value out of range",
-        };
+        let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+        let problem = if is_number { "value out of range" } else { "invalid syntax" };
         Err(format!("strconv.ParseInt: parsing {}: {problem}", pintle_meta::field::go_quote(text)))
     }
 }
 
 /// Whether two hexadecimal digits follow every percent sign.
 fn escapes_are_valid(text: &str) -> bool {
-    let is_escape =
-        |rest: &str| rest.as_bytes().iter().take(2).filter(|byte| byte.is_ascii_hexdigit()).count() == 2;
-    text.split('%').skip(1).all(is_escape)
+    text.split('%').skip(1).all(|after_percent| match after_percent.as_bytes() {
+        [high, low, ..] => high.is_ascii_hexdigit() && low.is_ascii_hexdigit(),
+        _ => false,
+    })
 }
 
 #[cfg(test)]
@@ -76,10 +78,12 @@ mod tests {
         let query = Query::parse(
             "x%=1&y=%4&z=%zz&a=1&a=2&flag&off=False&zero=0&s=x%3Dy+z&bad;=1&n=-5&big=99999999999999999999&e=",
         );
+
         assert_eq!(query.all("a").collect::<Vec<_>>(), ["1", "2"]);
         assert!(query.flag("flag") && !query.flag("off") && !query.flag("zero") && !query.flag("absent"));
         assert_eq!(query.first("s"), Some("x=y z"));
         assert_eq!(["x%", "x", "y", "z"].map(|key| query.first(key)), [None; 4]);
+
         assert_eq!(query.integer("n"), Ok(Some(-5)));
         assert_eq!(query.integer("e"), Err("strconv.ParseInt: parsing \"\": invalid syntax".to_owned()));
         let range = "strconv.ParseInt: parsing \"99999999999999999999\": value out of range";

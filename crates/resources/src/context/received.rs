@@ -15,11 +15,11 @@ pub struct Received {
     pub audit_id: String,
     /// Verb, resource and name.
     pub info: RequestInfo,
-    /// Decoded query.
+    /// Parameters of the URL, decoded once for all stages.
     pub query: Query,
     /// Method, URI and headers.
     pub head: Arc<http::request::Parts>,
-    /// Unread body.
+    /// Read only by the handler, after authorization.
     pub body: Incoming,
     /// Connection on which it arrived.
     pub client: ClientConnection,

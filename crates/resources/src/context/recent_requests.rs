@@ -1,4 +1,5 @@
-//! The last requests with the times of their stages, for the page `/ui`. Nothing is recorded while nobody looks at it.
+//! The last requests with the times of their stages, for the page `/ui`. Nothing is recorded while nobody
+//! looks at it.
 
 use super::Stages;
 use parking_lot::Mutex;
@@ -13,8 +14,9 @@ use tokio::time::Instant;
 pub const UI_PATH: &str = "/ui";
 /// Path of the traces. The verb `get` on it is the right to read them.
 pub const TRACE_PATH: &str = "/debug/trace";
-const KEPT: usize = 100;
-/// Time after the last read for which requests are recorded. Browsers run the timers of hidden tabs once a minute.
+const REQUESTS_MAX: usize = 100;
+/// Time after the last read for which requests are recorded. Browsers run the timers of hidden tabs once a
+/// minute.
 const RECORDED_FOR: Duration = Duration::from_secs(120);
 
 /// Whether the page itself sends requests to this path. They are not recorded.
@@ -22,22 +24,31 @@ pub fn is_polled_by_page(path: &str) -> bool {
     [UI_PATH, TRACE_PATH, "/debug/top"].iter().any(|polled| path.starts_with(polled))
 }
 
-/// The last requests.
+/// The last requests that were not long-running, as documents for the page.
 #[derive(Debug, Default)]
 pub struct RecentRequests {
     /// Lets requests skip the lock.
     is_recording: AtomicBool,
-    /// The time of the last read, and the requests, the newest first.
-    state: Mutex<Option<(Instant, VecDeque<Value>)>>,
+    /// `None` while nobody looks.
+    recording: Mutex<Option<Recording>>,
+}
+
+#[derive(Debug)]
+struct Recording {
+    last_read: Instant,
+    /// The newest first.
+    requests: VecDeque<Value>,
 }
 
 impl RecentRequests {
     /// Returns the requests, and records the next ones.
     pub fn read(&self) -> Value {
-        let mut state = self.state.lock();
-        let (_, requests) = state.take().unzip();
+        let mut recording = self.recording.lock();
+        let requests = recording.take().map(|recording| recording.requests).unwrap_or_default();
+        let renewed = recording.insert(Recording { last_read: Instant::now(), requests });
         self.is_recording.store(true, Ordering::Relaxed);
-        state.insert((Instant::now(), requests.unwrap_or_default())).1.iter().cloned().collect()
+
+        renewed.requests.iter().cloned().collect()
     }
 
     /// Queries and the paths behind a proxy are left out: they may have secrets.
@@ -52,6 +63,7 @@ impl RecentRequests {
         if !self.is_recording.load(Ordering::Relaxed) || is_polled_by_page(head.uri.path()) {
             return;
         }
+
         let micros = |time: Duration| Value::from(i64::try_from(time.as_micros()).unwrap_or(i64::MAX));
         let stage = |(name, runs, time): (&str, u32, Duration)| {
             Value::from([("name", name.into()), ("runs", i64::from(runs).into()), ("micros", micros(time))])
@@ -65,12 +77,14 @@ impl RecentRequests {
             ("micros", micros(took)),
             ("stages", stages.times().into_iter().map(stage).collect()),
         ]);
-        let mut state = self.state.lock();
-        state.take_if(|(read, _)| read.elapsed() > RECORDED_FOR);
-        self.is_recording.store(state.is_some(), Ordering::Relaxed);
-        if let Some((_, requests)) = &mut *state {
-            requests.push_front(request);
-            requests.truncate(KEPT);
+
+        let mut recording = self.recording.lock();
+        recording.take_if(|recording| recording.last_read.elapsed() > RECORDED_FOR);
+        self.is_recording.store(recording.is_some(), Ordering::Relaxed);
+
+        if let Some(recording) = recording.as_mut() {
+            recording.requests.push_front(request);
+            recording.requests.truncate(REQUESTS_MAX);
         }
     }
 }

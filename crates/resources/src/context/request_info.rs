@@ -22,7 +22,7 @@ pub struct RequestInfo {
     pub group: Str,
     /// Version within the group.
     pub version: Str,
-    /// Namespace, or "".
+    /// "" for cluster-scoped resources and for all namespaces. For a Namespace object, its own name.
     pub namespace: Str,
     /// URL plural.
     pub resource: Str,
@@ -32,8 +32,8 @@ pub struct RequestInfo {
     pub name: Str,
     /// Path segments, from the resource on.
     pub parts: Vec<Str>,
-    /// Raw field selector of a list, watch or deletecollection, or "". Empty below `/watch/`, whose paths may name one
-    /// object.
+    /// Raw field selector of a list, watch or deletecollection, or "". Empty below `/watch/`, whose paths may
+    /// name one object.
     pub field_selector: Str,
     /// Raw label selector, as `field_selector`.
     pub label_selector: Str,
@@ -46,25 +46,29 @@ impl RequestInfo {
     /// kube-apiserver's message, without the URL, if nothing follows a `watch` or `proxy` prefix.
     pub fn of(method: &Method, raw_path: &str, query: &Query) -> Result<RequestInfo, &'static str> {
         let path = percent_encoding::percent_decode_str(raw_path).decode_utf8_lossy().into_owned();
-        let plain =
-            RequestInfo { verb: Str::from(method.as_str().to_lowercase()), path, ..RequestInfo::default() };
-        let trimmed = plain.path.trim_matches('/').to_owned();
-        let all: Vec<&str> = if trimmed.is_empty() { Vec::new() } else { trimmed.split('/').collect() };
-        let (prefix, group, rest) = match all.as_slice() {
-            ["api", rest @ ..] if rest.len() >= 2 => ("api", "", rest),
-            ["apis", group, rest @ ..] if rest.len() >= 2 => ("apis", *group, rest),
-            _ => return Ok(plain),
+        let verb = Str::from(method.as_str().to_lowercase());
+        let non_resource = RequestInfo { verb, path, ..RequestInfo::default() };
+
+        let trimmed = non_resource.path.trim_matches('/').to_owned();
+        let segments: Vec<&str> = if trimmed.is_empty() { Vec::new() } else { trimmed.split('/').collect() };
+        let (prefix, group, version, parts) = match segments.as_slice() {
+            ["api", version, parts @ ..] if !parts.is_empty() => ("api", "", *version, parts),
+            ["apis", group, version, parts @ ..] if !parts.is_empty() => ("apis", *group, *version, parts),
+            _ => return Ok(non_resource),
         };
+
         let mut info = RequestInfo {
             is_resource: true,
             prefix: prefix.into(),
             group: group.into(),
-            version: rest[0].into(),
-            ..plain
+            version: version.into(),
+            ..non_resource
         };
-        info.read_resource(method, &rest[1..])?;
+        info.read_resource(method, parts)?;
         info.refine_verb(query);
-        info.read_selectors(query, rest[1]);
+        if !is_verb_segment(parts[0]) {
+            info.read_selectors(query);
+        }
         Ok(info)
     }
 
@@ -91,14 +95,15 @@ impl RequestInfo {
     /// Path without the part that a proxied server interprets, which may contain secrets.
     pub fn path_for_logs(&self) -> &str {
         let is_proxied = self.verb == "proxy" || self.subresource == "proxy";
-        let end = if is_proxied { self.path.find("/proxy") } else { None };
-        end.map_or(self.path.as_str(), |end| &self.path[..end + "/proxy".len()])
+        if is_proxied && let Some(start) = self.path.find("/proxy") {
+            return &self.path[..start + "/proxy".len()];
+        }
+        &self.path
     }
 
-    fn read_resource(&mut self, method: &Method, parts: &[&str]) -> Result<(), &'static str> {
-        let mut parts = parts;
-        let special = matches!(parts[0], "proxy" | "watch");
-        if special {
+    /// Reads the segments after the version, of which there is at least one.
+    fn read_resource(&mut self, method: &Method, mut parts: &[&str]) -> Result<(), &'static str> {
+        if is_verb_segment(parts[0]) {
             if parts.len() < 2 {
                 return Err("unable to determine kind and namespace from url");
             }
@@ -107,12 +112,14 @@ impl RequestInfo {
         } else {
             self.verb = method_verb(method).into();
         }
+
         if parts[0] == "namespaces" && parts.len() > 1 {
             self.namespace = parts[1].into();
             if parts.len() > 2 && !matches!(parts[2], "status" | "finalize") {
                 parts = &parts[2..];
             }
         }
+
         self.parts = parts.iter().map(|part| Str::from(*part)).collect();
         self.resource = self.parts.first().cloned().unwrap_or_default();
         self.name = self.parts.get(1).cloned().unwrap_or_default();
@@ -127,6 +134,7 @@ impl RequestInfo {
         if !self.name.is_empty() {
             return;
         }
+
         match self.verb.as_str() {
             "get" => {
                 self.verb = if query.flag("watch") { "watch".into() } else { "list".into() };
@@ -137,14 +145,18 @@ impl RequestInfo {
         }
     }
 
-    fn read_selectors(&mut self, query: &Query, first_part: &str) {
-        let is_verb_in_path = matches!(first_part, "proxy" | "watch");
-        if !is_verb_in_path && matches!(self.verb.as_str(), "list" | "watch" | "deletecollection") {
+    fn read_selectors(&mut self, query: &Query) {
+        if matches!(self.verb.as_str(), "list" | "watch" | "deletecollection") {
             let selector = |key| query.first(key).map(Str::from).unwrap_or_default();
-            (self.field_selector, self.label_selector) =
-                (selector("fieldSelector"), selector("labelSelector"));
+            self.field_selector = selector("fieldSelector");
+            self.label_selector = selector("labelSelector");
         }
     }
+}
+
+/// Whether the segment after the version is a verb, as in the deprecated `/api/v1/watch/pods`.
+fn is_verb_segment(segment: &str) -> bool {
+    matches!(segment, "proxy" | "watch")
 }
 
 /// Whether a URL path of a policy, which may end in `*` for all paths with this prefix, matches a path.
@@ -173,8 +185,8 @@ fn selected_name(query: &Query) -> Option<Str> {
     query.integer("timeoutSeconds").ok()?;
     LabelSelector::parse(query.first("labelSelector").unwrap_or_default()).ok()?;
 
-    let usable = !name.is_empty() && pintle_meta::names::path_segment_name(name).is_empty();
-    usable.then(|| Str::from(name))
+    let is_usable = !name.is_empty() && pintle_meta::names::path_segment_name(name).is_empty();
+    if is_usable { Some(Str::from(name)) } else { None }
 }
 
 #[cfg(test)]
@@ -225,10 +237,12 @@ mod tests {
                 (&*got.verb, &*got.group, &*got.namespace, &*got.resource, &*got.name, &*got.subresource);
             assert!(got.is_resource && seen == want, "{path}?{query}: {seen:?}");
         }
+
         let selected = info(Method::GET, "/api/v1/pods", "fieldSelector=a%3Db&labelSelector=c");
         assert_eq!((&*selected.field_selector, &*selected.label_selector), ("a=b", "c"));
         assert_eq!(info(Method::GET, "/api/v1/watch/pods", "labelSelector=c").label_selector, "");
         assert_eq!(info(Method::GET, "/api/v1/pods/p", "labelSelector=c").label_selector, "");
+
         for path in ["/", "/api", "/api/v1", "/apis/apps/v1", "/healthz", "/openapi/v3/apis/apps/v1"] {
             assert!(!info(Method::GET, path, "").is_resource, "{path}");
         }

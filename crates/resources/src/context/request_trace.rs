@@ -19,7 +19,7 @@ const MONITORING: &str = "system:monitoring";
 /// Trace of one request.
 #[derive(Debug)]
 pub struct RequestTrace {
-    /// Times of the stages.
+    /// Shared with the request, whose stages add their times.
     pub stages: Arc<Stages>,
     /// None unless the request is sampled.
     span: Span,
@@ -37,14 +37,21 @@ struct Undecided {
     authentication: Span,
 }
 
+impl Undecided {
+    /// `None` if the request can't be sampled.
+    fn new(received: &Received) -> Option<Undecided> {
+        let sampling = Sampling::new(&received.head.headers)?;
+        let request = request_span(received);
+        let authentication = tracing::info_span!(target: REQUEST, parent: None, "authentication");
+
+        if request.is_disabled() { None } else { Some(Undecided { sampling, request, authentication }) }
+    }
+}
+
 impl RequestTrace {
     /// Starts the trace of a request that is not authenticated yet.
     pub fn start(received: &Received) -> RequestTrace {
-        let undecided = Sampling::new(&received.head.headers).and_then(|sampling| {
-            let request = request_span(received);
-            let authentication = tracing::info_span!(target: REQUEST, parent: None, "authentication");
-            (!request.is_disabled()).then_some(Undecided { sampling, request, authentication })
-        });
+        let undecided = Undecided::new(received);
         RequestTrace {
             stages: Arc::clone(&received.stages),
             span: Span::none(),
@@ -60,8 +67,8 @@ impl RequestTrace {
         self.slow_log.authenticated(user);
 
         let Some(Undecided { sampling, request, authentication }) = self.undecided.take() else { return };
-        let decides = user.is_in(MASTERS) || user.is_in(MONITORING);
-        let caller = if decides { Caller::Trusted } else { Caller::Untrusted };
+        let is_trusted = user.is_in(MASTERS) || user.is_in(MONITORING);
+        let caller = if is_trusted { Caller::Trusted } else { Caller::Untrusted };
         self.span = sampling.connect(request, headers, caller);
         trace::nest(authentication, &self.span);
     }
@@ -83,6 +90,7 @@ impl RequestTrace {
         if status.is_server_error() {
             self.span.record("otel.status_code", "error");
         }
+
         if !self.is_long_running {
             let took = self.started.elapsed();
             self.slow_log.responded(status);
@@ -103,8 +111,10 @@ impl Drop for RequestTrace {
 
 /// The query is left out: that of exec has the arguments of a command, which may be secret.
 fn request_span(received: &Received) -> Span {
-    let (head, info) = (&received.head, &received.info);
+    let head = &received.head;
+    let info = &received.info;
     let agent = head.headers.get(http::header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+
     tracing::info_span!(
         target: REQUEST,
         parent: None,
@@ -126,8 +136,11 @@ fn request_span(received: &Received) -> Span {
 /// Upstream: handlers.traceFields
 pub fn handler_span(received: &Received) -> Span {
     let info = &received.info;
+    if !info.is_resource {
+        return Span::none();
+    }
+
     let name = match info.verb.as_str() {
-        _ if !info.is_resource => return Span::none(),
         "get" => "Get",
         "list" => "List",
         "watch" => "Watch",
@@ -137,6 +150,7 @@ pub fn handler_span(received: &Received) -> Span {
         "delete" | "deletecollection" => "Delete",
         _ => return Span::none(),
     };
+
     tracing::info_span!(
         target: STAGE,
         "handler",
@@ -161,11 +175,14 @@ fn route(info: &RequestInfo) -> String {
     if !info.is_resource {
         return String::new();
     }
-    let part = |text: &str| if text.is_empty() { String::new() } else { format!("/{text}") };
+
+    let segment = |text: &str| if text.is_empty() { String::new() } else { format!("/{text}") };
+    let group = segment(&info.group);
     let namespace = if info.namespace.is_empty() { "" } else { "/namespaces/{:namespace}" };
     let name = if info.name.is_empty() { "" } else { "/{:name}" };
-    let (group, subresource) = (part(&info.group), part(&info.subresource));
-    let (prefix, version, resource) = (&info.prefix, &info.version, &info.resource);
+    let subresource = segment(&info.subresource);
+
+    let RequestInfo { prefix, version, resource, .. } = info;
     let route = format!(" /{prefix}{group}/{version}{namespace}/{resource}{name}{subresource}");
     shorten(&route).to_owned()
 }

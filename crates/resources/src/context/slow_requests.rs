@@ -21,10 +21,10 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 static LIMIT: Mutex<Option<Limit>> = Mutex::new(None);
 
-/// Limit of lines in the current period.
+/// Rate limit of the log, shared by all servers of the process.
 #[derive(Debug)]
 struct Limit {
-    period: Instant,
+    period_start: Instant,
     lines: u32,
     /// Requests that were not logged since the last line.
     omitted: u64,
@@ -33,9 +33,11 @@ struct Limit {
 impl Limit {
     /// Counts a line. Returns the number of lines omitted before it, or `None` if this one is omitted, too.
     fn take(&mut self, now: Instant) -> Option<u64> {
-        if now.duration_since(self.period) >= PERIOD {
-            (self.period, self.lines) = (now, 0);
+        if now.duration_since(self.period_start) >= PERIOD {
+            self.period_start = now;
+            self.lines = 0;
         }
+
         if self.lines == LINES_MAX {
             self.omitted += 1;
             return None;
@@ -45,7 +47,8 @@ impl Limit {
     }
 }
 
-/// Logs a request if it is slow: when its response begins, or when it is dropped because its client has given up.
+/// Logs a request if it is slow: when its response begins, or when it is dropped because its client has given
+/// up.
 ///
 /// Upstream: trace.Trace.LogIfLong
 #[derive(Debug)]
@@ -73,7 +76,6 @@ impl SlowRequestLog {
         }
     }
 
-    /// Records the user of the request.
     pub(super) fn authenticated(&self, user: &User) {
         self.measured.user.get_or_init(|| shorten(&user.name).to_owned());
     }
@@ -86,13 +88,15 @@ impl SlowRequestLog {
         if !self.is_pending.swap(false, Ordering::Relaxed) {
             return;
         }
+
         let now = Instant::now();
         let time = now.duration_since(self.measured.arrived);
         if time < SLOW {
             return;
         }
 
-        let taken = LIMIT.lock().get_or_insert(Limit { period: now, lines: 0, omitted: 0 }).take(now);
+        let first = Limit { period_start: now, lines: 0, omitted: 0 };
+        let taken = LIMIT.lock().get_or_insert(first).take(now);
         if let Some(omitted) = taken {
             self.log(status, time, omitted);
         }
@@ -151,7 +155,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lines_are_limited_and_omitted_ones_counted() {
         let now = Instant::now();
-        let mut limit = Limit { period: now, lines: 0, omitted: 0 };
+        let mut limit = Limit { period_start: now, lines: 0, omitted: 0 };
+
         assert!((0..LINES_MAX).all(|_| limit.take(now) == Some(0)));
         assert_eq!((limit.take(now), limit.take(now)), (None, None));
         assert_eq!(limit.take(now + PERIOD), Some(2));

@@ -1,5 +1,5 @@
-//! Stages of a request: how long each took, for the log of slow requests, and a span for each if the request is sampled.
-//! If it is traced, also the steps within them.
+//! Stages of a request: how long each took, for the log of slow requests, and a span for each if the request
+//! is sampled. If it is traced, also the steps within them.
 
 use super::{Trace, Tracer};
 use parking_lot::Mutex;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
-/// Times of the stages of one request. A stage that runs again is added to its first run, so that the number of entries is
-/// bounded.
+/// Times of the stages of one request. A stage that runs again is added to its first run, so that the number
+/// of entries is bounded.
 #[derive(Debug, Default)]
 pub struct Stages {
     times: Mutex<Vec<StageTime>>,
@@ -30,7 +30,8 @@ struct StageTime {
 impl Stages {
     /// Runs a stage with a span of the same name.
     pub async fn run<T>(&self, name: &'static str, work: impl Future<Output = T>) -> T {
-        self.run_in(name, tracing::info_span!(target: STAGE, "stage", otel.name = name), work).await
+        let span = tracing::info_span!(target: STAGE, "stage", otel.name = name);
+        self.run_in(name, span, work).await
     }
 
     /// Runs a stage with this span.
@@ -119,10 +120,12 @@ mod tests {
         for _ in 0..3 {
             stages.run("storage", work(100)).await;
         }
+
         let mut dropped = Box::pin(stages.run("read body", pending::<()>()));
         assert!((&mut dropped).now_or_never().is_none());
         work(7).await;
         drop(dropped);
+
         assert_eq!(stages.to_string(), "authorization 2ms, storage 300ms (3 times), read body 7ms");
     }
 }

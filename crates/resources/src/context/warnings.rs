@@ -23,13 +23,16 @@ struct State {
 impl Warnings {
     /// Adds a warning. Drops it if the truncated warnings have reached the maximum length.
     pub fn add(&self, text: impl Into<String>) {
-        let (text, mut state) = (text.into(), self.0.lock());
+        let text = text.into();
+        let mut state = self.0.lock();
         let is_full = state.is_truncating && state.length >= TEXT_MAX;
         if text.is_empty() || is_full || state.texts.contains(&text) {
             return;
         }
+
         state.length += state.measure(&text);
         state.texts.push(text);
+
         if !state.is_truncating && state.length > TEXT_MAX {
             state.is_truncating = true;
             state.length = state.texts.iter().map(|text| state.measure(text)).sum();
@@ -45,11 +48,12 @@ impl Warnings {
     pub fn write(&self, headers: &mut HeaderMap) {
         let state = self.0.lock();
         for text in &state.texts {
-            let text = if state.is_truncating { cut(text) } else { text };
+            let text = if state.is_truncating { truncated(text) } else { text };
             // A header can't have control characters. kube-apiserver drops these warnings, too.
             if text.chars().any(char::is_control) {
                 continue;
             }
+
             if let Ok(value) = HeaderValue::from_bytes(quoted(text).as_bytes()) {
                 headers.append(header::WARNING, value);
             }
@@ -59,7 +63,7 @@ impl Warnings {
 
 impl State {
     fn measure(&self, text: &str) -> usize {
-        if self.is_truncating { cut(text).chars().count() } else { text.chars().count() }
+        if self.is_truncating { truncated(text).chars().count() } else { text.chars().count() }
     }
 }
 
@@ -75,7 +79,7 @@ fn quoted(text: &str) -> String {
     out
 }
 
-fn cut(text: &str) -> &str {
+fn truncated(text: &str) -> &str {
     text.char_indices().nth(TRUNCATED_MAX).map_or(text, |(end, _)| &text[..end])
 }
 
@@ -88,10 +92,12 @@ mod tests {
         let warnings = Warnings::default();
         warnings.add("unknown field \"a\"");
         warnings.add("unknown field \"a\"");
+
         let mut headers = HeaderMap::new();
         warnings.write(&mut headers);
         let all: Vec<_> = headers.get_all(header::WARNING).iter().collect();
         assert_eq!(all, ["299 - \"unknown field \\\"a\\\"\""]);
+
         warnings.add("two\nlines");
         let mut headers = HeaderMap::new();
         warnings.write(&mut headers);
@@ -106,14 +112,19 @@ mod tests {
             let lengths = headers.get_all(header::WARNING).iter().map(|value| value.len() - 8);
             lengths.collect::<Vec<_>>()
         };
+
         let warnings = Warnings::default();
         let long = |n: char| String::from(n) + &"x".repeat(2047);
         warnings.add(long('a'));
         warnings.add(long('b'));
         assert_eq!(written(&warnings), [2048, 2048]);
+
         warnings.add("c");
         assert_eq!(written(&warnings), [256, 256, 1]);
-        (0..100).for_each(|n| warnings.add(format!("{n}{}", "x".repeat(500))));
+
+        for n in 0..100 {
+            warnings.add(format!("{n}{}", "x".repeat(500)));
+        }
         assert_eq!(written(&warnings).iter().sum::<usize>(), 2 * 256 + 1 + 14 * 256);
     }
 }

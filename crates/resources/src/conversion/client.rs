@@ -10,11 +10,18 @@ use std::sync::Arc;
 /// Number of clients that are kept.
 const CLIENTS_MAX: usize = 200;
 
-/// Clients by resource, each with the `clientConfig` that it was made of.
+/// Clients by the storage prefix of their resource.
 #[derive(Debug)]
 pub(super) struct WebhookClients {
     services: Arc<ClusterServices>,
-    clients: Mutex<HashMap<Str, (Value, Arc<WebhookClient>)>>,
+    clients: Mutex<HashMap<Str, CachedClient>>,
+}
+
+#[derive(Debug)]
+struct CachedClient {
+    /// The `clientConfig` that it was made of.
+    config: Value,
+    client: Arc<WebhookClient>,
 }
 
 impl WebhookClients {
@@ -27,15 +34,19 @@ impl WebhookClients {
     /// # Errors
     /// Text about an invalid configuration.
     pub(super) fn get(&self, prefix: &Str, config: &Value) -> Result<Arc<WebhookClient>, String> {
-        if let Some((_, client)) = self.clients.lock().get(prefix).filter(|(known, _)| known == config) {
-            return Ok(Arc::clone(client));
+        if let Some(cached) = self.clients.lock().get(prefix)
+            && cached.config == *config
+        {
+            return Ok(Arc::clone(&cached.client));
         }
+
         let client = Arc::new(self.services.webhook_client(config, &KubeconfigUsers::default())?);
+
         let mut clients = self.clients.lock();
         if clients.len() >= CLIENTS_MAX {
             clients.clear();
         }
-        clients.insert(prefix.clone(), (config.clone(), Arc::clone(&client)));
+        clients.insert(prefix.clone(), CachedClient { config: config.clone(), client: Arc::clone(&client) });
         Ok(client)
     }
 }

@@ -62,6 +62,7 @@ impl Conversions {
         if resource.strategy.conversion_webhook().is_none() {
             return Ok(entry);
         }
+
         let mut converted = Box::pin(self.entries(resource, version, vec![entry])).await?;
         converted.pop().ok_or_else(|| Status::internal("a conversion returned no object"))
     }
@@ -88,6 +89,7 @@ impl Conversions {
                     Err(_) => self.start(resource, version, std::slice::from_ref(entry)).remove(0),
                 };
             }
+
             if let Progress::Done(bytes) = progress {
                 *entry = entry.with_value(bytes);
             }
@@ -98,14 +100,17 @@ impl Conversions {
     /// Progress of each entry. One new call gets those that are neither cached nor part of another call.
     fn start(&self, resource: &Arc<Resource>, version: &Version, entries: &[Arc<Entry>]) -> Vec<Progress> {
         let api_version = Str::from(version.group_version().to_string());
-        let cached =
-            |key: &Option<EncodingKey>| self.cache.encodings().get(key.as_ref()?).map(Progress::Done);
+        let cached = |key: &Option<EncodingKey>| {
+            let bytes = self.cache.encodings().get(key.as_ref()?)?;
+            Some(Progress::Done(bytes))
+        };
 
         let mut progress: Vec<Progress> = entries.iter().map(|_| Progress::NotNeeded).collect();
         let mut uncached = Vec::new();
         for (at, entry) in entries.iter().enumerate() {
             let Ok(stored) = entry.value() else { continue };
             let Some(from) = version_to_convert(resource, version, stored) else { continue };
+
             let key = EncodingKey::current(entry, resource.generation, api_version.clone(), CONVERTED);
             match cached(&key) {
                 Some(done) => progress[at] = done,
@@ -137,7 +142,9 @@ impl Conversions {
         let is_alone = missing.len() == 1;
         for (index, entry) in missing.into_iter().enumerate() {
             let position = Position { index, is_alone };
-            if let (Some(key), Some(call)) = (entry.key, call.downgrade()) {
+            if let Some(key) = entry.key
+                && let Some(call) = call.downgrade()
+            {
                 calls.insert(key, (call, position));
             }
             progress[entry.at] = Progress::Pending(call.clone(), position);
@@ -156,6 +163,7 @@ impl Conversions {
         Box::pin(async move {
             let _registration = registration;
             let version = |name: &str| resource.version(name).ok_or_else(Status::no_such_path);
+
             let mut originals = Vec::with_capacity(entries.len());
             for entry in &entries {
                 originals.push(decode_original(&resource, version(&entry.from)?, &entry.stored)?);
@@ -163,6 +171,7 @@ impl Conversions {
 
             let converted = webhook::call(&conversions.clients, &resource, version(&to)?, &originals).await?;
             let converted: Arc<[Bytes]> = converted.iter().map(form::converted_bytes).collect();
+
             for (entry, bytes) in entries.into_iter().zip(converted.iter()) {
                 if let Some(key) = entry.key {
                     conversions.cache.encodings().put(key, bytes.clone());

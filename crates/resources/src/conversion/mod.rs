@@ -35,7 +35,7 @@ pub struct Conversions {
 }
 
 impl Conversions {
-    /// Client of the conversion webhooks of all CRDs in `cache`.
+    /// Calls webhooks through `services`, and keeps converted objects among the encodings of `cache`.
     pub fn new(cache: &Arc<WatchCache>, services: &Arc<ClusterServices>) -> Conversions {
         let clients = Arc::new(WebhookClients::new(services));
         Conversions { cache: Arc::clone(cache), clients, calls: Arc::default() }
@@ -52,13 +52,14 @@ impl Conversions {
         bytes: Bytes,
     ) -> Result<Bytes, Status> {
         let Some(from) = version_to_convert(resource, version, &bytes) else { return Ok(bytes) };
+
         let original = decode_original(resource, from, &bytes)?;
         let converted = self.convert(resource, from, version, original).await?;
         Ok(form::converted_bytes(&converted))
     }
 
-    /// Object of a write in the version in which it is stored, and this version. Without a webhook, the object
-    /// stays in its version. A custom object is pruned, because admission may have added any field.
+    /// Object of a write in the version in which it is stored, and this version. Without a webhook, the
+    /// object stays in its version. A custom object is pruned, because admission may have added any field.
     ///
     /// # Errors
     /// 500 if the webhook fails.
@@ -75,11 +76,13 @@ impl Conversions {
         let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
         match stored {
             Some(stored) if stored.kind == from.kind => {
-                Ok((from, decode::stored(object, &from.schema).map_err(invalid_object)?))
+                let pruned = decode::stored(object, &from.schema).map_err(invalid_object)?;
+                Ok((from, pruned))
             }
             Some(stored) if resource.strategy.conversion_webhook().is_some() => {
                 let converted = self.convert(resource, from, stored, object).await?;
-                Ok((stored, decode::value(converted, &stored.schema).map_err(invalid_object)?.value))
+                let pruned = decode::value(converted, &stored.schema).map_err(invalid_object)?;
+                Ok((stored, pruned.value))
             }
             _ => Ok((from, object)),
         }

@@ -67,6 +67,7 @@ pub(super) fn decode(body: &[u8], expected: &GroupVersionKind) -> Result<Value, 
     if body.is_empty() {
         return Err("0-length response with status code: 200 and content type: application/json".to_owned());
     }
+
     let review = document(body)?;
     check_kind(kind_of(&review)?, expected)?;
 
@@ -94,8 +95,12 @@ fn document(body: &[u8]) -> Result<Value, String> {
     if !body.trim_ascii_start().starts_with(b"{") {
         return yaml::parse(body).map(|parsed| parsed.value).map_err(|error| error.to_string());
     }
+
     // The second pass has Go's text for the error.
-    parse(body).map_err(|error| type_meta(body).err().map_or_else(|| unknown_kind(error), unknown_kind))
+    parse(body).map_err(|error| match type_meta(body) {
+        Err(go_error) => unknown_kind(go_error),
+        Ok(_) => unknown_kind(error),
+    })
 }
 
 fn check_kind(mut found: GroupVersionKind, expected: &GroupVersionKind) -> Result<(), String> {
@@ -105,6 +110,7 @@ fn check_kind(mut found: GroupVersionKind, expected: &GroupVersionKind) -> Resul
     if found.version.is_empty() {
         found = expected.group_version().with_kind(found.kind);
     }
+
     if found == *expected {
         return Ok(());
     }
@@ -118,6 +124,7 @@ fn check_kind(mut found: GroupVersionKind, expected: &GroupVersionKind) -> Resul
             found.version, found.kind, expected.version, expected.kind
         ));
     }
+
     Err(format!(
         "no kind {} is registered for version {} in scheme \"pkg/util/webhook/client.go:71\"",
         go_quote(&found.kind),

@@ -59,7 +59,8 @@ impl<'a> Review<'a> {
     pub(super) fn new(
         accepted: &[Str],
         uid: &'a str,
-        (to, schema): (&'a GroupVersion, &'a Struct),
+        to: &'a GroupVersion,
+        schema: &'a Struct,
         objects: &'a [Value],
     ) -> Result<Review<'a>, String> {
         let version = accepted.iter().find(|version| VERSIONS.contains(&version.as_str()));
@@ -75,6 +76,7 @@ impl<'a> Review<'a> {
             ("desiredAPIVersion", self.to.to_string().into()),
             ("objects", self.objects.iter().cloned().collect()),
         ]);
+
         Value::from([
             ("kind", self.kind.kind.clone().into()),
             ("apiVersion", self.kind.group_version().to_string().into()),
@@ -98,12 +100,13 @@ impl<'a> Review<'a> {
         let response =
             response::decode(body, &self.kind).map_err(|error| failed(FailureType::Call, error))?;
         let converted =
-            self.successful(&response).map_err(|error| failed(FailureType::MalformedResponse, error))?;
+            self.objects_of(&response).map_err(|error| failed(FailureType::MalformedResponse, error))?;
 
         if converted.len() != self.objects.len() {
             let why = format!("returned {} objects, expected {}", converted.len(), self.objects.len());
             return Err(self.failure(FailureType::PartialResponse, &why));
         }
+
         self.objects
             .iter()
             .zip(converted)
@@ -114,24 +117,29 @@ impl<'a> Review<'a> {
     /// Objects of a response that is about this request and reports success.
     ///
     /// Upstream: conversion.getConvertedObjectsFromResponse
-    fn successful<'r>(&self, response: &'r Value) -> Result<&'r [Value], String> {
-        let is_checked = self.kind.version == VERSIONS[0];
+    fn objects_of<'r>(&self, response: &'r Value) -> Result<&'r [Value], String> {
+        // kube-apiserver checks neither the kind nor the UID of a review in v1beta1.
+        let is_checked = self.kind.version == "v1";
         let found = response::kind_of(response)?;
         if is_checked && found != self.kind {
             return Err(format!("expected webhook response of {}, got {found}", self.kind));
         }
+
         let response = response.get("response").filter(|response| !response.is_null());
         let response = response.ok_or("no response provided")?;
         let uid = response.text_at(&["uid"]);
         if is_checked && uid != self.uid {
             return Err(format!("expected response.uid={}, got {}", go_quote(self.uid), go_quote(uid)));
         }
+
         let status = response.text_at(&["result", "status"]);
-        match response.text_at(&["result", "message"]) {
-            _ if status == "Success" => {}
-            "" => return Err(format!("response.result.status was '{status}', not 'Success'")),
-            message => return Err(message.chars().take(MESSAGE_MAX).collect()),
+        if status != "Success" {
+            return Err(match response.text_at(&["result", "message"]) {
+                "" => format!("response.result.status was '{status}', not 'Success'"),
+                message => message.chars().take(MESSAGE_MAX).collect(),
+            });
         }
+
         Ok(response.get("convertedObjects").and_then(Value::as_list).map_or(&[], |objects| objects))
     }
 
@@ -150,6 +158,7 @@ impl<'a> Review<'a> {
                 return Err(self.failure(ty, &format!("returned invalid object at index 0: {why}")));
             }
         }
+
         for (what, expected, found) in [
             ("name", original.name(), converted.name()),
             ("namespace", original.namespace(), converted.namespace()),
@@ -162,7 +171,7 @@ impl<'a> Review<'a> {
             }
         }
 
-        let metadata = restored(original, converted, self.schema)
+        let metadata = restored_metadata(original, converted, self.schema)
             .map_err(|error| self.failure(ty, &format!("returned invalid metadata: {error}")))?;
         let mut converted = converted.clone();
         if let Some(members) = converted.as_map_mut() {
@@ -192,38 +201,52 @@ fn check_is_object(converted: &Value) -> Result<(), String> {
 /// Metadata of the original with the labels and annotations of the converted object.
 ///
 /// Upstream: conversion.restoreObjectMeta
-fn restored(original: &Value, converted: &Value, schema: &Struct) -> Result<Map, String> {
-    let found = converted.get("metadata").ok_or("missing metadata in converted object")?;
-    let found = found
-        .as_map()
-        .ok_or_else(|| format!("invalid metadata of type {} in converted object", found.go_type()))?;
+fn restored_metadata(original: &Value, converted: &Value, schema: &Struct) -> Result<Map, String> {
+    let returned = converted.get("metadata").ok_or("missing metadata in converted object")?;
+    let Some(returned) = returned.as_map() else {
+        return Err(format!("invalid metadata of type {} in converted object", returned.go_type()));
+    };
+
     let mut metadata = original.metadata().cloned().unwrap_or_default();
     for field in ["labels", "annotations"] {
-        let Some(texts) = found.get(field).filter(|texts| !texts.is_null()) else {
+        let Some(texts) = returned.get(field).filter(|texts| !texts.is_null()) else {
             metadata.remove(field);
             continue;
         };
-        let map = texts.as_map().ok_or_else(|| {
-            format!("invalid metadata.{field} of type {} in converted object", texts.go_type())
-        })?;
-        if let Some((key, other)) = map.iter().find(|(_, value)| value.as_str().is_none()) {
-            let other = other.go_type();
-            return Err(format!(
-                "metadata.{field}[{key}] must be a string, but is {other} in converted object"
-            ));
-        }
+
+        check_is_map_of_strings(field, texts)?;
         if metadata.get(field) != Some(texts) {
-            let (object, mut errors) = (FieldValue::root(converted, schema), ErrorList::new());
-            let check = if field == "labels" { labels } else { annotations };
-            check(&object.get("metadata").get(field), &mut errors);
-            if !errors.is_empty() {
-                // kube-apiserver has the singular in this path.
-                return Err(aggregate(errors.iter()).replace("metadata.annotations:", "metadata.annotation:"));
-            }
+            validate_metadata_field(field, converted, schema)?;
         }
         metadata.insert(field, texts.clone());
     }
     Ok(metadata)
+}
+
+fn check_is_map_of_strings(field: &str, texts: &Value) -> Result<(), String> {
+    let Some(map) = texts.as_map() else {
+        return Err(format!("invalid metadata.{field} of type {} in converted object", texts.go_type()));
+    };
+
+    if let Some((key, value)) = map.iter().find(|(_, value)| value.as_str().is_none()) {
+        let found = value.go_type();
+        return Err(format!("metadata.{field}[{key}] must be a string, but is {found} in converted object"));
+    }
+    Ok(())
+}
+
+/// Validates the `labels` or the `annotations` of a converted object.
+fn validate_metadata_field(field: &str, converted: &Value, schema: &Struct) -> Result<(), String> {
+    let object = FieldValue::root(converted, schema);
+    let validate = if field == "labels" { labels } else { annotations };
+    let mut errors = ErrorList::new();
+    validate(&object.get("metadata").get(field), &mut errors);
+
+    if errors.is_empty() {
+        return Ok(());
+    }
+    // kube-apiserver has the singular in this path.
+    Err(aggregate(errors.iter()).replace("metadata.annotations:", "metadata.annotation:"))
 }
 
 #[cfg(test)]
@@ -236,10 +259,13 @@ mod tests {
     fn converted(returned: &str) -> Result<String, String> {
         let original = r#"{"apiVersion":"x.io/v1","kind":"Tab","metadata":{"name":"one","uid":"u","labels":{"a":"b"},"generation":2},"spec":{}}"#;
         let object = r#"{"apiVersion":"x.io/v2","kind":"Tab","metadata":{"name":"one","uid":"u","generation":9,"annotations":{"k":"v"}}}"#;
-        let (to, schema) = (GroupVersion::new("x.io", "v2"), definition("io.k8s.api.core.v1.ConfigMap"));
+
+        let to = GroupVersion::new("x.io", "v2");
+        let schema = definition("io.k8s.api.core.v1.ConfigMap");
         let objects = [parse(original.as_bytes()).unwrap()];
         let accepted = ["v3".into(), "v1".into()];
-        let review = Review::new(&accepted, "id", (&to, schema), &objects).unwrap();
+        let review = Review::new(&accepted, "id", &to, schema, &objects).unwrap();
+
         match review.converted(returned.replace("OBJECT", object).as_bytes()) {
             Ok(objects) => Ok(String::from_utf8(to_json(&objects[0])).unwrap()),
             Err(failure) => Err(failure.message.replace("conversion webhook for x.io/v1, Kind=Tab ", "")),
@@ -268,6 +294,7 @@ mod tests {
             ))
         };
         let tab = |members: &str| with(&format!(r#"{{"apiVersion":"x.io/v2","kind":"Tab",{members}}}"#));
+
         for (returned, error) in [
             (
                 "{}".to_owned(),
@@ -295,6 +322,7 @@ mod tests {
         ] {
             assert_eq!(converted(&returned).unwrap_err(), error, "{returned}");
         }
+
         assert!(converted(&tab(r#""metadata":{"name":"one","uid":"u","labels":{"a":"-"}}"#)).is_err());
     }
 }

@@ -41,12 +41,13 @@ impl ConversionTable {
         if let Some((_, result)) = state.finished.iter().find(|(conversion, _)| *conversion == wanted) {
             return result.clone();
         }
+
         state.missing.get_or_insert(wanted);
         Err(format!("the conversion from {from} to {to} has not finished"))
     }
 
-    /// Repeats `compute` until it finds all conversions that it looks up, and returns its last result. It must
-    /// look up the same documents each time. The table is empty afterwards.
+    /// Repeats `compute` until it finds all conversions that it looks up, and returns its last result. It
+    /// must look up the same documents each time. The table is empty afterwards.
     ///
     /// # Errors
     /// Those of `compute`.
@@ -73,6 +74,8 @@ impl ConversionTable {
 impl Conversion {
     async fn run(&self, conversions: &Conversions, resource: &Resource) -> Result<Value, Status> {
         let version = |api_version: &str| resource.version_of(api_version).ok_or_else(Status::no_such_path);
-        conversions.convert(resource, version(&self.from)?, version(&self.to)?, self.document.clone()).await
+        let from = version(&self.from)?;
+        let to = version(&self.to)?;
+        conversions.convert(resource, from, to, self.document.clone()).await
     }
 }

@@ -27,16 +27,17 @@ pub(super) async fn call(
     to: &Version,
     originals: &[Value],
 ) -> Result<Vec<Value>, Status> {
-    let (Some(webhook), Some(storage)) = (resource.strategy.conversion_webhook(), &resource.storage) else {
-        return Err(Status::internal("the resource has no conversion webhook"));
-    };
+    let no_webhook = || Status::internal("the resource has no conversion webhook");
+    let webhook = resource.strategy.conversion_webhook().ok_or_else(no_webhook)?;
+    let storage = resource.storage.as_ref().ok_or_else(no_webhook)?;
+
     let uid = Sources.uuid();
     let group_version = to.group_version();
-    let review = Review::new(&webhook.review_versions, &uid, (&group_version, &to.schema), originals);
+    let review = Review::new(&webhook.review_versions, &uid, &group_version, &to.schema, originals);
     let review = review.map_err(Status::unclassified)?;
     let request = Bytes::from(to_json(&review.document()));
 
-    let begun = Instant::now();
+    let started = Instant::now();
     let response = match clients.get(&storage.prefix, &webhook.client_config) {
         Ok(client) => client.read_response(request, TIMEOUT).await.map_err(|error| error.to_string()),
         Err(error) => Err(error),
@@ -48,11 +49,11 @@ pub(super) async fn call(
 
     let from = originals.first().and_then(Object::group_version_kind);
     let from = from.as_ref().map_or("", |kind| kind.version.as_str());
-    record(resource, from, to, converted.as_ref().err(), begun.elapsed());
+    record_metrics(resource, from, to, converted.as_ref().err(), started.elapsed());
     converted.map_err(|failure| Status::unclassified(failure.message))
 }
 
-fn record(resource: &Resource, from: &str, to: &Version, failure: Option<&Failure>, took: Duration) {
+fn record_metrics(resource: &Resource, from: &str, to: &Version, failure: Option<&Failure>, took: Duration) {
     let outcome = [
         ("failure_type", failure.map_or("", |failure| failure.ty.label())),
         ("result", if failure.is_some() { "failure" } else { "success" }),

@@ -1,5 +1,5 @@
-//! Built-in resources as one server has them: copies of those in the catalog, with the versions that its flags turn on,
-//! and the strategies of its feature gates.
+//! Built-in resources as one server has them: copies of those in the catalog, with the versions that its
+//! flags turn on, and the strategies of its feature gates.
 
 use super::{Group, ResourceEndpoint};
 use pintle_catalog::{catalog, strategy};
@@ -15,8 +15,8 @@ pub(super) struct BuiltIn {
     pub(super) resources: Arc<[Arc<Resource>]>,
     /// Their groups, in the order of discovery.
     pub(super) groups: Vec<Arc<Group>>,
-    /// Stable resources that are turned off in all versions. They have the versions that are served by default, so
-    /// that a write of the server keeps the managed fields of those.
+    /// Stable resources that are turned off in all versions. They have the versions that are served by
+    /// default, so that a write of the server keeps the managed fields of those.
     disabled: Vec<ResourceEndpoint>,
 }
 
@@ -44,7 +44,9 @@ impl BuiltIn {
 
     /// Stable resource that is turned off in all versions.
     pub(super) fn disabled(&self, group: &str, plural: &str) -> Option<&ResourceEndpoint> {
-        self.disabled.iter().find(|it| it.resource.group == group && it.resource.names.plural == plural)
+        self.disabled
+            .iter()
+            .find(|endpoint| endpoint.resource.group == group && endpoint.resource.names.plural == plural)
     }
 }
 
@@ -59,12 +61,14 @@ fn with_served_versions(
     resource
 }
 
-/// Explains why a resource is not served although one of its versions is on. This is no warning, because `api/all` and
-/// whole versions are turned on for their other resources.
+/// Explains why a resource is not served although one of its versions is on. This is no warning, because
+/// `api/all` and whole versions are turned on for their other resources.
 fn log_missing_gate(resource: &Resource, runtime_config: &RuntimeConfig) {
     let plural = &resource.names.plural;
-    let is_enabled =
-        resource.versions.iter().any(|it| runtime_config.enables(&resource.group, &it.name, plural));
+    let is_enabled = resource
+        .versions
+        .iter()
+        .any(|version| runtime_config.enables(&resource.group, &version.name, plural));
 
     if is_enabled && let Some(gate) = RuntimeConfig::required_gate(&resource.group, plural) {
         let resource = resource.group_resource();
@@ -72,7 +76,8 @@ fn log_missing_gate(resource: &Resource, runtime_config: &RuntimeConfig) {
     }
 }
 
-/// Groups of `resources`. Those that are not served by default come last, by name, which is the order of their priorities.
+/// Groups of `resources`. Those that are not served by default come last, by name, which is the order of
+/// their priorities.
 fn groups(resources: &[Arc<Resource>]) -> Vec<Arc<Group>> {
     let mut names: Vec<&Str> = catalog().groups().iter().map(|(name, _)| name).collect();
     for resource in resources {

@@ -1,5 +1,5 @@
-//! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A change of
-//! custom resources replaces only the documents that it affects.
+//! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A
+//! change of custom resources replaces only the documents that it affects.
 
 use super::merge_v2::merge_v2;
 use super::{Group, ServedVersion};
@@ -43,10 +43,10 @@ pub struct ExtensionDocuments {
     pub v3: Option<Arc<Document>>,
 }
 
-/// Encoded document.
+/// OpenAPI document in both of its encodings.
 #[derive(Debug)]
 pub struct Document {
-    /// JSON encoding.
+    /// Compact JSON.
     pub json: Bytes,
     /// Protobuf encoding of gnostic.
     pub protobuf: Bytes,
@@ -54,8 +54,8 @@ pub struct Document {
     pub hash: String,
 }
 
-/// OpenAPI v3 document of a version of a custom group. Its hash is known before the document is made, because the index
-/// has the hashes of all documents, of which most clients request few.
+/// OpenAPI v3 document of a version of a custom group. Its hash is known before the document is made, because
+/// the index has the hashes of all documents, of which most clients request few.
 #[derive(Debug, Default)]
 pub(crate) struct CustomDocument {
     hash: OnceLock<String>,
@@ -68,6 +68,7 @@ impl Documents {
         let types = described();
         let names = v3_names(&Api { resources: &resources, types: &types, version: API_VERSION });
         let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
+
         Documents {
             v2: OnceLock::new(),
             index: OnceLock::new(),
@@ -144,21 +145,26 @@ impl Documents {
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
             // `io.k8s.api.apps.v1.Deployment`. Upstream: builder.MergeSpecs
-            let mut resources: Vec<Arc<Resource>> = Vec::new();
-            for (resource, _) in self.custom.values().flat_map(|version| &version.resources) {
-                if !resources.iter().rev().any(|known| Arc::ptr_eq(known, resource)) {
-                    resources.push(Arc::clone(resource));
-                }
-            }
-            let types = WithCustom::new(resources.iter());
-            let custom = v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
-            merge_v2(&mut document, &custom);
-
+            merge_v2(&mut document, &self.custom_v2());
             for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
                 merge_v2(&mut document, extension);
             }
+
             Document::new(to_json(&document), proto::v2(&document))
         })
+    }
+
+    /// OpenAPI v2 document of only the custom resources.
+    fn custom_v2(&self) -> Value {
+        let mut resources: Vec<Arc<Resource>> = Vec::new();
+        for (resource, _) in self.custom.values().flat_map(|version| &version.resources) {
+            if !resources.iter().rev().any(|known| Arc::ptr_eq(known, resource)) {
+                resources.push(Arc::clone(resource));
+            }
+        }
+
+        let types = WithCustom::new(resources.iter());
+        v2_document(&Api { resources: &resources, types: &types, version: API_VERSION })
     }
 
     /// OpenAPI v3 document with this name. The first call generates it, which is slow.
@@ -169,30 +175,38 @@ impl Documents {
         if let Some(version) = self.custom.get(name) {
             return version.document.get(name, version);
         }
+
         let cell = self.built_in.get(name)?;
-        if cell.get().is_none() {
-            let types = described();
-            let api = Api { resources: &self.resources, types: &types, version: API_VERSION };
-            let document = v3_document(&api, name)?;
-            return Some(cell.get_or_init(|| Document::v3(&document)));
+        if let Some(document) = cell.get() {
+            return Some(document);
         }
-        cell.get()
+
+        let types = described();
+        let api = Api { resources: &self.resources, types: &types, version: API_VERSION };
+        let document = v3_document(&api, name)?;
+        Some(cell.get_or_init(|| Document::v3(&document)))
     }
 
-    /// Index of the OpenAPI v3 documents: their URLs with hashes. The first call generates the documents of the built-in
-    /// resources.
+    /// Index of the OpenAPI v3 documents: their URLs with hashes. The first call generates the documents of
+    /// the built-in resources.
     pub fn index(&self) -> &Document {
         self.index.get_or_init(|| {
-            let built_in =
-                self.built_in.keys().filter_map(|name| Some((name.as_str(), self.v3(name)?.hash.as_str())));
-            let custom =
-                self.custom.iter().map(|(name, version)| (name.as_str(), version.document.hash(version)));
-            let extensions = self
-                .extensions
-                .keys()
-                .filter_map(|name| Some((name.as_str(), self.of_extension(name)?.hash.as_str())));
-            let all: BTreeMap<&str, &str> = built_in.chain(custom).chain(extensions).collect();
-            Document::new(v3_index(all), Bytes::new())
+            let mut hashes: BTreeMap<&str, &str> = BTreeMap::new();
+            for name in self.built_in.keys() {
+                if let Some(document) = self.v3(name) {
+                    hashes.insert(name, &document.hash);
+                }
+            }
+            for (name, version) in &self.custom {
+                hashes.insert(name, version.document.hash(version));
+            }
+            for name in self.extensions.keys() {
+                if let Some(document) = self.of_extension(name) {
+                    hashes.insert(name, &document.hash);
+                }
+            }
+
+            Document::new(v3_index(hashes), Bytes::new())
         })
     }
 }
@@ -223,17 +237,19 @@ impl CustomDocument {
     }
 
     fn get(&self, name: &str, version: &ServedVersion) -> Option<&Document> {
-        if self.document.get().is_none() {
-            let resources: Vec<Arc<Resource>> =
-                version.resources.iter().map(|(resource, _)| Arc::clone(resource)).collect();
-            let types = WithCustom::new(resources.iter());
-            let api = Api { resources: &resources, types: &types, version: API_VERSION };
-            let document = v3_document(&api, name)?;
-            let hash = self.hash(version).to_owned();
-            let made = Document { json: to_json(&document).into(), protobuf: proto::v3(&document), hash };
-            return Some(self.document.get_or_init(|| made));
+        if let Some(document) = self.document.get() {
+            return Some(document);
         }
-        self.document.get()
+
+        let resources: Vec<Arc<Resource>> =
+            version.resources.iter().map(|(resource, _)| Arc::clone(resource)).collect();
+        let types = WithCustom::new(resources.iter());
+        let api = Api { resources: &resources, types: &types, version: API_VERSION };
+        let document = v3_document(&api, name)?;
+
+        let hash = self.hash(version).to_owned();
+        let encoded = Document { json: to_json(&document).into(), protobuf: proto::v3(&document), hash };
+        Some(self.document.get_or_init(|| encoded))
     }
 }
 

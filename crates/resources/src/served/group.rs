@@ -7,7 +7,7 @@ use pintle_schema::Resource;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Served API group.
+/// API group with at least one served version.
 #[derive(Clone, Debug)]
 pub struct Group {
     /// Name; "" for core.
@@ -44,10 +44,11 @@ impl Group {
         }
         versions.sort_by(|a, b| compare_versions(&b.version, &a.version));
 
-        (!versions.is_empty()).then_some(Group { name, versions })
+        if versions.is_empty() { None } else { Some(Group { name, versions }) }
     }
 
-    /// This built-in group with the versions of custom resources. Versions of built-in resources stay as they are.
+    /// This built-in group with the versions of custom resources. Versions of built-in resources stay as they
+    /// are.
     pub(super) fn extended_by(&self, custom: &Group) -> Group {
         let mut group = self.clone();
         let new = custom.versions.iter().filter(|version| self.version(&version.version).is_none());

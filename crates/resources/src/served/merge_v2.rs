@@ -17,16 +17,15 @@ pub(super) fn merge_v2(document: &mut Value, other: &Value) {
 
     let mut other = other.clone();
     for section in ["definitions", "parameters"] {
-        let own = entries(&document[section]);
-        let more = entries(&other[section]);
-        let names = new_names(&own, &more);
+        let names = new_names(&entries(&document[section]), &entries(&other[section]));
         rename_references(&mut other, &format!("#/{section}/"), &names);
 
         let renamed =
             |(name, value): (Str, Value)| (names.get(name.as_str()).cloned().unwrap_or(name), value);
-        let more = entries(&other[section]).into_iter().map(renamed);
-        add(document, section, more);
+        let added = entries(&other[section]).into_iter().map(renamed);
+        add(document, section, added);
     }
+
     add(document, "paths", entries(&other["paths"]).into_iter());
 }
 
@@ -35,19 +34,22 @@ fn entries(section: &Value) -> BTreeMap<Str, Value> {
     entries.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// New names of those of `more` that conflict with one of `own`.
-fn new_names(own: &BTreeMap<Str, Value>, more: &BTreeMap<Str, Value>) -> HashMap<String, Str> {
+/// New names for the `added` entries that conflict with an `existing` one.
+fn new_names(existing: &BTreeMap<Str, Value>, added: &BTreeMap<Str, Value>) -> HashMap<String, Str> {
     let mut names = HashMap::new();
-    for (name, value) in more {
-        if own.get(name).is_none_or(|existing| is_same(existing, value)) {
+    for (name, value) in added {
+        if existing.get(name).is_none_or(|present| is_same(present, value)) {
             continue;
         }
-        let is_usable = |candidate: &Str| match own.get(candidate) {
-            Some(existing) => is_same(existing, value),
-            None => !more.contains_key(candidate),
+
+        let is_usable = |candidate: &Str| match existing.get(candidate) {
+            Some(present) => is_same(present, value),
+            None => !added.contains_key(candidate),
         };
         let mut candidates = (2_usize..).map(|number| Str::from(format!("{name}_v{number}")));
-        names.extend(candidates.find(is_usable).map(|new| (name.to_string(), new)));
+        if let Some(new_name) = candidates.find(is_usable) {
+            names.insert(name.to_string(), new_name);
+        }
     }
     names
 }
@@ -83,11 +85,12 @@ fn rename_references(value: &mut Value, prefix: &str, names: &HashMap<String, St
 }
 
 /// Adds entries to a section, which stays sorted. An existing entry only gains kinds.
-fn add(document: &mut Value, section: &str, more: impl Iterator<Item = (Str, Value)>) {
+fn add(document: &mut Value, section: &str, added: impl Iterator<Item = (Str, Value)>) {
     let mut all = entries(&document[section]);
-    for (name, value) in more {
+    for (name, value) in added {
         all.entry(name).and_modify(|existing| add_kinds(existing, &value)).or_insert(value);
     }
+
     if let Some(slot) = document.entry_at(&[section]) {
         *slot = Value::Map(all.into_iter().collect());
     }
@@ -105,6 +108,7 @@ fn add_kinds(definition: &mut Value, other: &Value) {
     let mut kinds = kinds_of(definition);
     let known = kinds.len();
     kinds.extend(kinds_of(other));
+
     if kinds.len() > known
         && let Some(slot) = definition.entry_at(&[KINDS])
     {

@@ -1,5 +1,5 @@
-//! Served resources: the built-in groups, which never change, and the groups of custom resources. A change replaces the
-//! groups that it affects; all others are shared with the previous state.
+//! Served resources: the built-in groups, which never change, and the groups of custom resources. A change
+//! replaces the groups that it affects; all others are shared with the previous state.
 
 mod built_in;
 mod documents;
@@ -39,8 +39,8 @@ impl ServedResources {
         ServedResources::of(Arc::new(built_in), groups, Arc::new(documents))
     }
 
-    /// The same built-in resources with other custom ones, whose groups are in the order of discovery. `now` is the time
-    /// of the change.
+    /// The same built-in resources with other custom ones, whose groups are in the order of discovery. `now`
+    /// is the time of the change.
     #[must_use]
     pub fn with_custom_groups<'a>(
         &self,
@@ -55,6 +55,7 @@ impl ServedResources {
                 None => groups.push(Arc::clone(group)),
             }
         }
+
         let documents = self.documents.with_custom(groups.iter().map(|group| &**group), now);
         ServedResources::of(Arc::clone(&self.built_in), groups, Arc::new(documents))
     }
@@ -75,8 +76,9 @@ impl ServedResources {
         self.group(group)?.version(version)?.resource(plural)
     }
 
-    /// Endpoint through which the server itself uses a resource: that of the first version that serves it. A stable
-    /// built-in resource has one even if it is turned off, because quotas, allocations and tokens depend on its objects.
+    /// Endpoint through which the server itself uses a resource: that of the first version that serves it. A
+    /// stable built-in resource has one even if it is turned off, because quotas, allocations and tokens
+    /// depend on its objects.
     pub fn preferred(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
         self.first_served(group, plural).or_else(|| self.built_in.disabled(group, plural).cloned())
     }
@@ -88,7 +90,8 @@ impl ServedResources {
 
     fn first_served(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
         let mut found = self.group(group)?.versions.iter().filter_map(|version| version.resource(plural));
-        found.next().map(|(resource, at)| ResourceEndpoint::new(Arc::clone(resource), at))
+        let (resource, at) = found.next()?;
+        Some(ResourceEndpoint::new(Arc::clone(resource), at))
     }
 
     /// Resource whose objects have this kind, in the version of the kind.
@@ -105,14 +108,15 @@ impl ServedResources {
 
     /// Each stored resource once, in its preferred version, with its storage prefix.
     pub fn stored(&self) -> Vec<(Str, ResourceEndpoint)> {
+        let versions = self.groups().flat_map(|group| &group.versions);
         let mut prefixes = BTreeSet::new();
         let mut stored = Vec::new();
-        for (resource, at) in
-            self.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources)
-        {
-            if let Some(storage) = &resource.storage
-                && prefixes.insert(&storage.prefix)
-            {
+
+        for (resource, at) in versions.flat_map(|version| &version.resources) {
+            let Some(storage) = &resource.storage else { continue };
+
+            let is_first = prefixes.insert(&storage.prefix);
+            if is_first {
                 stored.push((storage.prefix.clone(), ResourceEndpoint::new(Arc::clone(resource), *at)));
             }
         }
@@ -124,7 +128,7 @@ impl ServedResources {
         self.by_name.get(name).map(|at| &*self.groups[*at])
     }
 
-    /// OpenAPI documents.
+    /// OpenAPI documents of these resources and of the extension servers.
     pub fn documents(&self) -> &Arc<Documents> {
         &self.documents
     }

@@ -14,14 +14,15 @@ pub struct Encodings {
     pub protobuf: bool,
     /// Whether they can be returned as a `Table`.
     pub table: bool,
-    /// Whether the router compares media types before the handler does. Custom resources have no routes of their own.
+    /// Whether the router compares media types before the handler does. Custom resources have no routes of
+    /// their own.
     pub has_route: bool,
 }
 
 /// Endpoint of a resource or of a subresource, in one version.
 #[derive(Clone, Debug)]
 pub struct ResourceEndpoint {
-    /// The resource.
+    /// The resource with all of its versions, as it was served when the endpoint was looked up.
     pub resource: Arc<Resource>,
     version: usize,
     subresource: Option<usize>,
@@ -35,7 +36,8 @@ impl ResourceEndpoint {
 
     /// Endpoint of a subresource; `None` if the resource has none with this name.
     pub fn with_subresource(mut self, name: &str) -> Option<ResourceEndpoint> {
-        self.subresource = Some(self.version().subresources.iter().position(|sub| sub.name == name)?);
+        let index = self.version().subresources.iter().position(|sub| sub.name == name)?;
+        self.subresource = Some(index);
         Some(self)
     }
 
@@ -64,13 +66,14 @@ impl ResourceEndpoint {
         self.subresource().map_or(&self.version().kind, |sub| &sub.kind)
     }
 
-    /// Kind in which objects are stored, whatever the version of the request is. Errors name it. Its group differs from
-    /// the request's only for events, which two groups serve.
+    /// Kind in which objects are stored, whatever the version of the request is. Errors name it. Its group
+    /// differs from the request's only for events, which two groups serve.
     pub fn storage_kind(&self) -> &GroupVersionKind {
         self.resource.storage.as_ref().map_or(&self.version().kind, |storage| &storage.kind)
     }
 
-    /// Schema of request and response documents. For streams, which have no documents, the schema of the object.
+    /// Schema of request and response documents. For streams, which have no documents, the schema of the
+    /// object.
     pub fn document_schema(&self) -> &Arc<Struct> {
         self.subresource().and_then(|sub| sub.schema.as_ref()).unwrap_or(&self.version().schema)
     }
@@ -108,6 +111,7 @@ impl ResourceEndpoint {
     /// Response document for `object`: the object itself, or its `Scale`.
     pub fn document_of(&self, object: Value) -> Value {
         let View::Scale(paths) = self.view() else { return object };
+
         let mut scale = scale::of(paths, self.document_schema(), &object);
         scale.set_group_version_kind(self.document_kind());
         scale
@@ -130,7 +134,7 @@ impl ResourceEndpoint {
 
     /// Namespace in the storage key; `None` for cluster-scoped resources and requests for all namespaces.
     pub fn namespace_of<'a>(&self, info: &'a RequestInfo) -> Option<&'a str> {
-        Some(info.namespace.as_str()).filter(|namespace| self.is_namespaced() && !namespace.is_empty())
+        if self.is_namespaced() && !info.namespace.is_empty() { Some(&info.namespace) } else { None }
     }
 
     /// Key prefix of the objects, relative to the storage prefix; `None` for resources that are not stored.

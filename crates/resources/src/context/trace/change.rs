@@ -1,5 +1,5 @@
-//! What a step has changed in an object. Only the parts that differ are kept, so a small change of a large object is
-//! small.
+//! What a step has changed in an object. Only the parts that differ are kept, so a small change of a large
+//! object is small.
 
 use super::record::Secrecy;
 use pintle_meta::value::to_json;
@@ -19,7 +19,8 @@ const SECRET_MAPS: [&[&str]; 4] =
 /// Change of an object, without its managed fields.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The parts that differ, as JSON. A changed item of a list is a member such as `containers[0, name=app]`.
+    /// The parts that differ, as JSON. A changed item of a list is a member such as
+    /// `containers[0, name=app]`.
     Parts {
         /// Before the step.
         before: Box<[u8]>,
@@ -47,6 +48,7 @@ impl Change {
         if before == after {
             return None;
         }
+
         if matches!(secrecy, Secrecy::NoObject | Secrecy::Unknown) {
             return Some(Change::Secret);
         }
@@ -144,8 +146,8 @@ fn mask(secret: &mut Value, text: &str) {
             continue;
         }
 
-        let values = secret.entry_at(path).and_then(Value::as_map_mut).into_iter().flat_map(Map::iter_mut);
-        for (_, value) in values {
+        let Some(members) = secret.entry_at(path).and_then(Value::as_map_mut) else { continue };
+        for (_, value) in members.iter_mut() {
             *value = text.into();
         }
     }

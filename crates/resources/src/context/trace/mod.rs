@@ -1,10 +1,11 @@
-//! Traces of requests, for `pintle trace` and the Requests page: what each step of a request did and decided. They have
-//! nothing to do with the spans of OpenTelemetry.
+//! Traces of requests, for `pintle trace` and the Requests page: what each step of a request did and decided.
+//! They have nothing to do with the spans of OpenTelemetry.
 //!
 //! ```text
 //! Tracer > Step (one plugin, webhook, ...) > Trace (one request) > Traces (of the server) > /debug/trace
 //! ```
-//! Secret values are dropped when a step is recorded. What else a viewer may see is decided when the trace is read.
+//! Secret values are dropped when a step is recorded. What else a viewer may see is decided when the trace is
+//! read.
 
 mod change;
 mod open_watches;

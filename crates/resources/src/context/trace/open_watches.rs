@@ -1,5 +1,5 @@
-//! The open watches of clients, so that a trace can name those that get the event of a write. Sending events does not
-//! use this list.
+//! The open watches of clients, so that a trace can name those that get the event of a write. Sending events
+//! does not use this list.
 
 use parking_lot::Mutex;
 use pintle_meta::{Str, Value};
@@ -20,9 +20,9 @@ struct State {
 
 /// Client of a watch.
 pub struct WatchClient {
-    /// Name of its user.
+    /// Name of the user as whom the watch acts.
     pub user: Str,
-    /// Its user agent.
+    /// From the `User-Agent` header, so the client has chosen it.
     pub user_agent: Str,
     /// Whether its namespace and selectors match an object.
     pub selects: Box<dyn Fn(&Value) -> bool + Send + Sync>,

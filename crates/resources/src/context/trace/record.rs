@@ -53,7 +53,7 @@ pub struct RecordedStep {
     pub verdict: Option<Verdict>,
     /// Time that it took; `None` if it only reports.
     pub time: Option<Duration>,
-    /// Details.
+    /// Details, in the order in which the step added them.
     pub notes: Vec<Note>,
     /// What it changed in the object.
     pub change: Option<Change>,
@@ -85,7 +85,7 @@ pub enum Verdict {
 pub struct Note {
     /// Who may see it.
     pub sensitivity: Sensitivity,
-    /// The text.
+    /// Shortened to a few kilobytes.
     pub text: String,
 }
 
@@ -105,7 +105,7 @@ pub enum Sensitivity {
 /// An object, or all objects of a resource in a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectRef {
-    /// Its resource.
+    /// Group and plural, as an authorizer needs them.
     pub resource: GroupResource,
     /// "" for cluster-scoped resources.
     pub namespace: Str,
@@ -197,6 +197,7 @@ impl Trace {
             Sensitivity::Fields => matches!(self.secrecy, Secrecy::Open | Secrecy::Masked),
             Sensitivity::Values => self.secrecy == Secrecy::Open,
         };
+
         let count = step.notes.len();
         step.notes.retain(is_safe);
 

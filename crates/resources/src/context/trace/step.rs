@@ -1,5 +1,5 @@
-//! How stages record their steps. For a request that is not traced, each call is one comparison, and no text is
-//! formatted.
+//! How stages record their steps. For a request that is not traced, each call is one comparison, and no text
+//! is formatted.
 
 use super::record::Secrecy;
 use super::{Change, Note, ObjectRef, RecordedStep, Sensitivity, Trace, Verdict};
@@ -37,7 +37,8 @@ impl<'a> Tracer<'a> {
         self.0.is_some()
     }
 
-    /// Whether a further step would be recorded. If there is no room for it, the trace is marked as truncated.
+    /// Whether a further step would be recorded. If there is no room for it, the trace is marked as
+    /// truncated.
     pub fn takes_steps(self) -> bool {
         let Some(trace) = self.0 else { return false };
 
@@ -59,7 +60,10 @@ impl<'a> Tracer<'a> {
 
     /// Begins a step that only reports a fact.
     pub fn report(self, stage: &'static str, name: impl Display) -> Step<'a> {
-        let Some(trace) = self.0.filter(|_| self.takes_steps()) else { return Step(None) };
+        let Some(trace) = self.0 else { return Step(None) };
+        if !self.takes_steps() {
+            return Step(None);
+        }
 
         let name = bounded(&name, NAME_MAX);
         let recorded =
@@ -124,7 +128,7 @@ impl Step<'_> {
         self.0.as_ref().is_some_and(|open| open.recorded.notes.len() <= NOTES_MAX)
     }
 
-    /// Adds a note.
+    /// Adds a note. Those beyond the maximum number are replaced by one that says so.
     pub fn note(&mut self, sensitivity: Sensitivity, text: impl Display) {
         let Some(open) = &mut self.0 else { return };
 
@@ -183,7 +187,8 @@ impl Step<'_> {
         // The comparison is no work of the step.
         open.stop_clock();
         let secrecy = open.trace.lock().secrecy;
-        open.recorded.change = Change::between(&std::mem::take(&mut open.before), object, secrecy);
+        let before = std::mem::take(&mut open.before);
+        open.recorded.change = Change::between(&before, object, secrecy);
 
         let is_changed = open.recorded.change.is_some();
         self.pass(if is_changed { Verdict::Changed } else { Verdict::Unchanged });

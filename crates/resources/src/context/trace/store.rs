@@ -1,4 +1,5 @@
-//! The traces of a server: those that clients have asked for, and samples of all requests while somebody looks at them.
+//! The traces of a server: those that clients have asked for, and samples of all requests while somebody
+//! looks at them.
 
 use super::Trace;
 use parking_lot::Mutex;
@@ -9,13 +10,14 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// Time after the last list for which requests are sampled. Browsers run the timers of hidden tabs once a minute.
+/// Time after the last list for which requests are sampled. Browsers run the timers of hidden tabs once a
+/// minute.
 const SAMPLED_FOR: Duration = Duration::from_secs(120);
 /// Samples in each second: of one user, so that a flood leaves room for its victims, and of all.
 pub(super) const USER_RATE_MAX: usize = 50;
 const RATE_MAX: usize = 250;
-/// Sampled requests that may run at once. Of the second half, a user gets one in each second, so that a flood of slow
-/// requests leaves room for its victims.
+/// Sampled requests that may run at once. Of the second half, a user gets one in each second, so that a flood
+/// of slow requests leaves room for its victims.
 const RUNNING_MAX: usize = 128;
 /// Size of each of the two buffers, in bytes.
 pub(super) const BUFFER_MAX: usize = 8 * 1024 * 1024;
@@ -47,7 +49,7 @@ pub struct FinishedTrace {
     pub id: u64,
     /// Audit ID. A client may choose it, so it need not be unique.
     pub audit_id: String,
-    /// HTTP method.
+    /// Method of the request, such as `PATCH`.
     pub method: String,
     /// Path, without the query and without the part that a proxied server interprets.
     pub path: String,
@@ -57,7 +59,7 @@ pub struct FinishedTrace {
     pub time: Duration,
     /// Name, number of runs and total time of each stage.
     pub stages: Vec<(&'static str, u32, Duration)>,
-    /// Its steps.
+    /// What was recorded while the request ran.
     pub trace: Trace,
 }
 
@@ -107,10 +109,13 @@ impl Traces {
 
         let has_room = self.running.available_permits() > RUNNING_MAX / 2;
         let user_rate_max = if has_room { USER_RATE_MAX } else { 1 };
-        if !state.sampling.as_mut()?.count(user, user_rate_max) {
+        let is_within_rates = state.sampling.as_mut()?.count(user, user_rate_max);
+        if !is_within_rates {
             return None;
         }
-        Arc::clone(&self.running).try_acquire_owned().ok().map(Purpose::Sampled)
+
+        let permit = Arc::clone(&self.running).try_acquire_owned().ok()?;
+        Some(Purpose::Sampled(permit))
     }
 
     /// Keeps a trace that has a purpose, and gives it its ID.
