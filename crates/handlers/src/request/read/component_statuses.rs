@@ -31,7 +31,7 @@ enum HealthSource {
     Storage(ClusterIndex),
 }
 
-/// Health of a component.
+/// The condition `Healthy` of a component.
 #[derive(Debug, Default)]
 struct Health {
     /// `True`, `False` or `Unknown`.
@@ -52,6 +52,7 @@ pub(super) async fn get(
         // kube-apiserver uses the singular here.
         return Err(Status::not_found(&GroupResource::new("", "componentstatus"), name));
     };
+
     let component = component(server, name, source).await;
     ResponseEncoder::new(server, endpoint, negotiated, &request.received.query)?.object(200, component)
 }
@@ -95,11 +96,12 @@ async fn component(server: &Server, name: &str, source: HealthSource) -> Value {
             Err(error) => Health { status: "False", error, ..Health::default() },
         },
     };
+
     Value::from([
         ("kind", "ComponentStatus".into()),
         ("apiVersion", "v1".into()),
         ("metadata", Value::from([("name", name.into())])),
-        ("conditions", Value::List([health.into_condition()].into_iter().collect())),
+        ("conditions", Value::from_iter([health.into_condition()])),
     ])
 }
 

@@ -20,7 +20,7 @@ pub(super) struct ContinueToken {
 }
 
 impl ContinueToken {
-    /// Encodes the token.
+    /// JSON in URL-safe base64, without padding.
     pub(super) fn encode(&self) -> String {
         let mut map = Map::new();
         map.insert("v", FORMAT);
@@ -29,7 +29,7 @@ impl ContinueToken {
         URL_SAFE_NO_PAD.encode(to_json(&Value::Map(map)))
     }
 
-    /// Decodes a token.
+    /// Decodes a token from a client, which may have made it up.
     ///
     /// # Errors
     /// 400 with kube-apiserver's message.
@@ -40,48 +40,72 @@ impl ContinueToken {
     }
 }
 
-fn decode(token: &str) -> Result<ContinueToken, String> {
+/// Why a continue token is rejected.
+#[derive(Debug, thiserror::Error)]
+enum InvalidToken {
+    #[error("longer than {TOKEN_MAX} bytes")]
+    TooLong,
+    #[error("illegal base64 data at input byte {offset}")]
+    Base64 { offset: usize },
+    /// The message of Go's JSON decoder.
+    #[error("{0}")]
+    Json(String),
+    #[error("server does not recognize this encoded version {0}")]
+    UnknownFormat(String),
+    #[error("incorrect encoded start resourceVersion (version {FORMAT})")]
+    NoRevision,
+    #[error("no start key present (version {FORMAT})")]
+    NoStartKey,
+    #[error("{0}")]
+    UncleanKey(String),
+}
+
+fn decode(token: &str) -> Result<ContinueToken, InvalidToken> {
     if token.len() > TOKEN_MAX {
-        return Err(format!("longer than {TOKEN_MAX} bytes"));
+        return Err(InvalidToken::TooLong);
     }
+
     let bytes = URL_SAFE_NO_PAD.decode(token).map_err(|error| base64_error(&error))?;
-    let document =
-        parse(&bytes).map_err(|error| syntax_error(&bytes).unwrap_or_else(|| error.to_string()))?;
+    let document = parse(&bytes)
+        .map_err(|error| InvalidToken::Json(syntax_error(&bytes).unwrap_or_else(|| error.to_string())))?;
 
     let version = document.text_at(&["v"]);
     if version != FORMAT {
-        return Err(format!("server does not recognize this encoded version {version}"));
+        return Err(InvalidToken::UnknownFormat(version.to_owned()));
     }
+
     let revision = match document.get("rv").and_then(Value::as_int).unwrap_or_default() {
-        0 => return Err(format!("incorrect encoded start resourceVersion (version {FORMAT})")),
+        0 => return Err(InvalidToken::NoRevision),
         revision => u64::try_from(revision).ok(),
     };
 
     let start = document.text_at(&["start"]);
     if start.is_empty() {
-        return Err(format!("no start key present (version {FORMAT})"));
+        return Err(InvalidToken::NoStartKey);
+    }
+    if !is_clean(start) {
+        return Err(InvalidToken::UncleanKey(start.to_owned()));
     }
 
-    // Against path traversal: rejects what Go's `path.Clean` would change. No key of this server is like
-    // that.
-    let is_clean = !start.split('/').any(|part| matches!(part, "." | "..")) && !start.contains("//");
-    if !is_clean || (start.len() > 1 && start.ends_with('/')) {
-        return Err(start.to_owned());
-    }
     Ok(ContinueToken { revision, start: start.trim_start_matches('/').to_owned() })
 }
 
-fn base64_error(error: &base64::DecodeError) -> String {
-    match error {
-        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => {
-            format!("illegal base64 data at input byte {at}")
-        }
+/// Whether Go's `path.Clean` would leave a key as it is, as it does all keys of this server. That excludes
+/// path traversal.
+fn is_clean(key: &str) -> bool {
+    let has_dot_segment = key.split('/').any(|part| matches!(part, "." | ".."));
+    let has_trailing_slash = key.len() > 1 && key.ends_with('/');
+    !has_dot_segment && !has_trailing_slash && !key.contains("//")
+}
+
+fn base64_error(error: &base64::DecodeError) -> InvalidToken {
+    let offset = match *error {
+        base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
         // Go reports the offset of the single character in the last group.
-        base64::DecodeError::InvalidLength(length) => {
-            format!("illegal base64 data at input byte {}", length.saturating_sub(1))
-        }
-        base64::DecodeError::InvalidPadding => "illegal base64 data at input byte 0".to_owned(),
-    }
+        base64::DecodeError::InvalidLength(length) => length.saturating_sub(1),
+        base64::DecodeError::InvalidPadding => 0,
+    };
+    InvalidToken::Base64 { offset }
 }
 
 #[cfg(test)]
@@ -92,8 +116,10 @@ mod tests {
     fn tokens_round_trip_and_invalid_ones_are_rejected() {
         let token = ContinueToken { revision: Some(7), start: "ns/a\0".to_owned() };
         assert_eq!(ContinueToken::decode(&token.encode()).unwrap(), token);
+
         let latest = ContinueToken { revision: None, ..token };
         assert_eq!(ContinueToken::decode(&latest.encode()).unwrap(), latest);
+
         for (bad, reason) in [
             ("abc", "invalid character 'i' looking for beginning of value"),
             ("!!", "illegal base64 data at input byte 0"),

@@ -1,5 +1,5 @@
-//! Selection among objects that a webhook converts. Selectors see labels and fields as they are in the version
-//! of the request, so the objects are converted first.
+//! Selection among objects that a webhook converts. Selectors see labels and fields as they are in the
+//! version of the request, so the objects are converted first.
 
 use super::selection_predicate::SelectionPredicate;
 use crate::server::Server;
@@ -26,6 +26,7 @@ impl ConvertingSelection {
         if endpoint.resource.strategy.conversion_webhook().is_none() || selection.reads_only_keys() {
             return None;
         }
+
         Some(Arc::new(ConvertingSelection {
             conversions: server.conversions.clone(),
             endpoint: endpoint.clone(),
@@ -67,7 +68,7 @@ impl ConvertingSelection {
 
         // The client gets the error of an object that cannot be decrypted.
         let is_selected = stored.value().is_err() || self.selection.matches_converted(stored, &converted);
-        Ok(is_selected.then_some(converted))
+        if is_selected { Ok(Some(converted)) } else { Ok(None) }
     }
 }
 

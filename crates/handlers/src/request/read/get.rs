@@ -37,6 +37,7 @@ pub(super) async fn get(
     } else {
         list_options::resource_version_in_storage(version)?
     };
+
     let freshness = match version {
         ResourceVersion::Unset => Freshness::Latest,
         ResourceVersion::Any => Freshness::Any,
@@ -66,8 +67,10 @@ pub(crate) async fn object(
     name: &str,
 ) -> Result<Option<Value>, Status> {
     check_object_name(name)?;
+
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
+
     let found = view.get(&view.key(namespace, name), Freshness::Latest).await.map_err(cache_status)?;
     found.entry.map(|entry| decode(endpoint, &entry)).transpose()
 }
@@ -84,6 +87,7 @@ pub(crate) async fn objects(
 ) -> Result<Vec<Value>, Status> {
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
+
     let options = ListOptions::read(query, endpoint, false)?;
     let mut found = ListQuery::new(server, &view, endpoint, Some(namespace), &options)?.read().await?;
 

@@ -20,12 +20,16 @@ pub(super) async fn list(
     let options = ListOptions::read(query, endpoint, false)?;
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
+
     let namespace = endpoint.namespace_of(&request.received.info);
     let list_query = ListQuery::new(server, &view, endpoint, namespace, &options)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
 
     let stages = &request.received.stages;
-    let read_page = async { list_query.page(list_query.read().await?).await };
+    let read_page = async {
+        let objects = list_query.read().await?;
+        list_query.page(objects).await
+    };
     let page = stages.run("cacher.GetList", read_page).await?;
     stages.run("SerializeObject", encoder.list(page)).await
 }

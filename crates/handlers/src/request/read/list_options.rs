@@ -21,9 +21,9 @@ pub(crate) enum ResourceVersionMatch {
 /// Options of a list or watch.
 #[derive(Clone, Debug)]
 pub(crate) struct ListOptions {
-    /// Label selector.
+    /// `labelSelector`; matches everything if not set.
     pub labels: LabelSelector,
-    /// Field selector.
+    /// `fieldSelector`, with only fields that the resource supports.
     pub fields: FieldSelector,
     /// As received. It is parsed later, because list and watch return different errors for an invalid one.
     pub resource_version: String,
@@ -100,6 +100,7 @@ impl ListOptions {
         if !errors.is_empty() {
             return Err(Status::invalid("meta.k8s.io", "ListOptions", "", &errors));
         }
+
         check_field_labels(&options.fields, endpoint)?;
         Ok(options)
     }
@@ -111,12 +112,14 @@ impl ListOptions {
         if self.initial_events.is_some() || !match_name.is_empty() || has_revision {
             return match_name;
         }
+
         self.initial_events = Some(true);
         "NotOlderThan"
     }
 
     fn list_errors(&self, match_name: &str) -> Vec<FieldError> {
         const PATH: &str = "resourceVersionMatch";
+
         let mut errors = Vec::new();
         if !match_name.is_empty() {
             if self.resource_version.is_empty() {
@@ -136,6 +139,7 @@ impl ListOptions {
                 errors.push(FieldError::forbidden(PATH, detail));
             }
         }
+
         if self.initial_events.is_some() {
             let detail = "sendInitialEvents is forbidden for list";
             errors.push(FieldError::forbidden("sendInitialEvents", detail));
@@ -145,6 +149,7 @@ impl ListOptions {
 
     fn watch_errors(&self, match_name: &str, has_watch_list: bool) -> Vec<FieldError> {
         const PATH: &str = "resourceVersionMatch";
+
         let mut errors = Vec::new();
         if self.initial_events.is_some() && match_name != "NotOlderThan" {
             let detail = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
@@ -155,9 +160,11 @@ impl ListOptions {
                 "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
             errors.push(FieldError::forbidden("sendInitialEvents", detail));
         }
+
         if match_name.is_empty() {
             return errors;
         }
+
         if self.initial_events.is_none() {
             let detail = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided";
             errors.push(FieldError::forbidden(PATH, detail));
@@ -200,7 +207,7 @@ pub(super) fn resource_version_in_storage(text: &str) -> Result<ResourceVersion,
     })
 }
 
-/// Error message for an invalid resourceVersion.
+/// Upstream: storage.APIObjectVersioner.ParseResourceVersion
 fn version_error(text: &str, error: &str) -> String {
     format!("resourceVersion: Invalid value: {}: {error}", pintle_meta::field::go_quote(text))
 }
@@ -221,6 +228,7 @@ fn check_field_labels(fields: &FieldSelector, endpoint: &ResourceEndpoint) -> Re
                 pintle_meta::field::go_quote(field)
             )));
         }
+
         if !has_only_generic && !selectable.iter().any(|supported| supported.label == field.as_str()) {
             let message = endpoint.resource.strategy.unsupported_field_label(&endpoint.version().kind, field);
             let message = message.unwrap_or_else(|| format!("field label not supported: {field}"));

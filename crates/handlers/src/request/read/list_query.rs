@@ -46,6 +46,7 @@ impl<'a> ListQuery<'a> {
     ) -> Result<ListQuery<'a>, Status> {
         let scope = Scope::new(endpoint, namespace, options);
         let start = Start::new(options, scope.name.is_some(), view.is_cached())?;
+
         let selection = SelectionPredicate::new(endpoint, view, options);
         let converter = ConvertingSelection::new(server, endpoint, &selection);
         Ok(ListQuery { view, scope, selection, converter, start })
@@ -68,6 +69,7 @@ impl<'a> ListQuery<'a> {
         let filter: Option<Arc<dyn Filter>> =
             if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };
         let objects = self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))?;
+
         Ok(match self.converter.clone() {
             Some(converter) => objects.converted_by(converter),
             None => objects,
@@ -85,10 +87,10 @@ impl<'a> ListQuery<'a> {
             limit => objects.page(limit).await.map_err(|error| self.to_status(error))?,
         };
 
-        let base = self.base().len();
+        let prefix_len = self.base().len();
         let meta = ListMeta {
             revision,
-            continue_token: page.next.as_ref().map(|next| next_token(&next.after[base..], revision)),
+            continue_token: page.next.as_ref().map(|next| next_token(&next.after[prefix_len..], revision)),
             remaining: page.next.and_then(|next| next.remaining),
         };
         Ok(ListPage { objects: page.objects, meta })
@@ -137,6 +139,7 @@ impl Scope {
             let is_valid = |name: &&str| !name.is_empty() && path_segment_name(name).is_empty();
             name = options.fields.exact("metadata.name").filter(is_valid);
         }
+
         Scope { namespace: namespace.map(str::to_owned), name: name.map(str::to_owned) }
     }
 }
@@ -183,6 +186,7 @@ impl Start {
                 let text = "specifying resource version is not allowed when using continue";
                 return Err(Status::bad_request(text));
             }
+
             let token = ContinueToken::decode(&options.continue_token)?;
             let freshness = match token.revision {
                 Some(revision) => Freshness::Exact(Revision::new(revision)),

@@ -53,6 +53,7 @@ pub(crate) async fn read(
             _ => component_statuses::list(&server, &request, &endpoint, negotiated).await,
         };
     }
+
     match verb {
         Verb::Get => get::get(&server, &request, &endpoint, negotiated).await,
         Verb::List => Box::pin(list::list(&server, &request, &endpoint, negotiated)).await,

@@ -68,9 +68,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn inner_future_is_polled_only_after_its_own_wake_up() {
-        let (started, polls) = (Instant::now(), std::cell::Cell::new(0));
+        let started = Instant::now();
+        let polls = std::cell::Cell::new(0);
         let mut slow = OnWake::new(Box::pin(sleep(Duration::from_secs(10))));
         let mut often = tokio::time::interval(Duration::from_secs(1));
+
         poll_fn(|cx| {
             while often.poll_tick(cx).is_ready() {}
             slow.poll_with(cx, |sleep, cx| {
@@ -79,6 +81,7 @@ mod tests {
             })
         })
         .await;
+
         assert_eq!((started.elapsed().as_secs(), polls.get()), (10, 2));
     }
 

@@ -37,6 +37,7 @@ impl SelectionPredicate {
         let version = field_version(endpoint).name.clone();
         let fields_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
+
         SelectionPredicate {
             endpoint: endpoint.clone(),
             labels: options.labels.clone(),
@@ -98,6 +99,7 @@ impl SelectionPredicate {
         if self.lacks_default_labels(entry) {
             return self.decode(entry).is_none_or(|object| self.labels.matches_object(&object));
         }
+
         let labels = entry.labels();
         self.labels.matches_by(|key| labels.get(key))
     }
@@ -110,7 +112,8 @@ impl SelectionPredicate {
             Some(LabelDefault::Name(key)) => entry.labels().get(key) != Some(entry.name()),
             Some(LabelDefault::Template) => entry.labels().is_empty(),
             Some(LabelDefault::TemplateInRemovedVersions) => {
-                let (Some(storage), Ok(bytes)) = (&resource.storage, entry.value()) else { return false };
+                let Some(storage) = &resource.storage else { return false };
+                let Ok(bytes) = entry.value() else { return false };
                 entry.labels().is_empty() && !form::begins_with_storage_kind(storage, bytes)
             }
         }
@@ -122,21 +125,27 @@ impl SelectionPredicate {
         }
 
         let is_undecodable = Cell::new(false);
-        let matches = self.fields.matches(|label| match label {
-            "metadata.name" => Str::from(entry.name()),
-            "metadata.namespace" => Str::from(entry.namespace()),
-            label => {
-                let member = self.member(label);
-                match self.indexed.iter().find(|indexed| indexed.name == *member) {
-                    Some(indexed) => indexed.value(entry),
-                    None => self.text(stored, entry, member).unwrap_or_else(|| {
-                        is_undecodable.set(true);
-                        Str::new()
-                    }),
-                }
-            }
+        let matches = self.fields.matches(|label| {
+            self.selected_text(stored, entry, label).unwrap_or_else(|| {
+                is_undecodable.set(true);
+                Str::new()
+            })
         });
         matches || is_undecodable.get()
+    }
+
+    /// Text that a field label selects by; `None` if the object has to be decoded for it, and can't be.
+    fn selected_text(&self, stored: &Entry, entry: &Entry, label: &str) -> Option<Str> {
+        let path = match label {
+            "metadata.name" => return Some(Str::from(entry.name())),
+            "metadata.namespace" => return Some(Str::from(entry.namespace())),
+            label => self.member(label),
+        };
+
+        match self.indexed.iter().find(|indexed| indexed.name == *path) {
+            Some(indexed) => Some(indexed.value(entry)),
+            None => self.text(stored, entry, path),
+        }
     }
 
     /// Path of the field that a field label selects by.
@@ -150,6 +159,7 @@ impl SelectionPredicate {
         let Some(index) = self.members().position(|selectable| selectable == member) else {
             return Some(Str::new());
         };
+
         let texts = stored.field_texts(&self.fields_id, || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
@@ -177,6 +187,7 @@ impl SelectionPredicate {
         if let Some(text) = self.endpoint.resource.strategy.selectable_field(object, member) {
             return Str::from(text);
         }
+
         let path: Vec<&str> = member.split('.').collect();
         match object.at(&path) {
             Some(Value::String(text)) => text.clone(),
@@ -194,6 +205,7 @@ fn field_version(endpoint: &ResourceEndpoint) -> &Version {
     if resource.is_custom() {
         return endpoint.version();
     }
+
     let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
     stored.unwrap_or(endpoint.version())
 }

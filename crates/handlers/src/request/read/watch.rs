@@ -33,10 +33,12 @@ pub(super) async fn watch(
 ) -> Result<Response, Status> {
     let info = &request.received.info;
     let query = &request.received.query;
+
     // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
     let mut options =
         ListOptions::read_with_gates(query, &endpoint, query.flag("watch"), server.config.feature_gates)?;
     select_name(&mut options, &info.name)?;
+
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
     let format = negotiated.format;
@@ -48,6 +50,7 @@ pub(super) async fn watch(
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
     let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
+
     let mut watch = WatchRequest::new(start).scope(selection.scope(namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection);
     if converting_selection.is_none() && !selection.is_everything() {
@@ -60,6 +63,7 @@ pub(super) async fn watch(
         Start::After(requested) if requested < oldest => Err(CacheError::Expired { oldest }),
         _ => view.watch(watch).await,
     };
+
     let events = match watcher {
         // The CRD changed before the watch began, which would have ended it.
         Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
@@ -92,9 +96,10 @@ fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
     if !resource.is_custom() {
         return false;
     }
+
     let served = server.served();
-    let now = served.resource(&resource.group, &endpoint.version().name, &resource.names.plural);
-    now.is_none_or(|(now, _)| now.generation != resource.generation)
+    let current = served.resource(&resource.group, &endpoint.version().name, &resource.names.plural);
+    current.is_none_or(|(current, _)| current.generation != resource.generation)
 }
 
 /// Serves the watch over WebSocket. Each event is a message: text for JSON, binary for protobuf.
@@ -136,6 +141,7 @@ fn select_name(options: &mut ListOptions, name: &str) -> Result<(), Status> {
     if options.fields.is_everything() {
         options.fields = std::mem::take(&mut options.fields).and_equal("metadata.name", name);
     }
+
     if options.fields.exact("metadata.name") == Some(name) {
         return Ok(());
     }
@@ -166,17 +172,16 @@ fn failure(error: CacheError, start: Start) -> Status {
 /// Revision that the watch starts from, and whether initial events come first.
 fn start(options: &ListOptions) -> Result<Start, Status> {
     let version = list_options::resource_version(&options.resource_version)?;
-    let initial = options.initial_events == Some(true);
-    let unset = options.initial_events.is_none();
-    Ok(match version {
-        ResourceVersion::Unset | ResourceVersion::Any if unset => Start::InitialThenLive(Freshness::Any),
-        ResourceVersion::Unset if initial => Start::InitialThenLive(Freshness::Latest),
-        ResourceVersion::Any if initial => Start::InitialThenLive(Freshness::Any),
-        ResourceVersion::At(revision) if initial => {
+
+    Ok(match (options.initial_events, version) {
+        (Some(true), ResourceVersion::Unset) => Start::InitialThenLive(Freshness::Latest),
+        (Some(true), ResourceVersion::Any) => Start::InitialThenLive(Freshness::Any),
+        (Some(true), ResourceVersion::At(revision)) => {
             Start::InitialThenLive(Freshness::NotOlderThan(Revision::new(revision)))
         }
-        ResourceVersion::At(revision) => Start::After(Revision::new(revision)),
-        ResourceVersion::Unset => Start::Live(Freshness::Latest),
-        ResourceVersion::Any => Start::Live(Freshness::Any),
+        (Some(false), ResourceVersion::Unset) => Start::Live(Freshness::Latest),
+        (Some(false), ResourceVersion::Any) => Start::Live(Freshness::Any),
+        (None, ResourceVersion::Unset | ResourceVersion::Any) => Start::InitialThenLive(Freshness::Any),
+        (Some(false) | None, ResourceVersion::At(revision)) => Start::After(Revision::new(revision)),
     })
 }

@@ -41,7 +41,8 @@ pub(super) struct WatchEvents {
     bookmarks: bool,
     /// Events since the watch last waited or yielded.
     streak: u8,
-    first: bool,
+    /// Whether nothing has been sent yet. Only the first event of a table has its columns.
+    is_first: bool,
     is_over: bool,
 }
 
@@ -66,6 +67,13 @@ impl WatchEvents {
         open: OpenWatch,
         metrics: WatchMetrics,
     ) -> WatchEvents {
+        let interrupts = Interrupts {
+            timer: WatchTimer::start(timeout, options.bookmarks),
+            draining: Box::pin(draining.cancelled_owned()),
+            open,
+            is_draining: false,
+        };
+
         WatchEvents {
             watcher,
             encoder,
@@ -73,16 +81,11 @@ impl WatchEvents {
             _listed: None,
             selection: None,
             converting: None,
-            interrupts: OnWake::new(Interrupts {
-                timer: WatchTimer::start(timeout, options.bookmarks),
-                draining: Box::pin(draining.cancelled_owned()),
-                open,
-                is_draining: false,
-            }),
+            interrupts: OnWake::new(interrupts),
             marks_initial_events_end: options.bookmarks && options.initial_events == Some(true),
             bookmarks: options.bookmarks,
             streak: 0,
-            first: true,
+            is_first: true,
             is_over: false,
         }
     }
@@ -116,12 +119,13 @@ impl WatchEvents {
                 let converted = ready!(converting.as_mut().poll(cx));
                 self.converting = None;
                 self.streak += 1;
+
                 let bytes = match converted {
                     Ok(Some(event)) => self.event(&event),
                     Ok(None) => continue,
                     Err(status) => self.error(&status),
                 };
-                self.first = false;
+                self.is_first = false;
                 return Poll::Ready(Some(bytes));
             }
 
@@ -141,8 +145,9 @@ impl WatchEvents {
                     ready!(self.poll_interrupts(cx))
                 }
             };
+
             if let Some(bytes) = bytes {
-                self.first = false;
+                self.is_first = false;
                 return Poll::Ready(Some(bytes));
             }
         }
@@ -165,6 +170,7 @@ impl WatchEvents {
     fn poll_interrupts(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let due = ready!(self.interrupts.poll_with(cx, Interrupts::poll_next));
         self.is_over = due != Some(Due::Bookmark);
+
         Poll::Ready(match due {
             Some(Due::Bookmark) => self.bookmark(),
             Some(Due::End) => None,
@@ -180,7 +186,7 @@ impl WatchEvents {
             Delivery::Event(event) => return Some(self.event(&event)),
             Delivery::InitialEventsEnd(revision) if self.marks_initial_events_end => {
                 self.metrics.listed();
-                self.encoder.bookmark(revision, true, self.first)
+                self.encoder.bookmark(revision, true, self.is_first)
             }
             Delivery::InitialEventsEnd(_) => return None,
             Delivery::Ended(EndReason::Expired) => {
@@ -196,7 +202,7 @@ impl WatchEvents {
     }
 
     fn event(&mut self, event: &WatchEvent) -> Bytes {
-        match self.encoder.event(event.kind, &event.entry, event.revision, self.first) {
+        match self.encoder.event(event.kind, &event.entry, event.revision, self.is_first) {
             Ok(bytes) => {
                 self.metrics.event(event, bytes.len());
                 bytes
@@ -213,7 +219,7 @@ impl WatchEvents {
 
     fn bookmark(&mut self) -> Option<Bytes> {
         let revision = self.watcher.bookmark_revision()?;
-        let encoded = self.encoder.bookmark(revision, false, self.first);
+        let encoded = self.encoder.bookmark(revision, false, self.is_first);
         Some(encoded.unwrap_or_else(|status| self.error(&status)))
     }
 }
@@ -225,6 +231,7 @@ impl Interrupts {
             self.is_draining = true;
             self.timer.end_at(self.open.end());
         }
+
         let due = ready!(self.timer.poll_next(cx));
         Poll::Ready(if self.is_draining && due == Due::End { None } else { Some(due) })
     }

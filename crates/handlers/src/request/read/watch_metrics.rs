@@ -14,12 +14,12 @@ pub(super) struct WatchMetrics {
     request: Arc<MeasuredRequest>,
     scope: Scope,
     /// Earlier changes are those that the client requested, and not late.
-    begun: Instant,
+    started: Instant,
     /// Storage cluster of the resource.
     cluster: ClusterIndex,
     commits: Arc<CommitTimes>,
     unsent: Arc<UnsentChanges>,
-    accounted: Arc<pintle_flowcontrol::RequestUsage>,
+    usage: Arc<pintle_flowcontrol::RequestUsage>,
 }
 
 impl WatchMetrics {
@@ -33,27 +33,29 @@ impl WatchMetrics {
         } else {
             Scope::Cluster
         };
+
         WatchMetrics {
             request: Arc::clone(&received.measured),
             scope,
-            begun: Instant::now(),
+            started: Instant::now(),
             cluster,
             commits: Arc::clone(&server.metrics.commits),
             unsent: Arc::clone(&received.client.unsent_changes),
-            accounted: Arc::clone(&received.usage),
+            usage: Arc::clone(&received.usage),
         }
     }
 
     /// Records an event of `size` bytes that is about to be sent.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
     pub(super) fn event(&self, event: &WatchEvent, size: usize) {
-        self.accounted.sent.add_event();
+        self.usage.sent.add_event();
         if let Some(endpoint) = self.request.endpoint.get() {
             let (total, sizes) = endpoint.watch_events();
             total.increment(1);
             sizes.record(size as f64);
         }
-        let Some(received) = event.received.filter(|received| *received >= self.begun) else { return };
+
+        let Some(received) = event.received.filter(|received| *received >= self.started) else { return };
         match self.commits.get(self.cluster, event.revision) {
             Some(committed) => self.unsent.add(ChangeOrigin::Commit, committed),
             None => self.unsent.add(ChangeOrigin::Cache, received),

@@ -46,10 +46,12 @@ impl WatchTimer {
     /// Waits for the next bookmark or the end.
     pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Due> {
         ready!(self.next.as_mut().poll(cx));
+
         let now = Instant::now();
         if now >= self.end {
             return Poll::Ready(Due::End);
         }
+
         self.schedule_next(now);
         Poll::Ready(Due::Bookmark)
     }
@@ -72,8 +74,9 @@ mod tests {
     use std::future::poll_fn;
 
     async fn moments(timeout: u64, bookmarks: bool) -> Vec<(u64, Due)> {
-        let (started, mut clock) =
-            (Instant::now(), WatchTimer::start(Duration::from_secs(timeout), bookmarks));
+        let started = Instant::now();
+        let mut clock = WatchTimer::start(Duration::from_secs(timeout), bookmarks);
+
         let mut moments = Vec::new();
         loop {
             let due = poll_fn(|cx| clock.poll_next(cx)).await;
@@ -97,7 +100,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn bookmarks_are_due_every_minute_and_before_the_timeout() {
-        let (bookmark, end) = (Due::Bookmark, Due::End);
+        let bookmark = Due::Bookmark;
+        let end = Due::End;
+
         assert_eq!(moments(150, true).await, [(60, bookmark), (120, bookmark), (148, bookmark), (150, end)]);
         assert_eq!(moments(10, true).await, [(8, bookmark), (10, end)]);
         assert_eq!(moments(1, true).await, [(1, end)]);
