@@ -21,6 +21,7 @@ pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Resu
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
+
     let collected = wait_for_client(collect(body));
     match deadline {
         Some(deadline) => tokio::time::timeout_at(deadline, collected)
@@ -42,6 +43,7 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Status::bad_request(error.to_string()))?;
         let Ok(data) = frame.into_data() else { continue };
+
         let length = first.len() + all.len() + data.len();
         if length > BODY_MAX {
             return Err(Status::body_too_large(BODY_MAX));

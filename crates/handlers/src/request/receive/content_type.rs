@@ -19,6 +19,7 @@ pub(crate) fn content_type(headers: &HeaderMap) -> Option<String> {
         Some(rest) => matches!(token(rest), (subtype, "") if !subtype.is_empty()),
         None => rest.is_empty(),
     };
+
     if ty.is_empty() || !has_valid_rest || !are_parameters_valid(parameters) {
         return None;
     }
@@ -35,11 +36,14 @@ fn are_parameters_valid(mut text: &str) -> bool {
         if text.strip_prefix(';').unwrap_or(text).trim_start().is_empty() {
             return true;
         }
+
         let Some((name, value, rest)) = parameter(text) else { return false };
         match seen.entry(name) {
             Entry::Occupied(first) if *first.get() != value => return false,
             Entry::Occupied(_) => {}
-            Entry::Vacant(free) => drop(free.insert(value)),
+            Entry::Vacant(free) => {
+                free.insert(value);
+            }
         }
         text = rest;
     }
@@ -51,6 +55,7 @@ fn parameter(text: &str) -> Option<(String, String, &str)> {
     if name.is_empty() {
         return None;
     }
+
     let (value, rest) = match rest.strip_prefix('"') {
         Some(quoted) => unquoted(quoted)?,
         None => match token(rest) {

@@ -1,4 +1,5 @@
-//! Estimates of the memory that a request needs, and their reservation in the budget (docs/operations/memory.md).
+//! Estimates of the memory that a request needs, and their reservation in the budget
+//! (docs/operations/memory.md).
 //!
 //! A reservation may fail only while the request has stored nothing: 429 tells the client to send it again.
 
@@ -17,8 +18,8 @@ use std::task::{Context, Poll};
 
 /// Health checks. They are never rejected, and stay in the account of their connection.
 const HEALTH_CHECKS: [&str; 3] = ["/livez", "/readyz", "/healthz"];
-/// Copies of an object that a write keeps at once: as received, decoded, in a review for a webhook, encoded for
-/// storage, and in the response.
+/// Copies of an object that a write keeps at once: as received, decoded, in a review for a webhook, encoded
+/// for storage, and in the response.
 const COPIES: usize = 6;
 /// Bytes that a value of a decoded object takes besides its text, with its copies and its managed fields.
 const VALUE_BYTES: usize = 128;
@@ -47,16 +48,16 @@ fn memory_of(head: &Parts) -> Option<Arc<RequestMemory>> {
 /// # Errors
 /// 429 if the budget has no room for that flow.
 pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
-    let (Some(memory), Some(flow)) = (received.body.memory(), received.usage.flow.get()) else {
-        return Ok(());
-    };
+    let Some(memory) = received.body.memory() else { return Ok(()) };
+    let Some(flow) = received.usage.flow.get() else { return Ok(()) };
     let info = &received.info;
     if is_health_check(&info.path) {
         return Ok(());
     }
 
     memory.report_to(&received.usage);
-    let admitted = if info.verb == "list" || (info.is_long_running() && info.verb != "watch") {
+    let is_streamed = info.verb == "list" || (info.is_long_running() && info.verb != "watch");
+    let admitted = if is_streamed {
         memory.admit(flow, Part::Response, STREAM_BYTES)
     } else {
         let announced = received.body.size_hint().lower().min(super::body::BODY_MAX as u64) as usize;
@@ -75,7 +76,8 @@ pub(super) fn reserve_for_decoding(memory: &RequestMemory, body: &[u8]) -> Resul
     memory.try_reserve(Part::Body, decoded_size(body)).map_err(too_many_requests)
 }
 
-/// Reserves memory for a stored object that a write is about to decode: a small patch can be for a large object.
+/// Reserves memory for a stored object that a write is about to decode: a small patch can be for a large
+/// object.
 ///
 /// # Errors
 /// 429 if there is no room for the first object of an update, patch or delete.
@@ -88,12 +90,13 @@ pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]
     if has_stored_nothing {
         return memory.try_reserve(Part::Objects, bytes).map_err(too_many_requests);
     }
+
     memory.set(Part::Objects, bytes.max(reserved));
     Ok(())
 }
 
-/// Reserves memory for the document that a write is about to admit. YAML aliases, copies in a JSON patch and the
-/// defaults of a CRD can make it a hundred times as large as the body.
+/// Reserves memory for the document that a write is about to admit. YAML aliases, copies in a JSON patch and
+/// the defaults of a CRD can make it a hundred times as large as the body.
 ///
 /// # Errors
 /// 429 if there is no room for it.
@@ -148,7 +151,8 @@ fn too_many_requests(_: NoMemory) -> Status {
 }
 
 /// Memory for the work on an encoded object, in bytes. A megabyte may be one string or half a million values,
-/// so the bytes that can begin a value are counted: punctuation in JSON and YAML, tags and lengths in protobuf.
+/// so the bytes that can begin a value are counted: punctuation in JSON and YAML, tags and lengths in
+/// protobuf.
 fn decoded_size(encoded: &[u8]) -> usize {
     let values = if encoded.len() <= SMALL_OBJECT {
         encoded.len() / SMALL_OBJECT_BYTES_PER_VALUE
@@ -176,8 +180,8 @@ fn list_buffers(largest_piece: usize) -> usize {
     2 * largest_piece
 }
 
-/// Body of a long list, whose reservation grows if later objects are larger than the first. The lower bound of
-/// its size is that of its largest piece.
+/// Body of a long list, whose reservation grows if later objects are larger than the first. The lower bound
+/// of its size is that of its largest piece.
 struct StreamedList {
     body: Body,
     memory: Arc<RequestMemory>,

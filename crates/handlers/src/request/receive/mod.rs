@@ -37,7 +37,10 @@ pub(crate) fn receive(
     let audit_id = audit_id(server, &head.headers);
 
     let long = head.extensions.get::<LongTarget>().cloned();
-    let (path, query) = long.as_ref().map_or((head.uri.path(), head.uri.query()), LongTarget::parts);
+    let (path, query) = match &long {
+        Some(long) => long.parts(),
+        None => (head.uri.path(), head.uri.query()),
+    };
     let query = Query::parse(query.unwrap_or_default());
     let info = match RequestInfo::of(&head.method, path, &query) {
         Ok(info) => info,
@@ -46,6 +49,7 @@ pub(crate) fn receive(
             return Err(Rejected::Unroutable { audit_id, response });
         }
     };
+
     if long.is_some() && (info.verb == "proxy" || info.subresource == "proxy") {
         let text = "the URL of a proxy request can't be longer than 65534 bytes\n";
         return Err(Rejected::Unroutable { audit_id, response: Box::new(response::text(414, text)) });
@@ -56,9 +60,11 @@ pub(crate) fn receive(
     if let Some(memory) = body.memory() {
         head.extensions.insert(memory::MemoryOfRequest(Arc::downgrade(memory)));
     }
+
     let deadline = deadline(server.config.request_timeout, &info, &query);
     let annotations =
         if server.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };
+
     // Boxed, because it is moved through the futures of all stages.
     let mut received = Box::new(Received {
         audit_id,
@@ -119,12 +125,15 @@ fn deadline(limit: Duration, info: &RequestInfo, query: &Query) -> Result<Option
     if info.is_long_running() {
         return Ok(None);
     }
+
     let requested = match query.first("timeout").filter(|text| !text.is_empty()) {
         Some(text) => parse_timeout(text)?,
         None => None,
     };
+
     let limit = if is_write(info) { limit.min(WRITE_MAX) } else { limit };
-    Ok(Some(Instant::now() + requested.unwrap_or(limit).min(limit)))
+    let timeout = requested.unwrap_or(limit).min(limit);
+    Ok(Some(Instant::now() + timeout))
 }
 
 fn is_write(info: &RequestInfo) -> bool {
@@ -150,15 +159,19 @@ mod tests {
             let read = deadline(LIMIT, &RequestInfo::default(), &Query::parse(query));
             read.map(|deadline| deadline.unwrap() - Instant::now()).map_err(|status| status.message)
         };
+
         assert_eq!(left("timeout=1500ms"), Ok(Duration::from_millis(1500)));
         for query in ["", "timeout=", "timeout=0s", "timeout=-5s", "timeout=1h"] {
             assert_eq!(left(query), Ok(LIMIT), "{query}");
         }
+
         let message = "invalid timeout specified in the request URL - time: missing unit in duration \"5\"";
         assert_eq!(left("timeout=5"), Err(message.to_owned()));
+
         let write = RequestInfo { is_resource: true, verb: "patch".into(), ..RequestInfo::default() };
         let until = deadline(LIMIT, &write, &Query::parse("timeout=1m")).unwrap().unwrap();
         assert_eq!(until - Instant::now(), WRITE_MAX);
+
         let watch = RequestInfo { verb: "watch".into(), ..RequestInfo::default() };
         assert_eq!(deadline(LIMIT, &watch, &Query::parse("timeout=x")).unwrap(), None);
     }

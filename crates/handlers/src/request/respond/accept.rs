@@ -17,7 +17,7 @@ pub(crate) struct Clause {
 }
 
 impl Clause {
-    /// The value of a parameter.
+    /// The last value of a parameter.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
@@ -25,10 +25,12 @@ impl Clause {
     /// Whether kube-apiserver sorts this clause before `other`. This is not a strict order: a concrete type
     /// comes before a wildcard, whatever their qualities.
     fn comes_before(&self, other: &Clause) -> bool {
-        let is_wild = |clause: &Clause, at: usize| clause.media_type.split('/').nth(at) == Some("*");
+        let any_type = |clause: &Clause| clause.media_type.split('/').next() == Some("*");
+        let any_subtype = |clause: &Clause| clause.media_type.split('/').nth(1) == Some("*");
+
         self.quality > other.quality
-            || (!is_wild(self, 0) && is_wild(other, 0))
-            || (!is_wild(self, 1) && is_wild(other, 1))
+            || (!any_type(self) && any_type(other))
+            || (!any_subtype(self) && any_subtype(other))
     }
 }
 
@@ -45,6 +47,7 @@ pub(super) fn accept_header(headers: &HeaderMap) -> &str {
 
 fn clauses(accept: &str) -> Vec<Clause> {
     let mut found: Vec<Clause> = accept.split(',').filter_map(clause).take(CLAUSES_MAX).collect();
+
     // Insertion sort, as Go's `sort` for short slices: without a strict order, the algorithm decides the
     // result.
     for end in 1..found.len() {
@@ -73,6 +76,7 @@ fn clause(text: &str) -> Option<Clause> {
         if value.is_empty() || value.contains('=') {
             continue;
         }
+
         match key.trim() {
             "q" => quality = value.parse().unwrap_or_default(),
             key => parameters.push((key.to_owned(), value.trim().to_owned())),

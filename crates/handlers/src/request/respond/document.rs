@@ -37,6 +37,7 @@ pub(crate) fn status(head: &http::request::Parts, status: Status) -> Response {
         Some(negotiated) => status_document(status.code, &negotiated, status),
         None => response::bytes(status.code, "application/json", to_pretty_json(&status.to_value())),
     };
+
     if retry > 0 {
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(retry));
     }
@@ -51,8 +52,8 @@ pub(crate) fn status_document(code: u16, negotiated: &Negotiated, status: Status
     response
 }
 
-/// 504 at the deadline of a request. The Status has no kind and is sent as text, whatever the client accepts, so
-/// client-go reports it in its own words.
+/// 504 at the deadline of a request. The Status has no kind and is sent as text, whatever the client accepts,
+/// so client-go reports it in its own words.
 ///
 /// Upstream: filters.baseTimeoutWriter.timeout
 pub(crate) fn timed_out() -> Response {
@@ -61,6 +62,7 @@ pub(crate) fn timed_out() -> Response {
     if let Value::Map(members) = &mut document {
         members.remove_all(["kind", "apiVersion"]);
     }
+
     let mut body = to_json(&document);
     body.push(b'\n');
 

@@ -82,6 +82,7 @@ impl http_body::Body for Gzip {
                     return Poll::Ready(Some(Ok(Frame::data(piece))));
                 }
             }
+
             match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 Some(Ok(frame)) => match frame.into_data() {
                     Ok(data) => self.pending = data,
@@ -119,8 +120,10 @@ mod tests {
             let response = compressed(&accept("deflate, gzip"), bytes(200, "application/json", text.clone()));
             assert_eq!(response.headers()["content-encoding"], "gzip");
             assert_eq!(response.headers()["vary"], "Accept-Encoding");
+
             let sent = response.into_body().collect().await.unwrap().to_bytes();
             assert!(sent.len() < length / 4);
+
             let mut read = Vec::new();
             flate2::read::GzDecoder::new(&sent[..]).read_to_end(&mut read).unwrap();
             assert!(read == text);
@@ -141,7 +144,9 @@ mod tests {
             (accept("gzip"), encoded),
             (accept("gzip"), http::Response::new(whole(Bytes::new()))),
         ] {
-            let (before, length) = (response.headers().clone(), response.body().size_hint().exact());
+            let before = response.headers().clone();
+            let length = response.body().size_hint().exact();
+
             let response = compressed(&headers, response);
             assert_eq!((response.headers(), response.body().size_hint().exact()), (&before, length));
         }

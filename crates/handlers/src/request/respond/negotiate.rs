@@ -111,6 +111,7 @@ impl Route<'_> {
         if contains_any(accept, &["*/*"]) || contains_any(accept, self.produces) {
             return Ok(());
         }
+
         let available = self.produces.join(", ");
         let message = format!("406: Not Acceptable\n\nAvailable representations: {available}");
         Err(route_error(406, Reason::NotAcceptable, message))
@@ -127,7 +128,10 @@ fn header_text(head: &Parts, name: HeaderName) -> &str {
 
 /// Whether a list of media types has one of `types`. Parameters are ignored; `application/*` matches nothing.
 fn contains_any(list: &str, types: &[&str]) -> bool {
-    list.split(',').any(|sent| types.contains(&sent.split(';').next().unwrap_or_default().trim_matches(' ')))
+    list.split(',').any(|sent| {
+        let media_type = sent.split(';').next().unwrap_or_default();
+        types.contains(&media_type.trim_matches(' '))
+    })
 }
 
 /// Negotiates the response for a resource.
@@ -213,27 +217,33 @@ fn negotiate_shape(head: &Parts, shapes: Shapes) -> Option<Negotiated> {
 
 /// First clause of `Accept`, with its first format, for which `choose` returns a representation.
 fn first_match(head: &Parts, choose: impl Fn(&Clause, Format) -> Option<As>) -> Option<Negotiated> {
-    let pretty = is_pretty(head);
-    accept_clauses(&head.headers).iter().find_map(|clause| {
-        let shaped = |format| Some((format, choose(clause, format)?));
-        let (format, shape) = Format::ALL.into_iter().find_map(shaped)?;
-        Some(Negotiated { format, pretty: pretty || clause.parameter("pretty") == Some("1"), shape })
-    })
+    let wants_pretty = is_pretty(head);
+
+    for clause in accept_clauses(&head.headers) {
+        for format in Format::ALL {
+            if let Some(shape) = choose(&clause, format) {
+                let pretty = wants_pretty || clause.parameter("pretty") == Some("1");
+                return Some(Negotiated { format, pretty, shape });
+            }
+        }
+    }
+    None
 }
 
 /// Whether a clause accepts the format and requests no unsupported stream (`stream=`) or server version
 /// (`sv=`).
 fn fits(clause: &Clause, format: Format, has_server_version: bool) -> bool {
-    let streams = match clause.parameter("stream") {
+    let fits_stream = match clause.parameter("stream") {
         None | Some("") => true,
-        Some(what) => what == "watch" && format.streams(),
+        Some(stream) => stream == "watch" && format.streams(),
     };
-    let version = match clause.parameter("sv") {
+    let fits_version = match clause.parameter("sv") {
         None | Some("") => true,
         Some(version) => version == "v1" && has_server_version,
     };
+
     let types = [format.content_type(), "application/*", "*/*"];
-    types.contains(&clause.media_type.as_str()) && streams && version
+    types.contains(&clause.media_type.as_str()) && fits_stream && fits_version
 }
 
 /// Representation that `as=KIND;g=GROUP;v=VERSION` requests; `None` for an unsupported one.
@@ -241,6 +251,7 @@ fn shape(clause: &Clause) -> Option<As> {
     if ["as", "g", "v"].iter().all(|name| clause.parameter(name).is_none()) {
         return Some(As::Object);
     }
+
     let version = clause.parameter("v").filter(|version| matches!(*version, "v1" | "v1beta1"))?;
     if clause.parameter("g") != Some("meta.k8s.io") {
         return None;
@@ -259,6 +270,7 @@ fn is_pretty(head: &Parts) -> bool {
     if let Some(pretty) = query.first("pretty").filter(|text| !text.is_empty()) {
         return matches!(pretty, "1" | "t" | "T" | "true" | "TRUE" | "True");
     }
+
     let agent = header_text(head, http::header::USER_AGENT);
     ["curl", "Wget", "Mozilla/5.0"].iter().any(|name| agent.starts_with(name))
 }
@@ -307,6 +319,7 @@ mod tests {
             let got = negotiate(&head("/", accept), false, Encodings { protobuf, ..ALL }).ok()?;
             Some((got.format, got.shape))
         };
+
         assert_eq!(shape(PROTOBUF, true), Some((Format::Protobuf, As::Object)));
         assert_eq!(shape(PROTOBUF, false), None);
         let both = format!("{PROTOBUF},application/json");
@@ -329,6 +342,7 @@ mod tests {
         let not_acceptable = "406: Not Acceptable\n\nAvailable representations: \
                               application/json, application/yaml, application/vnd.kubernetes.protobuf";
         let unsupported = "415: Unsupported Media Type";
+
         for (headers, want) in [
             (&[][..], None),
             (&[("accept", "text/html, application/yaml;q=0")], None),

@@ -41,11 +41,13 @@ mod tests {
         let message = "only the following media types are accepted: application/json, application/yaml, \
                      application/vnd.kubernetes.protobuf";
         let status = Status::failure(406, Reason::NotAcceptable, message).to_value();
+
         let mut expected =
             b"k8s\0\n\x0c\n\x02v1\x12\x06Status\x12\x99\x01\n\x06\n\0\x12\0\x1a\0\x12\x07Failure\x1at"
                 .to_vec();
         expected.extend_from_slice(message.as_bytes());
         expected.extend_from_slice(b"\"\rNotAcceptable0\x96\x03\x1a\0\"\0");
+
         assert_eq!(
             enveloped(&status).unwrap().escape_ascii().to_string(),
             expected.escape_ascii().to_string()
@@ -59,6 +61,7 @@ mod tests {
             let list = pintle_schema::partial::list(vec![object], Value::map(), version);
             let bytes = enveloped(&list).unwrap();
             let envelope = Envelope::read(&bytes).unwrap();
+
             assert_eq!(envelope.api_version, format!("meta.k8s.io/{version}"));
             assert_eq!(envelope.raw[0], first);
             // ListMeta has three strings, ObjectMeta has more.

@@ -25,6 +25,7 @@ pub(crate) fn scheduled(
         cpu.charge_whole_body(flow, usage, length);
         return body;
     }
+
     ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }.boxed_unsync()
 }
 

@@ -44,7 +44,7 @@ pub(crate) struct ResponseEncoder {
 pub(crate) struct ListPage {
     /// Objects of the page, in the order of their keys.
     pub objects: ListReader,
-    /// Metadata of the page.
+    /// Revision of the list, and how it continues.
     pub meta: ListMeta,
 }
 
@@ -78,6 +78,7 @@ impl ResponseEncoder {
             }
             _ => IncludeObject::default(),
         };
+
         let group_version = Str::from(endpoint.version().group_version().to_string());
         Ok(ResponseEncoder {
             server: Arc::clone(server),
@@ -148,8 +149,8 @@ impl ResponseEncoder {
     /// Response with a list.
     ///
     /// # Errors
-    /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for a
-    /// representation that only objects have.
+    /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for
+    /// a representation that only objects have.
     pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
         self.list_of(Objects::Read(listed.objects), listed.meta.to_value()).await
     }
@@ -166,6 +167,7 @@ impl ResponseEncoder {
         let empty = self.empty_list(meta)?;
         let objects = self.converted(objects).await?;
         let objects = self.in_order(objects).await?;
+
         match self.negotiated.format {
             Format::Protobuf => self.list_in_protobuf(objects, &empty).await,
             Format::Json | Format::Yaml => self.list_in_text(objects, &empty).await,
@@ -218,8 +220,10 @@ impl ResponseEncoder {
         if self.negotiated.shape == As::Object {
             return self.encoded_event(form, kind, entry, revision);
         }
+
         let value = self.value(entry, revision)?;
-        Ok(form.event(event_type(kind), &form.encode(&self.event_document(&value, first))?))
+        let document = form.encode(&self.event_document(&value, first))?;
+        Ok(form.event(event_type(kind), &document))
     }
 
     /// Encodes a bookmark event.
@@ -241,7 +245,8 @@ impl ResponseEncoder {
         }
 
         let form = self.event_form();
-        Ok(form.event("BOOKMARK", &form.encode(&self.event_document(&object, first))?))
+        let document = form.encode(&self.event_document(&object, first))?;
+        Ok(form.event("BOOKMARK", &document))
     }
 
     /// Encodes the error event that ends a watch.
@@ -269,6 +274,7 @@ impl ResponseEncoder {
         if version.schema.is_open() {
             return open_list(&self.endpoint.resource.names.list_kind, api_version, meta, items);
         }
+
         Value::from([
             ("kind", format!("{}List", version.kind.kind).into()),
             ("apiVersion", api_version),
@@ -295,6 +301,7 @@ impl ResponseEncoder {
             As::Table(version) => version,
             _ => "v1",
         };
+
         match self.endpoint.own_columns() {
             Some(columns) => {
                 let schema = self.endpoint.document_schema();
@@ -334,6 +341,7 @@ fn open_list(kind: &Str, api_version: Value, mut meta: Value, items: Value) -> V
         }
         meta.sort();
     }
+
     Value::from([
         ("apiVersion", api_version),
         ("items", items),

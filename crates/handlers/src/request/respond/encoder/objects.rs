@@ -67,8 +67,8 @@ async fn next_batch(reader: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> 
 }
 
 impl ResponseEncoder {
-    /// The objects, converted if a webhook has to do that. It converts all of them before the response begins,
-    /// so that its failure becomes the status.
+    /// The objects, converted if a webhook has to do that. It converts all of them before the response
+    /// begins, so that its failure becomes the status.
     pub(super) async fn converted(&self, objects: Objects) -> Result<Objects, Status> {
         let mut reader = match objects {
             Objects::Read(reader) if self.has_webhook() => reader,

@@ -33,6 +33,7 @@ impl ResponseEncoder {
             return Ok(respond::document(200, &self.negotiated, empty));
         };
         let empty_list = Envelope::read(&empty_list).map_err(internal)?;
+
         // A list has metadata in field 1 and items in field 2. PartialObjectMetadataList v1beta1 has them
         // reversed.
         let has_items_first = empty_list.raw.first().is_some_and(|tag| tag >> 3 == 2);
@@ -47,6 +48,7 @@ impl ResponseEncoder {
                 rest = Some(objects.clone());
             }
             let Some(object) = objects.next().await? else { break };
+
             let message = self.message(object)?;
             length += text_len(field, message.len());
             if rest.is_none() {
@@ -55,8 +57,8 @@ impl ResponseEncoder {
             }
         }
 
-        let (before, after) =
-            if has_items_first { (&[][..], empty_list.raw) } else { (empty_list.raw, &[][..]) };
+        let (before, after): (&[u8], &[u8]) =
+            if has_items_first { (&[], empty_list.raw) } else { (empty_list.raw, &[]) };
         let mut head = ReverseWriter::with_capacity(256);
         head.bytes(before);
         protobuf::begin(&empty_list.api_version, &empty_list.kind, length + after.len(), &mut head);
@@ -73,8 +75,12 @@ impl ResponseEncoder {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
                 self.encoded(form, &entry, entry.mod_revision())?
             }
-            (object, _) => respond::enveloped(&self.shaped(self.object_value(object)?)?)?,
+            (object, _) => {
+                let object = self.object_value(object)?;
+                respond::enveloped(&self.shaped(object)?)?
+            }
         };
+
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
         Ok(envelope.slice_ref(message))
     }
@@ -102,8 +108,10 @@ impl ProtobufItems {
         if let Some(message) = self.kept.pop_front() {
             return Ok(Some(message));
         }
+
         let Some(rest) = &mut self.rest else { return Ok(None) };
-        rest.next().await?.map(|object| self.encoder.message(object)).transpose()
+        let Some(object) = rest.next().await? else { return Ok(None) };
+        self.encoder.message(object).map(Some)
     }
 }
 
@@ -119,8 +127,8 @@ impl Items for ProtobufItems {
             return Ok(false);
         };
 
-        self.length =
-            self.length.checked_sub(text_len(self.field, message.len())).ok_or_else(length_changed)?;
+        let encoded_len = text_len(self.field, message.len());
+        self.length = self.length.checked_sub(encoded_len).ok_or_else(length_changed)?;
         put_text(self.field, &message, out);
         Ok(true)
     }
@@ -132,6 +140,7 @@ pub(super) fn event(kind: &str, object: &[u8]) -> Bytes {
     let mut out = ReverseWriter::with_capacity(object.len() + 40);
     out.message(OBJECT, |out| out.text(RAW, object));
     out.text(TYPE, kind.as_bytes());
+
     let length = u32::try_from(out.len()).expect("an object is far smaller than 4 GB");
     out.bytes(&length.to_be_bytes());
     out.finish().expect("an event is two messages deep")

@@ -49,6 +49,7 @@ pub(super) async fn respond<I: Items>(
     } else {
         pintle_transport::response::whole(first)
     };
+
     let mut response = http::Response::new(body);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     Ok(response)
@@ -60,9 +61,14 @@ struct StreamedBody {
     piece: Bytes,
     /// Minimum length of the body, in bytes.
     min_length: u64,
-    /// Further pieces, each with whether another one follows. They are encoded on demand.
-    rest: BoxStream<'static, Result<(Bytes, bool), Status>>,
+    /// Further pieces. They are encoded on demand.
+    rest: BoxStream<'static, Result<Piece, Status>>,
     more: bool,
+}
+
+struct Piece {
+    bytes: Bytes,
+    is_last: bool,
 }
 
 impl StreamedBody {
@@ -72,15 +78,22 @@ impl StreamedBody {
     }
 }
 
-async fn next_piece<I: Items>(items: Option<I>) -> Option<(Result<(Bytes, bool), Status>, Option<I>)> {
+/// Step of the stream of pieces. Its state is `None` after the last piece or an error.
+async fn next_piece<I: Items>(items: Option<I>) -> Option<(Result<Piece, Status>, Option<I>)> {
     let mut items = items?;
-    let mut piece = Vec::with_capacity(PIECE + PIECE / 4);
+    let mut bytes = Vec::with_capacity(PIECE + PIECE / 4);
+
     loop {
-        match items.add_next(&mut piece).await {
-            Ok(true) if piece.len() < PIECE => {}
-            Ok(true) => return Some((Ok((Bytes::from(piece), true)), Some(items))),
-            Ok(false) => return Some((Ok((Bytes::from(piece), false)), None)),
+        let more = match items.add_next(&mut bytes).await {
+            Ok(more) => more,
             Err(status) => return Some((Err(status), None)),
+        };
+
+        if !more {
+            return Some((Ok(Piece { bytes: bytes.into(), is_last: true }), None));
+        }
+        if bytes.len() >= PIECE {
+            return Some((Ok(Piece { bytes: bytes.into(), is_last: false }), Some(items)));
         }
     }
 }
@@ -97,12 +110,13 @@ impl http_body::Body for StreamedBody {
             if !self.more {
                 return Poll::Ready(None);
             }
+
             match ready!(self.rest.poll_next_unpin(cx)) {
-                Some(Ok((piece, more))) => {
-                    self.piece = piece;
+                Some(Ok(piece)) => {
+                    self.piece = piece.bytes;
                     // The memory budget reads the size of the largest piece from the size hint.
                     self.min_length = self.min_length.max(self.piece.len() as u64);
-                    self.more = more;
+                    self.more = !piece.is_last;
                 }
                 Some(Err(status)) => {
                     self.more = false;
@@ -112,8 +126,10 @@ impl http_body::Body for StreamedBody {
                 None => self.more = false,
             }
         }
+
         let length = self.piece.len().min(FRAME);
-        Poll::Ready(Some(Ok(Frame::data(self.piece.split_to(length)))))
+        let data = self.piece.split_to(length);
+        Poll::Ready(Some(Ok(Frame::data(data))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -170,9 +186,11 @@ mod tests {
             let accepts = HeaderMap::from_iter([(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"))]);
             let body = response.into_body();
             assert_eq!(http_body::Body::size_hint(&body).exact().is_some(), is_whole, "{left}");
+
             let all = body.collect().await.unwrap().to_bytes();
             assert_eq!(all.len(), left * 1000 + 2);
             assert!(all.starts_with(b"[") && all.ends_with(b"]"));
+
             let response = compressed(&accepts, response_for(left, None).await.unwrap());
             assert_eq!(response.headers().contains_key(header::CONTENT_ENCODING), !is_whole, "{left}");
         }
@@ -183,6 +201,7 @@ mod tests {
         let encoded = Arc::new(AtomicUsize::new(0));
         let items = Plain { left: 5000, encoded: Arc::clone(&encoded), ..Plain::default() };
         let mut body = respond("text/x", Vec::new(), items).await.unwrap().into_body();
+
         let mut taken = 0;
         while let Some(frame) = body.frame().await {
             taken += frame.unwrap().data_ref().map_or(0, Bytes::len);

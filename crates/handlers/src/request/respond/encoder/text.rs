@@ -22,13 +22,16 @@ impl ResponseEncoder {
         };
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
+
         let typed = if self.endpoint.version().schema.is_open() {
             // Items of these lists are whole objects.
             1
         } else {
             typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version)
         };
-        streamed_list::respond(content_type, head, TextItems { encoder: self, objects, frame, typed }).await
+
+        let items = TextItems { encoder: self, objects, frame, typed };
+        streamed_list::respond(content_type, head, items).await
     }
 }
 
@@ -47,6 +50,7 @@ impl Items for TextItems {
             self.frame.end(out);
             return Ok(false);
         };
+
         match (object, self.encoder.shared_form()) {
             (Object::Stored(entry), Some(form @ SharedForm::Json)) => {
                 let object = self.encoder.encoded(form, &entry, entry.mod_revision())?;
@@ -93,50 +97,10 @@ impl Frame {
         let mut after = before.split_off(at.expect("a list has items"));
         let (name, none) = after.remove(0);
 
-        let (head, tail) = match text {
-            Text::Compact => {
-                let mut head = b"{".to_vec();
-                for (name, value) in before {
-                    write_member(name, value, &mut head);
-                    head.push(b',');
-                }
-                head.extend_from_slice(format!("\"{name}\":").as_bytes());
-                let mut tail = Vec::new();
-                for (name, value) in after {
-                    tail.push(b',');
-                    write_member(name, value, &mut tail);
-                }
-                tail.extend_from_slice(b"}\n");
-                (head, tail)
-            }
-            Text::Indented => {
-                let lines =
-                    |members: Vec<_>| to_pretty_json(&Value::Map(members.into_iter().map(owned).collect()));
-                let mut head = lines(before);
-                // The closing brace comes after the items.
-                head.truncate(head.len() - "\n}".len());
-                head.extend_from_slice(format!(",\n  \"{name}\": ").as_bytes());
-                let tail = if after.is_empty() {
-                    b"\n}".to_vec()
-                } else {
-                    [b",", &lines(after)["{".len()..]].concat()
-                };
-                (head, tail)
-            }
-            Text::Yaml => {
-                // Keys are sorted, so some members come after the items.
-                let others = before.into_iter().chain(after);
-                let (before, after): (Vec<_>, Vec<_>) = others.partition(|(other, _)| *other < name);
-                let yaml_of = |members: Vec<_>| {
-                    if members.is_empty() {
-                        return Vec::new();
-                    }
-                    yaml::emit(&Value::Map(members.into_iter().map(owned).collect()))
-                };
-                let mut head = yaml_of(before);
-                head.extend_from_slice(format!("{name}:").as_bytes());
-                (head, yaml_of(after))
-            }
+        let Ends { head, tail } = match text {
+            Text::Compact => Ends::compact(before, name, after),
+            Text::Indented => Ends::indented(before, name, after),
+            Text::Yaml => Ends::yaml(before, name, after),
         };
 
         let mut none_text = Vec::new();
@@ -151,7 +115,9 @@ impl Frame {
             Text::Indented => {
                 // JSON strings contain no raw line breaks, so every line can be indented.
                 for (at, line) in to_pretty_json(&item).split(|byte| *byte == b'\n').enumerate() {
-                    out.extend_from_slice(if at == 0 { b"" } else { b"\n" });
+                    if at > 0 {
+                        out.push(b'\n');
+                    }
                     out.extend_from_slice(INDENT);
                     out.extend_from_slice(line);
                 }
@@ -191,7 +157,68 @@ impl Frame {
             (Text::Indented, false) => out.extend_from_slice(b"\n  ]"),
             (Text::Yaml, false) => {}
         }
+
         out.extend_from_slice(&self.tail);
+    }
+}
+
+/// Members of a list besides its items.
+type Members<'a> = Vec<(&'a Str, &'a Value)>;
+
+/// Text before and after the value of the member `items_name`, which stands between the members `before` and
+/// `after`.
+struct Ends {
+    head: Vec<u8>,
+    tail: Vec<u8>,
+}
+
+impl Ends {
+    fn compact(before: Members<'_>, items_name: &Str, after: Members<'_>) -> Ends {
+        let mut head = b"{".to_vec();
+        for (name, value) in before {
+            write_member(name, value, &mut head);
+            head.push(b',');
+        }
+        head.extend_from_slice(format!("\"{items_name}\":").as_bytes());
+
+        let mut tail = Vec::new();
+        for (name, value) in after {
+            tail.push(b',');
+            write_member(name, value, &mut tail);
+        }
+        tail.extend_from_slice(b"}\n");
+
+        Ends { head, tail }
+    }
+
+    fn indented(before: Members<'_>, items_name: &Str, after: Members<'_>) -> Ends {
+        let mut head = to_pretty_json(&object_of(before));
+        // The closing brace comes after the items.
+        head.truncate(head.len() - "\n}".len());
+        head.extend_from_slice(format!(",\n  \"{items_name}\": ").as_bytes());
+
+        let tail = if after.is_empty() {
+            b"\n}".to_vec()
+        } else {
+            let json = to_pretty_json(&object_of(after));
+            [b",", &json["{".len()..]].concat()
+        };
+
+        Ends { head, tail }
+    }
+
+    fn yaml<'a>(before: Members<'a>, items_name: &Str, after: Members<'a>) -> Ends {
+        let emit = |members: Members<'_>| {
+            if members.is_empty() { Vec::new() } else { yaml::emit(&object_of(members)) }
+        };
+
+        // Keys are sorted, so some members come after the items.
+        let others = before.into_iter().chain(after);
+        let (before, after) = others.partition(|(name, _)| *name < items_name);
+
+        let mut head = emit(before);
+        head.extend_from_slice(format!("{items_name}:").as_bytes());
+        Ends { head, tail: emit(after) }
     }
 }
 
@@ -201,8 +228,9 @@ fn write_member(name: &Str, value: &Value, out: &mut Vec<u8>) {
     write_json(value, out);
 }
 
-fn owned((name, value): (&Str, &Value)) -> (Str, Value) {
-    (name.clone(), value.clone())
+fn object_of(members: Members<'_>) -> Value {
+    let owned = members.into_iter().map(|(name, value)| (name.clone(), value.clone()));
+    Value::Map(owned.collect())
 }
 
 #[cfg(test)]
@@ -217,6 +245,7 @@ mod tests {
         if !items.is_empty() {
             *list.as_map_mut().unwrap().entry(name) = Value::List(items.iter().cloned().collect());
         }
+
         match text {
             Text::Compact => [to_json(&list), b"\n".to_vec()].concat(),
             Text::Indented => to_pretty_json(&list),
@@ -233,6 +262,7 @@ mod tests {
         );
         let items: Vec<Value> =
             ["{}", r#"{"cells":["a",null]}"#, &rich, "[]"].map(|item| parse(item.as_bytes()).unwrap()).into();
+
         for empty in [
             r#"{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[]}"#,
             r#"{"apiVersion":"g/v1","items":[],"kind":"TabList","metadata":{"continue":"","resourceVersion":"1"}}"#,
@@ -243,8 +273,11 @@ mod tests {
             for text in [Text::Compact, Text::Indented, Text::Yaml] {
                 for count in 0..=items.len() {
                     let (mut out, mut frame) = Frame::new(text, &empty);
-                    items[..count].iter().for_each(|item| frame.item(item.clone(), &mut out));
+                    for item in &items[..count] {
+                        frame.item(item.clone(), &mut out);
+                    }
                     frame.end(&mut out);
+
                     let want = String::from_utf8(whole(text, &empty, &items[..count])).unwrap();
                     assert_eq!(String::from_utf8(out).unwrap(), want, "{text:?} {count}");
                 }

@@ -22,6 +22,7 @@ impl ResponseEncoder {
         if self.endpoint.version().schema.is_open() {
             return format!("*unstructured.Unstructured{suffix}");
         }
+
         let kind = &self.endpoint.version().kind;
         let package =
             if kind.group.is_empty() { "core" } else { kind.group.split('.').next().unwrap_or_default() };
