@@ -7,7 +7,7 @@ use hyper::body::Incoming;
 use pintle_meta::Status;
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
 
-/// CORS headers.
+/// CORS headers, which only this server may set.
 const CROSS_ORIGIN: [http::HeaderName; 4] = [
     http::header::ACCESS_CONTROL_ALLOW_CREDENTIALS,
     http::header::ACCESS_CONTROL_ALLOW_HEADERS,
@@ -38,8 +38,12 @@ pub(super) fn rejected(response: http::Response<Incoming>) -> Result<Response, S
 pub(in crate::request::route) fn proxied(response: http::Response<Incoming>) -> Response {
     let mut response = response.map(streamed);
     response.extensions_mut().insert(ProxiedResponse);
-    headers::drop_of_connection(response.headers_mut());
-    CROSS_ORIGIN.iter().for_each(|name| drop(response.headers_mut().remove(name)));
+
+    let fields = response.headers_mut();
+    headers::remove_hop_by_hop(fields);
+    for name in CROSS_ORIGIN {
+        fields.remove(name);
+    }
     response
 }
 
@@ -48,6 +52,7 @@ pub(super) async fn read_text(mut body: Incoming) -> String {
     let mut text = Vec::new();
     while let Some(Ok(frame)) = body.frame().await {
         let Ok(data) = frame.into_data() else { continue };
+
         let room = ERROR_TEXT_MAX - text.len();
         text.extend_from_slice(&data[..data.len().min(room)]);
         if text.len() == ERROR_TEXT_MAX {

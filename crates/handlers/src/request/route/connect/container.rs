@@ -8,15 +8,16 @@ use pintle_meta::{Object, Status, Value};
 /// 400 when the pod has no container of that name, or has several and none is named.
 pub(super) fn choose<'a>(pod: &'a Value, wanted: &'a str) -> Result<&'a str, Status> {
     let names = |list: &'static str| {
-        let containers = pod.at(&["spec", list]).and_then(Value::as_list).into_iter().flatten();
-        containers.map(|container| container.text_at(&["name"]))
+        pod.items_at(&["spec", list]).iter().map(|container| container.text_at(&["name"]))
     };
     let all = || ["initContainers", "containers", "ephemeralContainers"].into_iter().flat_map(names);
     let pod_name = pod.name();
+
     if !wanted.is_empty() {
         let invalid = || Status::bad_request(format!("container {wanted} is not valid for pod {pod_name}"));
         return all().find(|name| *name == wanted).ok_or_else(invalid);
     }
+
     let mut regular = names("containers");
     match (regular.next(), regular.next()) {
         (Some(only), None) => Ok(only),
@@ -41,7 +42,9 @@ mod tests {
     fn container_name_is_required_if_the_pod_has_several() {
         let one = parse(br#"{"metadata":{"name":"p"},"spec":{"initContainers":[{"name":"i"}],"containers":[{"name":"a"}]}}"#);
         let two = parse(br#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a"},{"name":"b"}],"ephemeralContainers":[{"name":"e"}]}}"#);
-        let (one, two) = (one.unwrap(), two.unwrap());
+        let one = one.unwrap();
+        let two = two.unwrap();
+
         assert_eq!((choose(&one, ""), choose(&one, "i"), choose(&two, "e")), (Ok("a"), Ok("i"), Ok("e")));
         assert_eq!(choose(&one, "b").unwrap_err().message, "container b is not valid for pod p");
         let want = "a container name must be specified for pod p, choose one of: [a b e]";

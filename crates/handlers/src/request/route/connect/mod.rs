@@ -23,8 +23,7 @@ use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_catalog::catalog;
 use pintle_config::User;
-use pintle_meta::ObjectMut;
-use pintle_meta::{Status, Value};
+use pintle_meta::{ObjectMut, Status, Value};
 use pintle_resources::{AuditAnnotations, AuditContext, RequestInfo, ResourceEndpoint, Warnings};
 use pintle_transport::{ClientConnection, KubeletAddress, Response};
 use std::sync::Arc;
@@ -51,7 +50,8 @@ pub(super) async fn connect(
     endpoint: ResourceEndpoint,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
-    let (received, user) = (request.received, request.user);
+    let received = request.received;
+    let user = request.user;
     let options = options::read(&endpoint, &received.info, &received.query)?;
     let mut connect = Connect {
         server,
@@ -62,13 +62,16 @@ pub(super) async fn connect(
         client: received.client,
         options,
     };
+
     if connect.info.subresource == "log" {
         return connect.log().await;
     }
+
     if received.query.first("dryRun").is_some() {
         return Err(Status::bad_request("dryRun is not supported"));
     }
     connect.admit(&warnings, &received.annotations, received.audit.as_deref()).await?;
+
     if connect.info.subresource == "proxy" {
         return connect.proxy(received.body).await;
     }
@@ -84,12 +87,14 @@ impl Connect {
         audit: Option<&AuditContext>,
     ) -> Result<(), Status> {
         let kind = self.endpoint.document_kind();
+        let schema = catalog().kind(kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?;
+
         let attributes = Attributes {
             operation: Operation::Connect,
             gates: self.server.config.feature_gates,
             resource: self.endpoint.group_resource(),
             subresource: &self.info.subresource,
-            schema: catalog().kind(kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?,
+            schema,
             namespace: &self.info.namespace,
             name: &self.info.name,
             user: &self.user,
@@ -110,6 +115,7 @@ impl Connect {
             conversions: &self.server.conversions,
             aggregation: &self.server.aggregation,
         };
+
         self.options.set_group_version_kind(kind);
         self.server.admission.mutate(&request, &mut self.options).await?;
         self.server.admission.validate(&request, &self.options).await.map(drop)
@@ -121,17 +127,19 @@ impl Connect {
         headers::of_request(&self.head.headers, front_proxy, &self.client, upgrades)
     }
 
-    /// Returns the current object with this name, in the namespace of the request. As in kube-apiserver, a 404 names
-    /// the requested resource, whatever kind is missing.
+    /// Returns the current object with this name, in the namespace of the request. As in kube-apiserver, a
+    /// 404 names the requested resource, whatever kind is missing.
     async fn object(&self, plural: &str, name: &str) -> Result<Value, Status> {
         let endpoint = self.server.served().preferred("", plural).ok_or_else(Status::no_such_path)?;
-        let namespace = Some(self.info.namespace.as_str()).filter(|_| endpoint.is_namespaced());
+        let namespace = if endpoint.is_namespaced() { Some(self.info.namespace.as_str()) } else { None };
+
         let found = read::object(&self.server, &endpoint, namespace, name).await?;
         found.ok_or_else(|| Status::not_found(&self.endpoint.group_resource(), name))
     }
 
     /// Returns the address of the kubelet of a node.
     async fn kubelet(&self, node: &str) -> Result<KubeletAddress, Status> {
-        self.server.kubelets.address_of(&self.object("nodes", node).await?).map_err(Status::unclassified)
+        let node = self.object("nodes", node).await?;
+        self.server.kubelets.address_of(&node).map_err(Status::unclassified)
     }
 }

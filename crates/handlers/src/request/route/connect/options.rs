@@ -1,5 +1,5 @@
-//! Decodes the query of a connect request into a document of its options kind, as the parameter codec of kube-apiserver
-//! does.
+//! Decodes the query of a connect request into a document of its options kind, as the parameter codec of
+//! kube-apiserver does.
 
 use pintle_catalog::catalog;
 use pintle_meta::time::Time;
@@ -17,23 +17,27 @@ pub(super) fn read(endpoint: &ResourceEndpoint, info: &RequestInfo, query: &Quer
     let access = endpoint.subresource().map(|sub| &sub.access);
     let (kind, path) = match access {
         Some(Access::Text { options }) => (kind_of(endpoint, options), None),
-        Some(Access::Connect { subpath }) => (endpoint.document_kind().clone(), subpath.then(|| path(info))),
+        Some(Access::Connect { subpath: true }) => (endpoint.document_kind().clone(), Some(path(info))),
+        Some(Access::Connect { subpath: false }) => (endpoint.document_kind().clone(), None),
         _ => return Err(Status::method_not_allowed()),
     };
     let schema = catalog().kind(&kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?;
+
     let mut document = Map::new();
     document.insert("kind", kind.kind.clone());
     document.insert("apiVersion", kind.group_version().to_string());
-    for field in schema.fields().iter().filter(|field| !matches!(field.name.as_str(), "kind" | "apiVersion"))
-    {
-        let value = match &path {
-            Some(path) if field.name == "path" => Some(Value::from(path.as_str())),
-            _ => value(&field.ty, &field.name, query).map_err(Status::bad_request)?,
+
+    for field in schema.fields() {
+        let value = match (field.name.as_str(), &path) {
+            ("kind" | "apiVersion", _) => continue,
+            ("path", Some(path)) => Some(Value::from(path.as_str())),
+            (name, _) => value(&field.ty, name, query)?,
         };
         if let Some(value) = value {
             document.insert(field.name.clone(), value);
         }
     }
+
     let decoded = decode::value(Value::Map(document), schema);
     Ok(decoded.map_err(|error| Status::bad_request(error.to_string()))?.value)
 }
@@ -42,37 +46,41 @@ fn kind_of(endpoint: &ResourceEndpoint, options: &Struct) -> GroupVersionKind {
     endpoint.version().group_version().with_kind(options.go_name.clone())
 }
 
-/// Returns the value of an option, if the query has it.
-fn value(ty: &Type, name: &str, query: &Query) -> Result<Option<Value>, String> {
+/// Returns the value of an option, if the query has it. An invalid one is a 400.
+fn value(ty: &Type, name: &str, query: &Query) -> Result<Option<Value>, Status> {
     Ok(match ty {
         Type::Bool => query.flag_if_given(name).map(Value::Bool),
-        Type::Int(_) => query.integer(name)?.map(Value::Int),
+        Type::Int(_) => query.integer(name).map_err(Status::bad_request)?.map(Value::Int),
         Type::String => query.first(name).map(Value::from),
         Type::Special(Special::Time) => match query.first(name) {
             None | Some("" | "null") => None,
-            Some(text) => Some(Time::parse(text).map_err(|error| error.to_string())?.to_value()),
+            Some(text) => {
+                let time = Time::parse(text).map_err(|error| Status::bad_request(error.to_string()))?;
+                Some(time.to_value())
+            }
         },
         Type::List(list) => {
-            let texts: Vec<&str> = query.all(name).collect();
-            let items = match list.item {
-                Type::Int(_) => texts.iter().flat_map(|text| text.split(',')).map(port).collect(),
-                _ => Ok(texts.into_iter().map(Value::from).collect::<Vec<_>>()),
+            let texts = query.all(name);
+            let items: Value = match list.item {
+                Type::Int(_) => texts.flat_map(|text| text.split(',')).map(port).collect::<Result<_, _>>()?,
+                _ => texts.map(Value::from).collect(),
             };
-            Some(items?.into_iter().collect()).filter(|items: &Value| !items.is_empty())
+            if items.is_empty() { None } else { Some(items) }
         }
         _ => None,
     })
 }
 
-/// Parses a port number.
-fn port(text: &str) -> Result<Value, String> {
-    let why = match text.parse::<u16>() {
-        Ok(port) if !text.starts_with('+') => return Ok(Value::Int(port.into())),
-        _ if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) => "invalid syntax",
-        _ => "value out of range",
-    };
+/// Parses a port number, with the errors of Go's `strconv.ParseUint`.
+fn port(text: &str) -> Result<Value, Status> {
+    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    if is_number && let Ok(port) = text.parse::<u16>() {
+        return Ok(Value::Int(port.into()));
+    }
+
+    let why = if is_number { "value out of range" } else { "invalid syntax" };
     let text = pintle_meta::field::go_quote(text);
-    Err(format!("cannot convert to []int32: strconv.ParseUint: parsing {text}: {why}"))
+    Err(Status::bad_request(format!("cannot convert to []int32: strconv.ParseUint: parsing {text}: {why}")))
 }
 
 /// Returns the part of the path after the subresource, with its trailing slash.
@@ -97,6 +105,7 @@ mod tests {
         let pods = catalog().resources().iter().find(|resource| resource.names.plural == "pods").unwrap();
         let endpoint =
             ResourceEndpoint::new(Arc::clone(pods), 0).with_subresource(&info.subresource).unwrap();
+
         let read = read(&endpoint, &info, &query).map_err(|status| status.message)?;
         Ok(String::from_utf8(to_json(&read)).unwrap())
     }
@@ -123,6 +132,7 @@ mod tests {
             let (_, rest) = read.split_once(r#""apiVersion":"v1""#).unwrap();
             assert_eq!(rest.trim_matches([',', '}']), want, "{subresource}");
         }
+
         for (subresource, query, want) in [
             ("log", "tailLines=abc", "strconv.ParseInt: parsing \"abc\": invalid syntax"),
             (

@@ -1,5 +1,5 @@
-//! Converts an error response of a kubelet into the Status that kube-apiserver returns for its code, with the text of
-//! the kubelet where kube-apiserver includes it.
+//! Converts an error response of a kubelet into the Status that kube-apiserver returns for its code, with the
+//! text of the kubelet where kube-apiserver includes it.
 
 use super::super::backend_response::read_text;
 use hyper::body::Incoming;

@@ -7,6 +7,7 @@ use super::backend_response::streamed;
 use super::{Connect, container};
 use bytes::Bytes;
 use http::{HeaderValue, header};
+use hyper::body::Incoming;
 use pintle_config::Gate;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::ValidationContext;
@@ -20,42 +21,53 @@ const KUBELET_OPTIONS: [&str; 8] =
 impl Connect {
     pub(super) async fn log(&self) -> Result<Response, Status> {
         self.validate_log_options()?;
+
         let pod = self.object("pods", &self.info.name).await?;
         let container = container::choose(&pod, self.options.text_at(&["container"]))?;
         let node = pod.text_at(&["spec", "nodeName"]);
         if node.is_empty() {
             return Ok(response::empty(204));
         }
+
         let address = self.kubelet(node).await?.authority();
-        let (namespace, name, query) = (pod.namespace(), pod.name(), self.log_query());
-        let url = format!("https://{address}/containerLogs/{namespace}/{name}/{container}{query}");
-        let unverified = self.options.get("insecureSkipTLSVerifyBackend").and_then(Value::as_bool);
-        let peer = if unverified == Some(true) { Backend::AnyKubelet } else { Backend::Kubelet };
-        let request = http::Request::get(&url).body(response::whole(Bytes::new()));
-        let request = request.map_err(|error| Status::unclassified(error.to_string()))?;
-        let response = self.server.kubelets.send(peer, request).await;
-        let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
-        if !(200..=206).contains(&response.status().as_u16()) {
-            return Err(error_status::status(response, &self.info.name).await);
-        }
+        let path = format!("/containerLogs/{}/{}/{container}", pod.namespace(), pod.name());
+        let body = self.request_log(&format!("https://{address}{path}{}", self.log_query())).await?;
         if websocket::is_wanted(&self.head.headers) {
-            return self.in_messages(response.into_body());
+            return self.log_over_websocket(body);
         }
-        let mut log = http::Response::new(streamed(response.into_body()));
+
+        let mut log = http::Response::new(streamed(body));
         log.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
         log.extensions_mut().insert(ProxiedResponse);
         Ok(log)
     }
 
+    /// Returns the body of the kubelet's response, if that is a success.
+    async fn request_log(&self, url: &str) -> Result<Incoming, Status> {
+        let peer =
+            if self.has("insecureSkipTLSVerifyBackend") { Backend::AnyKubelet } else { Backend::Kubelet };
+        let request = http::Request::get(url).body(response::whole(Bytes::new()));
+        let request = request.map_err(|error| Status::unclassified(error.to_string()))?;
+
+        let response = self.server.kubelets.send(peer, request).await;
+        let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
+        if !(200..=206).contains(&response.status().as_u16()) {
+            return Err(error_status::status(response, &self.info.name).await);
+        }
+        Ok(response.into_body())
+    }
+
     fn validate_log_options(&self) -> Result<(), Status> {
-        let schema = pintle_catalog::catalog()
-            .kind(&self.endpoint.version().group_version().with_kind("PodLogOptions"));
+        let kind = self.endpoint.version().group_version().with_kind("PodLogOptions");
+        let schema = pintle_catalog::catalog().kind(&kind);
         let schema = schema.ok_or_else(|| Status::internal("the catalog lacks PodLogOptions"))?;
-        let mut errors = ErrorList::new();
-        let rules = pintle_catalog::validation::of("", "PodLogOptions");
+
+        let validation = pintle_catalog::validation::of("", "PodLogOptions");
         let ctx =
             ValidationContext { gates: self.server.config.feature_gates, ..ValidationContext::default() };
-        rules.validate(&FieldValue::root(&self.options, schema), &ctx, &mut errors);
+        let mut errors = ErrorList::new();
+        validation.validate(&FieldValue::root(&self.options, schema), &ctx, &mut errors);
+
         if errors.is_empty() {
             return Ok(());
         }
@@ -77,6 +89,7 @@ impl Connect {
             };
             Some((name, text))
         });
+
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(options).finish();
         if query.is_empty() { query } else { format!("?{query}") }
     }

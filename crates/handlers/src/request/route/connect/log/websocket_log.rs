@@ -14,17 +14,19 @@ const BINARY: &str = "binary.k8s.io";
 const BASE64: &str = "base64.binary.k8s.io";
 
 impl Connect {
-    /// Sends a log as WebSocket messages, in the first supported subprotocol that the client offers. A client may offer
-    /// none.
-    pub(super) fn in_messages(&self, log: Incoming) -> Result<Response, Status> {
+    /// Sends a log as WebSocket messages, in the first supported subprotocol that the client offers. A client
+    /// may offer none.
+    pub(super) fn log_over_websocket(&self, log: Incoming) -> Result<Response, Status> {
         let offered = websocket::protocols(&self.head.headers);
         let known = offered.iter().find(|protocol| [BINARY, BASE64].contains(&protocol.as_str()));
         let protocol = known.map_or("", String::as_str);
         if protocol.is_empty() && !offered.is_empty() {
             return Err(Status::bad_request(format!("supported subprotocols for logs: {BINARY}, {BASE64}")));
         }
+
         let client = websocket::takeover(&self.head)?;
         let accepted = websocket::accept(&self.head.headers, protocol)?;
+
         let message = if protocol == BASE64 { text } else { Message::Binary };
         // An empty first message signals that the log is open.
         let first = Some(message(Bytes::new()));

@@ -36,11 +36,12 @@ pub(super) async fn choose(connect: &Connect, service: &str, port: &str) -> Resu
 }
 
 fn port_of(subset: &Value, name: &str) -> Option<i64> {
-    subset.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == name)?["port"].as_int()
+    let port = subset.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == name)?;
+    port["port"].as_int()
 }
 
-/// Whether an address belongs to a pod in the namespace of the request: forged Endpoints must not redirect the
-/// proxy.
+/// Whether an address belongs to a pod in the namespace of the request: forged Endpoints must not redirect
+/// the proxy.
 ///
 /// Upstream: storage.isValidAddress
 async fn is_of_pod(connect: &Connect, address: &Value) -> bool {
@@ -48,6 +49,7 @@ async fn is_of_pod(connect: &Connect, address: &Value) -> bool {
     if target.text_at(&["namespace"]) != connect.info.namespace.as_str() {
         return false;
     }
+
     let Ok(pod) = connect.object("pods", target.text_at(&["name"])).await else { return false };
     pod.items_at(&["status", "podIPs"]).iter().any(|own| own["ip"] == address["ip"])
 }

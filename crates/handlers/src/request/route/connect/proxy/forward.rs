@@ -1,4 +1,5 @@
-//! Proxies a request without an upgrade. Redirects and links in the response are rewritten to lead through the proxy.
+//! Proxies a request without an upgrade. Redirects and links in the response are rewritten to lead through
+//! the proxy.
 
 use super::super::Connect;
 use super::super::backend_response::{proxied, streamed};
@@ -7,7 +8,7 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{Method, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use pintle_meta::Status;
-use pintle_transport::{Incoming, Response, response};
+use pintle_transport::{Body, Incoming, Response, response};
 
 /// Characters that Go escapes in paths.
 const ESCAPED: &AsciiSet = &CONTROLS
@@ -46,7 +47,8 @@ pub(super) struct Path {
 }
 
 impl Path {
-    /// Splits the path `outer` of a request into the proxy and `inner`, the path on the backend. Both are decoded.
+    /// Splits the path `outer` of a request into the proxy and `inner`, the path on the backend. Both are
+    /// decoded.
     pub(super) fn new(inner: &str, uri: &Uri, outer: &str) -> Path {
         Path {
             inner: clean_path(inner),
@@ -57,7 +59,7 @@ impl Path {
 
     /// Returns the URL on the backend at `location`.
     pub(super) fn url(&self, location: &Location) -> Result<Uri, Status> {
-        let (scheme, authority) = (location.scheme, &location.authority);
+        let Location { scheme, authority, .. } = location;
         let path = utf8_percent_encode(&self.inner, ESCAPED);
         let url = format!("{scheme}://{authority}{path}{}", self.query);
         url.parse().map_err(|error| Status::bad_request(format!("{url}: {error}")))
@@ -68,13 +70,15 @@ impl Path {
         // A link may omit only the scheme.
         let whole = if target.starts_with("//") { format!("http:{target}") } else { target.to_owned() };
         let Ok(uri) = whole.parse::<Uri>() else { return target.to_owned() };
-        let elsewhere = uri.authority().is_some_and(|host| !hosts.contains(&host.as_str()));
-        if elsewhere
-            || !uri.path().starts_with('/')
-            || (uri.authority().is_none() && !target.starts_with('/'))
-        {
+
+        let is_for_backend = match uri.authority() {
+            Some(host) => hosts.contains(&host.as_str()),
+            None => target.starts_with('/'),
+        };
+        if !is_for_backend || !uri.path().starts_with('/') {
             return target.to_owned();
         }
+
         let prefix = utf8_percent_encode(&self.prefix, ESCAPED).to_string();
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         let fragment = target.split_once('#').map(|(_, part)| format!("#{part}")).unwrap_or_default();
@@ -89,10 +93,13 @@ fn clean_path(path: &str) -> String {
     for part in path.split('/') {
         match part {
             "" | "." => {}
-            ".." => drop(parts.pop()),
+            ".." => {
+                parts.pop();
+            }
             _ => parts.push(part),
         }
     }
+
     let first = if path.is_empty() { "" } else { "/" };
     let last = if path.ends_with('/') && !parts.is_empty() { "/" } else { "" };
     format!("{first}{}{last}", parts.join("/"))
@@ -106,44 +113,35 @@ impl Connect {
         path: &Path,
         body: Incoming,
     ) -> Result<Response, Status> {
-        if path.inner.is_empty() && matches!(*self.method(), Method::GET | Method::HEAD) {
+        if path.inner.is_empty() && matches!(self.head.method, Method::GET | Method::HEAD) {
             return self.with_slash(path);
         }
-        let url = path.url(location)?;
-        let mut request = http::Request::new(streamed(body));
-        *request.method_mut() = self.method().clone();
-        *request.uri_mut() = url;
-        *request.headers_mut() = self.backend_headers(false);
-        if let Ok(outer) = HeaderValue::from_str(&utf8_percent_encode(&self.info.path, ESCAPED).to_string()) {
-            request.headers_mut().insert(FORWARDED_URI, outer);
-        }
+
         let host = self.host();
-        if let Ok(host) = HeaderValue::from_str(&host) {
-            request.headers_mut().insert(header::HOST, host);
-        }
+        let request = self.backend_request(path.url(location)?, &host, body);
         let response = self.server.kubelets.send(location.peer, request).await;
         let response = response.map_err(|error| {
             Status::service_unavailable(format!("error trying to reach service: {error}"))
         })?;
-        let mut response = proxied(response);
-        let fields = response.headers_mut();
-        if let Some(target) = fields.get(header::LOCATION).and_then(|target| target.to_str().ok()) {
-            let target = path.rewrite_link(target, [&location.authority, &host]);
-            if let Ok(target) = HeaderValue::from_str(&target) {
-                fields.insert(header::LOCATION, target);
-            }
-        } else if let Some(packing) = links::page(fields) {
-            fields.remove(header::CONTENT_LENGTH);
-            fields.remove(header::CONTENT_ENCODING);
-            let (path, authority) = (path.clone(), location.authority.clone());
-            let rewrite = move |link: &str| path.rewrite_link(link, [&authority, &host]);
-            return Ok(response.map(|page| links::led(page, packing, rewrite)));
-        }
-        Ok(response)
+
+        Ok(rewrite_response(proxied(response), location, path, host))
     }
 
-    fn method(&self) -> &Method {
-        &self.head.method
+    fn backend_request(&self, url: Uri, host: &str, body: Incoming) -> http::Request<Body> {
+        let mut headers = self.backend_headers(false);
+        let requested_path = utf8_percent_encode(&self.info.path, ESCAPED).to_string();
+        if let Ok(requested_path) = HeaderValue::from_str(&requested_path) {
+            headers.insert(FORWARDED_URI, requested_path);
+        }
+        if let Ok(host) = HeaderValue::from_str(host) {
+            headers.insert(header::HOST, host);
+        }
+
+        let mut request = http::Request::new(streamed(body));
+        *request.method_mut() = self.head.method.clone();
+        *request.uri_mut() = url;
+        *request.headers_mut() = headers;
+        request
     }
 
     /// Returns the host name that the client uses for this server. Links in responses may contain it.
@@ -157,10 +155,32 @@ impl Connect {
     fn with_slash(&self, path: &Path) -> Result<Response, Status> {
         let target = format!("{}/{}", utf8_percent_encode(&self.info.path, ESCAPED), path.query);
         let target = HeaderValue::from_str(&target).map_err(|error| Status::internal(error.to_string()))?;
+
         let mut moved = response::empty(301);
         moved.headers_mut().insert(header::LOCATION, target);
         Ok(moved)
     }
+}
+
+/// Makes a redirect, or else the links of an HTML page, lead through the proxy. `host` is this server.
+fn rewrite_response(mut response: Response, location: &Location, path: &Path, host: String) -> Response {
+    let headers = response.headers_mut();
+    if let Some(target) = headers.get(header::LOCATION).and_then(|target| target.to_str().ok()) {
+        let target = path.rewrite_link(target, [&location.authority, &host]);
+        if let Ok(target) = HeaderValue::from_str(&target) {
+            headers.insert(header::LOCATION, target);
+        }
+        return response;
+    }
+
+    let Some(encoding) = links::page_encoding(headers) else { return response };
+    headers.remove(header::CONTENT_LENGTH);
+    headers.remove(header::CONTENT_ENCODING);
+
+    let path = path.clone();
+    let authority = location.authority.clone();
+    let rewrite = move |link: &str| path.rewrite_link(link, [&authority, &host]);
+    response.map(|page| links::rewrite_page(page, encoding, rewrite))
 }
 
 #[cfg(test)]

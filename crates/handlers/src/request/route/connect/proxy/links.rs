@@ -1,4 +1,5 @@
-//! Rewrites absolute links in proxied HTML pages, which would lead out of the proxy, while the page is streamed.
+//! Rewrites absolute links in proxied HTML pages, which would lead out of the proxy, while the page is
+//! streamed.
 
 use bytes::Bytes;
 use flate2::write::MultiGzDecoder;
@@ -16,7 +17,8 @@ use std::task::{Context, Poll, ready};
 
 /// Maximum size of a buffered tag, in bytes. Tags may contain images.
 const TAG_MAX: usize = 32 * 1024 * 1024;
-/// Number of bytes that are processed before output is sent. Decompressed, they can be a thousand times as many.
+/// Number of bytes that are processed before output is sent. Decompressed, they can be a thousand times as
+/// many.
 const PIECE: usize = 4 * 1024;
 
 /// Attributes with links, and the tags that have them.
@@ -37,29 +39,37 @@ const LINKS: [(&str, &[&str]); 14] = [
     ("profile", &["head"]),
 ];
 
-/// Content encoding of a page.
+/// Encodings in which a page can be rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Packing {
+pub(super) enum ContentEncoding {
     None,
     Gzip,
 }
 
 /// Returns the content encoding of a response, if it is an HTML page that can be rewritten.
-pub(super) fn page(headers: &HeaderMap) -> Option<Packing> {
+pub(super) fn page_encoding(headers: &HeaderMap) -> Option<ContentEncoding> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let is_page = text(header::CONTENT_TYPE).split(';').next().is_some_and(|ty| ty.trim() == "text/html");
+    if !is_page {
+        return None;
+    }
+
     match text(header::CONTENT_ENCODING) {
-        _ if !is_page => None,
-        "" => Some(Packing::None),
-        "gzip" => Some(Packing::Gzip),
+        "" => Some(ContentEncoding::None),
+        "gzip" => Some(ContentEncoding::Gzip),
         _ => None,
     }
 }
 
 /// Returns the decompressed page with each link replaced by the result of `rewrite`.
-pub(super) fn led(body: Body, packing: Packing, rewrite: impl Fn(&str) -> String + Send + 'static) -> Body {
+pub(super) fn rewrite_page(
+    body: Body,
+    encoding: ContentEncoding,
+    rewrite: impl Fn(&str) -> String + Send + 'static,
+) -> Body {
     let out = Arc::new(Mutex::new(Vec::new()));
     let sink = Sink(Arc::clone(&out));
+
     let settings = Settings::new_send()
         .with_strict(false)
         .with_memory_settings(MemorySettings::new().with_max_allowed_memory_usage(TAG_MAX))
@@ -74,10 +84,11 @@ pub(super) fn led(body: Body, packing: Packing, rewrite: impl Fn(&str) -> String
             }
             Ok(())
         }));
+
     let page = Page(Some(Box::new(HtmlRewriter::new(settings, sink))));
-    let writer = match packing {
-        Packing::None => Writer::Plain(page),
-        Packing::Gzip => Writer::Gzip(Box::new(MultiGzDecoder::new(page))),
+    let writer = match encoding {
+        ContentEncoding::None => Writer::Plain(page),
+        ContentEncoding::Gzip => Writer::Gzip(Box::new(MultiGzDecoder::new(page))),
     };
     RewrittenBody { body, unread: Bytes::new(), writer: Some(writer), out }.boxed_unsync()
 }
@@ -109,7 +120,8 @@ impl Write for Page {
 
 impl Page {
     fn end(mut self) -> io::Result<()> {
-        self.0.take().map_or(Ok(()), |page| page.end().map_err(|error| io::Error::other(error.to_string())))
+        let Some(page) = self.0.take() else { return Ok(()) };
+        page.end().map_err(|error| io::Error::other(error.to_string()))
     }
 }
 
@@ -157,6 +169,7 @@ impl http_body::Body for RewrittenBody {
             if self.writer.is_none() {
                 return Poll::Ready(None);
             }
+
             if self.unread.is_empty() {
                 match ready!(Pin::new(&mut self.body).poll_frame(cx)?) {
                     Some(frame) => self.unread = frame.into_data().unwrap_or_default(),
@@ -167,11 +180,15 @@ impl http_body::Body for RewrittenBody {
                     }
                 }
             }
+
             let size = self.unread.len().min(PIECE);
             let piece = self.unread.split_to(size);
-            if let Some(writer) = self.writer.as_mut().filter(|_| !piece.is_empty()) {
+            if !piece.is_empty()
+                && let Some(writer) = &mut self.writer
+            {
                 writer.write(&piece).map_err(broken)?;
             }
+
             let done = std::mem::take(&mut *self.out.lock());
             if !done.is_empty() {
                 return Poll::Ready(Some(Ok(Frame::data(done.into()))));
@@ -200,24 +217,27 @@ mod tests {
     const REWRITTEN: &str =
         "<html><a href=\"/proxy/x\">/x</a><img src=\"/proxy/y?a&amp;b\" alt=\"/z\"><p href='/x'></html>";
 
-    async fn read(body: Vec<u8>, packing: Packing) -> String {
-        let page = led(whole(body), packing, |link| format!("/proxy{link}"));
+    async fn read(body: Vec<u8>, encoding: ContentEncoding) -> String {
+        let page = rewrite_page(whole(body), encoding, |link| format!("/proxy{link}"));
         String::from_utf8(page.collect().await.unwrap().to_bytes().to_vec()).unwrap()
     }
 
     #[tokio::test]
     async fn only_links_are_rewritten() {
-        assert_eq!(read(PAGE.into(), Packing::None).await, REWRITTEN);
-        let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-        packed.write_all(PAGE.as_bytes()).unwrap();
-        assert_eq!(read(packed.finish().unwrap(), Packing::Gzip).await, REWRITTEN);
+        assert_eq!(read(PAGE.into(), ContentEncoding::None).await, REWRITTEN);
+
+        let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
+        compressed.write_all(PAGE.as_bytes()).unwrap();
+        assert_eq!(read(compressed.finish().unwrap(), ContentEncoding::Gzip).await, REWRITTEN);
     }
 
     #[tokio::test]
     async fn decompressed_page_is_streamed_in_pieces() {
-        let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-        packed.write_all(&vec![b' '; 32 << 20]).unwrap();
-        let mut page = led(whole(packed.finish().unwrap()), Packing::Gzip, str::to_owned);
+        let mut compressed = GzEncoder::new(Vec::new(), Compression::best());
+        compressed.write_all(&vec![b' '; 32 << 20]).unwrap();
+        let mut page =
+            rewrite_page(whole(compressed.finish().unwrap()), ContentEncoding::Gzip, str::to_owned);
+
         let mut size = 0;
         while let Some(frame) = page.frame().await {
             let piece = frame.unwrap().into_data().unwrap().len();
@@ -230,10 +250,12 @@ mod tests {
     #[test]
     fn pages_with_unknown_encoding_are_not_rewritten() {
         let mut headers = HeaderMap::new();
-        assert_eq!(page(&headers), None);
+        assert_eq!(page_encoding(&headers), None);
+
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));
-        assert_eq!(page(&headers), Some(Packing::None));
+        assert_eq!(page_encoding(&headers), Some(ContentEncoding::None));
+
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
-        assert_eq!(page(&headers), None);
+        assert_eq!(page_encoding(&headers), None);
     }
 }

@@ -37,12 +37,14 @@ impl<'a> SchemeNamePort<'a> {
             [scheme, name, port] => (scheme, name, port),
             _ => return None,
         };
+
         let scheme = match scheme {
             "" | "http" => "http",
             "https" => "https",
             _ => return None,
         };
-        (!name.is_empty()).then_some(SchemeNamePort { scheme, name, port })
+
+        if name.is_empty() { None } else { Some(SchemeNamePort { scheme, name, port }) }
     }
 }
 
@@ -53,9 +55,10 @@ impl Connect {
             "services" => self.service().await?,
             _ => self.pod().await?,
         };
+
         let path = forward::Path::new(self.options.text_at(&["path"]), &self.head.uri, &self.info.path);
         if headers::asks_upgrade(&self.head.headers) {
-            return self.hand_over(location.peer, path.url(&location)?).await;
+            return self.proxy_upgrade(location.peer, path.url(&location)?).await;
         }
         self.forward(&location, &path, body).await
     }
@@ -73,12 +76,14 @@ impl Connect {
     async fn node(&self) -> Result<Location, Status> {
         let parts = self.scheme_name_port("node")?;
         let kubelet = self.kubelet(parts.name).await?;
+
         let addresses = lookup_host((kubelet.host.as_str(), kubelet.port)).await;
         let addresses =
             addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", kubelet.host)))?;
         for address in addresses {
-            allow(address.ip())?;
+            check_proxyable(address.ip())?;
         }
+
         if parts.port.is_empty() || parts.port == kubelet.port.to_string() {
             return Ok(Location {
                 peer: Backend::ProxiedKubelet,
@@ -98,8 +103,11 @@ impl Connect {
         let parts = self.scheme_name_port("pod")?;
         let pod = self.object("pods", parts.name).await?;
         let port = if parts.port.is_empty() { first_port(&pod) } else { parts.port.to_owned() };
+
         let address = first_address(&pod);
-        allow(address.parse().map_err(|_| not_allowed())?)?;
+        let ip = address.parse().map_err(|_| not_allowed())?;
+        check_proxyable(ip)?;
+
         let authority = match port.as_str() {
             "" if address.contains(':') => format!("[{address}]"),
             "" => address.to_owned(),
@@ -114,14 +122,15 @@ impl Connect {
         let mut port = parts.port.to_owned();
         if let Ok(number) = port.parse::<i64>() {
             let service = self.object("services", parts.name).await?;
-            let ports = service.at(&["spec", "ports"]).and_then(Value::as_list).into_iter().flatten();
-            let mut named = ports.filter(|port| port.get("port").and_then(Value::as_int) == Some(number));
-            let missing = || {
+            let ports = service.items_at(&["spec", "ports"]);
+            let Some(found) = ports.iter().find(|port| port["port"].as_int() == Some(number)) else {
                 let name = pintle_meta::field::go_quote(parts.name);
-                Status::service_unavailable(format!("no service port {number} found for service {name}"))
+                let message = format!("no service port {number} found for service {name}");
+                return Err(Status::service_unavailable(message));
             };
-            port = named.next().ok_or_else(missing)?.text_at(&["name"]).to_owned();
+            port = found.text_at(&["name"]).to_owned();
         }
+
         let authority = endpoint::choose(self, parts.name, &port).await?;
         Ok(Location { peer: Backend::Pod, scheme: parts.scheme, authority })
     }
@@ -132,25 +141,28 @@ impl Connect {
 fn at_port(host: &str, port: &str) -> Result<String, Status> {
     let whole = authority(host, port);
     let is_number = port.bytes().all(|byte| byte.is_ascii_digit());
-    let why = match port.parse::<u16>() {
-        Ok(_) if is_number => return Ok(whole),
-        _ if is_number => format!("address {port}: invalid port"),
-        _ => format!("lookup {whole}: no such host"),
+    if is_number && port.parse::<u16>().is_ok() {
+        return Ok(whole);
+    }
+
+    let why = if is_number {
+        format!("address {port}: invalid port")
+    } else {
+        format!("lookup {whole}: no such host")
     };
     Err(Status::service_unavailable(format!("error trying to reach service: dial tcp: {why}")))
 }
 
 /// Returns the first port of the containers of a pod; "" if they have none.
 fn first_port(pod: &Value) -> String {
-    let containers = pod.at(&["spec", "containers"]).and_then(Value::as_list).into_iter().flatten();
+    let containers = pod.items_at(&["spec", "containers"]).iter();
     let ports = containers.filter_map(|container| container.get("ports")?.as_list()?.first());
     let mut numbers = ports.filter_map(|port| port.get("containerPort")?.as_int());
     numbers.next().map(|port| port.to_string()).unwrap_or_default()
 }
 
 fn first_address(pod: &Value) -> &str {
-    let addresses = pod.at(&["status", "podIPs"]).and_then(Value::as_list);
-    addresses.and_then(|addresses| addresses.first()).map_or("", |address| address.text_at(&["ip"]))
+    pod.items_at(&["status", "podIPs"]).first().map_or("", |address| address.text_at(&["ip"]))
 }
 
 fn not_allowed() -> Status {
@@ -158,7 +170,7 @@ fn not_allowed() -> Status {
 }
 
 /// Checks the address before connecting, so that the client gets 400.
-fn allow(address: IpAddr) -> Result<(), Status> {
+fn check_proxyable(address: IpAddr) -> Result<(), Status> {
     if is_proxyable(address) { Ok(()) } else { Err(not_allowed()) }
 }
 
@@ -180,6 +192,7 @@ mod tests {
     fn port_must_be_a_number() {
         assert_eq!(at_port("10.0.0.1", "80").unwrap(), "10.0.0.1:80");
         assert_eq!(at_port("fd00::1", "80").unwrap(), "[fd00::1]:80");
+
         for (port, why) in [
             ("80@169.254.169.254", "lookup 10.0.0.1:80@169.254.169.254: no such host"),
             ("80?x", "lookup 10.0.0.1:80?x: no such host"),

@@ -4,43 +4,45 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, Status, Value};
 use std::io;
 
-/// Returns a Status in the format of the error stream.
-pub(super) fn of_status(status: &Status) -> Value {
-    bare(status.to_value())
+/// Returns an internal error in the format of the error stream.
+pub(super) fn internal(message: impl std::fmt::Display) -> Value {
+    bare(Status::internal(message.to_string()).to_value())
 }
 
-/// Returns the Status when the kubelet rejects the upgrade. `text` is its response, which may be a Status itself.
+/// Returns the Status when the kubelet rejects the upgrade. `text` is its response, which may be a Status
+/// itself.
 pub(super) fn of_rejection(text: &str) -> Value {
     match parse(text.as_bytes()) {
         Ok(status) if status.kind() == "Status" => bare(status),
-        _ => of_status(&Status::internal(format!("unable to upgrade connection: {}", text.trim()))),
+        _ => internal(format!("unable to upgrade connection: {}", text.trim())),
     }
 }
 
 /// Returns the Status when the connection fails before the kubelet has sent one.
 pub(super) fn broken(error: &io::Error) -> Value {
-    of_status(&Status::internal(format!("error reading from error stream: {error}")))
+    internal(format!("error reading from error stream: {error}"))
 }
 
-/// Returns the Status of a finished command, from the data of the error stream of the kubelet. No data means success.
+/// Returns the Status of a finished command, from the data of the error stream of the kubelet. No data means
+/// success.
 pub(super) fn of_command(sent: &[u8]) -> Value {
     if sent.is_empty() {
         return success();
     }
-    let text = String::from_utf8_lossy(sent);
+
     let Ok(status) = parse(sent) else {
-        return of_status(&Status::internal(format!(
-            "error stream protocol error: unreadable status in {text:?}"
-        )));
+        let text = String::from_utf8_lossy(sent);
+        return internal(format!("error stream protocol error: unreadable status in {text:?}"));
     };
+
     match (status.text_at(&["status"]), status.text_at(&["reason"])) {
         ("Success", _) => success(),
         ("Failure", "NonZeroExitCode") => match exit_code(&status) {
             Some(code) => exited(code),
-            None => of_status(&Status::internal("error stream protocol error: no ExitCode cause given")),
+            None => internal("error stream protocol error: no ExitCode cause given"),
         },
-        ("Failure", _) => of_status(&Status::internal(status.text_at(&["message"]))),
-        _ => of_status(&Status::internal("error stream protocol error: unknown error")),
+        ("Failure", _) => internal(status.text_at(&["message"])),
+        _ => internal("error stream protocol error: unknown error"),
     }
 }
 
@@ -58,12 +60,13 @@ fn exited(code: u8) -> Value {
     let cause = Value::from([("reason", "ExitCode".into()), ("message", code.to_string().into())]);
     let message =
         format!("command terminated with non-zero exit code: command terminated with exit code {code}");
+
     Value::from([
         ("metadata", Value::map()),
         ("status", "Failure".into()),
         ("message", message.into()),
         ("reason", "NonZeroExitCode".into()),
-        ("details", Value::from([("causes", [cause].into_iter().collect::<Value>())])),
+        ("details", Value::from([("causes", Value::from_iter([cause]))])),
     ])
 }
 
@@ -87,6 +90,7 @@ mod tests {
             )
         };
         let success = r#"{"metadata":{},"status":"Success"}"#;
+
         for (outcome, want) in [
             (of_command(b""), success),
             (of_command(br#"{"status":"Success"}"#), success),

@@ -1,9 +1,10 @@
-//! The exec, attach and portforward subresources: the client connection is upgraded to a stream to the kubelet.
+//! The exec, attach and portforward subresources: the client connection is upgraded to a stream to the
+//! kubelet.
 //!
 //! ```text
 //! SPDY, older WebSockets, kubelets that support WebSockets      copied unchanged (upgrade)
 //! v5.channel.k8s.io                                             WebSocket to the client, SPDY to the kubelet (session)
-//! SPDY/3.1+portforward.k8s.io                                   SPDY in WebSocket messages, unpacked (websocket)
+//! SPDY/3.1+portforward.k8s.io                                   SPDY in WebSocket messages, unpacked (spdy_tunnel)
 //! ```
 
 mod copy;
@@ -29,40 +30,43 @@ const FLAGS: [(&str, &str); 4] =
 impl Connect {
     pub(super) async fn stream(&self) -> Result<Response, Status> {
         self.authorize_create().await?;
+
         let pod = self.object("pods", &self.info.name).await?;
-        let forwards = self.info.subresource == "portforward";
-        let container =
-            if forwards { "" } else { container::choose(&pod, self.options.text_at(&["container"]))? };
+        let is_port_forward = self.info.subresource == "portforward";
+        let path = if is_port_forward {
+            format!("/portForward/{}/{}", pod.namespace(), pod.name())
+        } else {
+            let container = container::choose(&pod, self.options.text_at(&["container"]))?;
+            format!("/{}/{}/{}/{container}", self.info.subresource, pod.namespace(), pod.name())
+        };
+
         let node = pod.text_at(&["spec", "nodeName"]);
         if node.is_empty() {
             return Err(Status::bad_request(format!("pod {} does not have a host assigned", self.info.name)));
         }
         let kubelet = self.kubelet(node).await?;
-        let path = if forwards { "portForward" } else { self.info.subresource.as_str() };
-        let slash = if forwards { "" } else { "/" };
-        let (namespace, name, query) = (pod.namespace(), pod.name(), self.stream_query());
-        let url =
-            format!("https://{}/{path}/{namespace}/{name}{slash}{container}{query}", kubelet.authority());
+        let url = format!("https://{}{path}{}", kubelet.authority(), self.stream_query());
         let url: Uri = url.parse().map_err(|_| Status::unclassified("the kubelet URL is invalid"))?;
+
         if !headers::asks_upgrade(&self.head.headers) {
             return Err(Status::bad_request("Upgrade request required"));
         }
-        let protocols = pintle_transport::websocket::protocols(&self.head.headers);
-        let offers = |wanted: fn(&str) -> bool| protocols.iter().any(|protocol| wanted(protocol));
         if kubelet.speaks_websockets {
-            return self.hand_over(Backend::Kubelet, url).await;
+            return self.proxy_upgrade(Backend::Kubelet, url).await;
         }
-        if !forwards && offers(|protocol| protocol == session::PROTOCOL) {
+
+        let protocols = pintle_transport::websocket::protocols(&self.head.headers);
+        if !is_port_forward && protocols.iter().any(|protocol| protocol == session::PROTOCOL) {
             return self.open_session(url);
         }
-        if forwards && offers(spdy_tunnel::is_tunnel) {
+        if is_port_forward && protocols.iter().any(|protocol| spdy_tunnel::is_tunnel(protocol)) {
             return self.unpack_tunnel(url, &protocols).await;
         }
-        self.hand_over(Backend::Kubelet, url).await
+        self.proxy_upgrade(Backend::Kubelet, url).await
     }
 
-    /// Requires the verb `create`. A WebSocket request is a GET, which authorization maps to `get`, but it does the
-    /// same as a POST.
+    /// Requires the verb `create`. A WebSocket request is a GET, which authorization maps to `get`, but it
+    /// does the same as a POST.
     ///
     /// Upstream: rest.ensureAuthorizedForVerb
     async fn authorize_create(&self) -> Result<(), Status> {
@@ -71,6 +75,7 @@ impl Connect {
         if !is_required || self.info.verb == "create" {
             return Ok(());
         }
+
         let attributes = Attributes { verb: "create", ..Attributes::of_request(&self.user, &self.info) };
         let evaluation = self.server.authorization.evaluate(&attributes).await.loaded()?;
         if let Some(error) = evaluation.error {
@@ -90,25 +95,33 @@ impl Connect {
 
     /// Returns the query for the kubelet.
     fn stream_query(&self) -> String {
-        let list = |name: &str| self.options.get(name).and_then(Value::as_list).into_iter().flatten();
-        let mut args: Vec<(&str, String)> =
-            list("command").filter_map(Value::as_str).map(|word| ("command", word.to_owned())).collect();
-        args.extend(FLAGS.iter().filter(|(name, _)| self.has(name)).map(|(_, flag)| (*flag, "1".to_owned())));
-        let ports: Vec<String> =
-            list("ports").filter_map(Value::as_int).map(|port| port.to_string()).collect();
-        if !ports.is_empty() {
-            args.push(("port", ports.join(",")));
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        for word in self.options.texts_at(&["command"]) {
+            query.append_pair("command", word);
         }
-        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(args).finish();
+        for (option, parameter) in FLAGS {
+            if self.has(option) {
+                query.append_pair(parameter, "1");
+            }
+        }
+
+        let ports = self.options.items_at(&["ports"]).iter().filter_map(Value::as_int);
+        let ports: Vec<String> = ports.map(|port| port.to_string()).collect();
+        if !ports.is_empty() {
+            query.append_pair("port", &ports.join(","));
+        }
+
+        let query = query.finish();
         if query.is_empty() { query } else { format!("?{query}") }
     }
 
     /// Proxies the upgrade request unchanged, and connects both streams if the backend accepts.
-    pub(super) async fn hand_over(&self, peer: Backend, url: Uri) -> Result<Response, Status> {
+    pub(super) async fn proxy_upgrade(&self, peer: Backend, url: Uri) -> Result<Response, Status> {
         let mut wanted = self.backend_headers(true);
         // An upgrade request has no body: its end would be read as the start of the stream.
         wanted.remove(http::header::CONTENT_LENGTH);
         wanted.remove(http::header::TRANSFER_ENCODING);
+
         let upgrade = Upgrade { peer, method: self.head.method.clone(), url, headers: wanted };
         self.upgrade(upgrade).await
     }
@@ -120,6 +133,7 @@ impl Connect {
         for name in spdy_tunnel::HEADERS {
             wanted.remove(name);
         }
+
         Upgrade { peer: Backend::Kubelet, method: Method::POST, url, headers: wanted }.into_spdy(protocols)
     }
 }

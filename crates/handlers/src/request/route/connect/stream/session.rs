@@ -8,7 +8,7 @@
 
 use super::super::Connect;
 use super::super::backend_response::read_text;
-use super::copy::{BUFFER, Clock, END_MAX};
+use super::copy::{BUFFER, CLOSE_TIMEOUT, IdleTimer};
 use super::exec_status;
 use super::upgrade::{STREAM_PROTOCOL, Upgrade};
 use crate::server::Server;
@@ -42,15 +42,20 @@ const ERROR: u8 = 3;
 const RESIZE: u8 = 4;
 const CLOSE: u8 = 255;
 
-/// Maximum time for the kubelet to accept the upgrade. It first calls the container runtime, which has a timeout of two
-/// minutes.
-const UPGRADE_MAX: Duration = Duration::from_secs(150);
+/// Maximum time for the kubelet to accept the upgrade. It first calls the container runtime, which has a
+/// timeout of two minutes.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(150);
 /// Maximum time for the kubelet to accept all streams.
-const OPEN_MAX: Duration = Duration::from_secs(30);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum length of the Status from the kubelet, in bytes.
 const STATUS_MAX: usize = 64 * 1024;
 /// Maximum number of queued pings while the kubelet reads nothing. Further pings are ignored.
 const PINGS_MAX: usize = 8;
+
+type ToClient = SplitSink<WebSocket, Message>;
+type FromClient = SplitStream<WebSocket>;
+type ToKubelet = SpdyWriter<WriteHalf<TokioIo<Upgraded>>>;
+type FromKubelet = SpdyReader<ReadHalf<TokioIo<Upgraded>>>;
 
 /// SPDY stream to the kubelet, and the channel of the client for it.
 #[derive(Clone, Copy, Debug)]
@@ -64,49 +69,64 @@ impl Connect {
     pub(super) fn open_session(&self, url: Uri) -> Result<Response, Status> {
         let client = websocket::takeover(&self.head)?;
         let accepted = websocket::accept(&self.head.headers, PROTOCOL)?;
+
         let upgrade = self.spdy_upgrade(url, &[TO_KUBELET]);
-        let wanted = [
-            (ERROR, true),
-            (STDIN, self.has("stdin")),
-            (STDOUT, self.has("stdout")),
-            // A terminal combines stdout and stderr.
-            (STDERR, self.has("stderr") && !self.has("tty")),
-            (RESIZE, self.has("tty")),
-        ];
-        let channels = wanted.into_iter().filter(|(_, wanted)| *wanted).map(|(channel, _)| channel);
-        let streams = (0..).map(|nth| 2 * nth + 1).zip(channels);
-        let streams = streams.map(|(number, channel)| Stream { number, channel }).collect();
-        let session = run(Arc::clone(&self.server), client, upgrade, streams);
+        let session = run(Arc::clone(&self.server), client, upgrade, self.requested_streams());
         Ok(self.server.upgraded_connections.serve(accepted, session))
+    }
+
+    fn requested_streams(&self) -> Vec<Stream> {
+        let mut channels = vec![ERROR];
+        if self.has("stdin") {
+            channels.push(STDIN);
+        }
+        if self.has("stdout") {
+            channels.push(STDOUT);
+        }
+        // A terminal combines stdout and stderr.
+        if self.has("tty") {
+            channels.push(RESIZE);
+        } else if self.has("stderr") {
+            channels.push(STDERR);
+        }
+
+        // In SPDY, the streams that a client opens have odd numbers.
+        let numbers = (1..).step_by(2);
+        numbers.zip(channels).map(|(number, channel)| Stream { number, channel }).collect()
     }
 }
 
 async fn run(server: Arc<Server>, client: OnUpgrade, upgrade: Upgrade, streams: Vec<Stream>) {
     let Some(client) = websocket::open(client).await else { return };
     let (mut to_client, mut from_client) = client.split();
-    // An empty message signals that the connection is open: on the first output channel, or on the error channel if
-    // there is none.
+
+    // An empty message signals that the connection is open: on the first output channel, or on the error
+    // channel if there is none.
     let outputs = streams.iter().map(|stream| stream.channel);
     let first = outputs.filter(|channel| matches!(*channel, STDOUT | STDERR)).min().unwrap_or(ERROR);
-    if to_client.send(Message::Binary(Bytes::from(vec![first]))).await.is_err() {
+    let greeting = Message::Binary(Bytes::from(vec![first]));
+    if to_client.send(greeting).await.is_err() {
         return;
     }
+
     // The client is not read meanwhile, so it may have disconnected.
-    let connected = match timeout(UPGRADE_MAX, connect(&server, upgrade)).await {
+    let connected = match timeout(UPGRADE_TIMEOUT, connect(&server, upgrade)).await {
         Ok(connected) => connected,
-        Err(late) => Err(exec_status::of_status(&Status::internal(format!("error sending request: {late}")))),
+        Err(late) => Err(exec_status::internal(format!("error sending request: {late}"))),
     };
     let outcome = match connected {
         Ok(kubelet) => copy_streams(&mut to_client, &mut from_client, kubelet, &streams).await,
         Err(outcome) => Some(outcome),
     };
+
     if let Some(outcome) = outcome {
         let message = [&[ERROR][..], &to_json(&outcome)].concat();
-        let sent = timeout(END_MAX, to_client.send(Message::Binary(message.into()))).await;
+        let sent = timeout(CLOSE_TIMEOUT, to_client.send(Message::Binary(message.into()))).await;
         if !matches!(sent, Ok(Ok(()))) {
             return;
         }
     }
+
     if let Ok(client) = to_client.reunite(from_client) {
         websocket::end(client).await;
     }
@@ -116,51 +136,54 @@ async fn run(server: Arc<Server>, client: OnUpgrade, upgrade: Upgrade, streams: 
 async fn connect(server: &Server, upgrade: Upgrade) -> Result<TokioIo<Upgraded>, Value> {
     let url = upgrade.url.clone();
     let response = upgrade.send(server).await;
-    let mut response = response.map_err(|error| {
-        exec_status::of_status(&Status::internal(format!("error sending request: Post \"{url}\": {error}")))
-    })?;
+    let mut response = response
+        .map_err(|error| exec_status::internal(format!("error sending request: Post \"{url}\": {error}")))?;
+
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-        return Err(exec_status::of_rejection(&read_text(response.into_body()).await));
+        let text = read_text(response.into_body()).await;
+        return Err(exec_status::of_rejection(&text));
     }
     if response.headers().get(&STREAM_PROTOCOL).is_none_or(|chosen| chosen != TO_KUBELET) {
-        let why = format!("the kubelet does not support {TO_KUBELET}");
-        return Err(exec_status::of_status(&Status::internal(why)));
+        return Err(exec_status::internal(format!("the kubelet does not support {TO_KUBELET}")));
     }
+
     let upgraded = hyper::upgrade::on(&mut response).await;
-    upgraded.map(TokioIo::new).map_err(|error| exec_status::of_status(&Status::internal(error.to_string())))
+    upgraded.map(TokioIo::new).map_err(exec_status::internal)
 }
 
 /// Copies data in both directions. Returns the final Status, or `None` if the client disconnects first.
 async fn copy_streams(
-    to_client: &mut SplitSink<WebSocket, Message>,
-    from_client: &mut SplitStream<WebSocket>,
+    to_client: &mut ToClient,
+    from_client: &mut FromClient,
     kubelet: TokioIo<Upgraded>,
     streams: &[Stream],
 ) -> Option<Value> {
     let (from_kubelet, to_kubelet) = split(kubelet);
-    let broken = |error: io::Error| Some(exec_status::of_status(&Status::internal(error.to_string())));
     let mut from_kubelet = SpdyReader::new(from_kubelet);
     let mut to_kubelet = match SpdyWriter::new(to_kubelet) {
         Ok(writer) => writer,
-        Err(error) => return broken(error),
+        Err(error) => return Some(exec_status::internal(error)),
     };
-    let opening = timeout(OPEN_MAX, open(&mut from_kubelet, &mut to_kubelet, streams)).await;
+
+    let opening = timeout(OPEN_TIMEOUT, open(&mut from_kubelet, &mut to_kubelet, streams)).await;
     if let Err(error) = opening.unwrap_or_else(|late| Err(late.into())) {
-        return broken(error);
+        return Some(exec_status::internal(error));
     }
-    let clock = Clock::new();
+
+    let idle = IdleTimer::new();
     let (pings, pinged) = channel(PINGS_MAX);
     tokio::select! {
-        () = up(from_client, to_kubelet, streams, pinged, &clock) => None,
-        outcome = down(from_kubelet, to_client, streams, &pings, &clock) => outcome,
-        () = clock.runs_out() => None,
+        () = copy_input(from_client, to_kubelet, streams, pinged, &idle) => None,
+        outcome = copy_output(from_kubelet, to_client, streams, &pings, &idle) => outcome,
+        () = idle.expired() => None,
     }
 }
 
-/// Opens the streams and waits for all replies: kubelets drop data that arrives on a stream before their reply.
+/// Opens the streams and waits for all replies: kubelets drop data that arrives on a stream before their
+/// reply.
 async fn open(
-    from_kubelet: &mut SpdyReader<ReadHalf<TokioIo<Upgraded>>>,
-    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
+    from_kubelet: &mut FromKubelet,
+    to_kubelet: &mut ToKubelet,
     streams: &[Stream],
 ) -> io::Result<()> {
     for stream in streams {
@@ -173,6 +196,7 @@ async fn open(
         };
         to_kubelet.open(stream.number, &[("streamType", name)]).await?;
     }
+
     let mut missing = streams.len();
     while missing > 0 {
         match from_kubelet.next().await? {
@@ -187,21 +211,22 @@ async fn open(
     Ok(())
 }
 
-/// Copies data from the client to the kubelet, until the client disconnects. If writing fails, output of the kubelet is
-/// still read.
-async fn up(
-    from_client: &mut SplitStream<WebSocket>,
-    mut to_kubelet: SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
+/// Copies data from the client to the kubelet, until the client disconnects. If writing fails, output of the
+/// kubelet is still read.
+async fn copy_input(
+    from_client: &mut FromClient,
+    mut to_kubelet: ToKubelet,
     streams: &[Stream],
     mut pinged: Receiver<u32>,
-    clock: &Clock,
+    idle: &IdleTimer,
 ) {
     let mut inputs: Vec<Stream> =
         streams.iter().filter(|stream| matches!(stream.channel, STDIN | RESIZE)).copied().collect();
+
     loop {
-        let passed = tokio::select! {
+        let written = tokio::select! {
             message = from_client.next() => {
-                clock.tick();
+                idle.reset();
                 let bytes = match message {
                     Some(Ok(Message::Binary(bytes))) => bytes,
                     Some(Ok(Message::Text(text))) => text.into(),
@@ -213,19 +238,21 @@ async fn up(
                     Some((&CLOSE, &[channel])) => close(&mut to_kubelet, &mut inputs, channel).await,
                     // A close message without exactly one channel is a protocol error.
                     Some((&CLOSE, _)) => return,
-                    Some((channel, bytes)) => pass(&mut to_kubelet, &inputs, *channel, bytes).await,
+                    Some((channel, bytes)) => send_input(&mut to_kubelet, &inputs, *channel, bytes).await,
                 }
             }
             Some(number) = pinged.recv() => to_kubelet.ping(number).await,
         };
-        if passed.is_err() {
+
+        if written.is_err() {
             inputs.clear();
         }
     }
 }
 
-async fn pass(
-    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
+/// Drops the bytes if the channel is not an open input.
+async fn send_input(
+    to_kubelet: &mut ToKubelet,
     inputs: &[Stream],
     channel: u8,
     bytes: &[u8],
@@ -237,27 +264,26 @@ async fn pass(
     Ok(())
 }
 
-async fn close(
-    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
-    inputs: &mut Vec<Stream>,
-    channel: u8,
-) -> io::Result<()> {
+async fn close(to_kubelet: &mut ToKubelet, inputs: &mut Vec<Stream>, channel: u8) -> io::Result<()> {
     let Some(at) = inputs.iter().position(|stream| stream.channel == channel) else { return Ok(()) };
-    to_kubelet.data(inputs.swap_remove(at).number, &[], true).await
+    let stream = inputs.swap_remove(at);
+    to_kubelet.data(stream.number, &[], true).await
 }
 
-/// Copies data from the kubelet to the client, until all streams end. Returns the final Status, or `None` if the client
-/// accepts no more data.
-async fn down(
-    mut from_kubelet: SpdyReader<ReadHalf<TokioIo<Upgraded>>>,
-    to_client: &mut SplitSink<WebSocket, Message>,
+/// Copies data from the kubelet to the client, until all streams end. Returns the final Status, or `None` if
+/// the client accepts no more data.
+async fn copy_output(
+    mut from_kubelet: FromKubelet,
+    to_client: &mut ToClient,
     streams: &[Stream],
     pings: &Sender<u32>,
-    clock: &Clock,
+    idle: &IdleTimer,
 ) -> Option<Value> {
     let mut outputs: Vec<Stream> =
         streams.iter().filter(|stream| !matches!(stream.channel, STDIN | RESIZE)).copied().collect();
-    let (mut buffer, mut status) = (BytesMut::new(), BytesMut::new());
+    let mut buffer = BytesMut::new();
+    let mut status = BytesMut::new();
+
     while !outputs.is_empty() {
         let frame = match from_kubelet.next().await {
             Ok(Some(frame)) => frame,
@@ -266,7 +292,8 @@ async fn down(
             Ok(None) => return Some(exec_status::broken(&io::ErrorKind::UnexpectedEof.into())),
             Err(error) => return Some(exec_status::broken(&error)),
         };
-        clock.tick();
+        idle.reset();
+
         let (number, last) = match frame {
             SpdyFrame::Data { stream, last, .. } => (stream, last),
             SpdyFrame::Reset(stream) => (stream, true),
@@ -278,30 +305,58 @@ async fn down(
             SpdyFrame::Opened { .. } | SpdyFrame::Accepted { .. } | SpdyFrame::GoAway => continue,
         };
         let Some(at) = outputs.iter().position(|stream| stream.number == number) else { continue };
-        let channel = outputs[at].channel;
-        loop {
-            if channel == ERROR {
-                let room = STATUS_MAX.saturating_sub(status.len());
-                match from_kubelet.data(&mut status, room).await {
-                    Ok(0) => break,
-                    Ok(_) => continue,
-                    Err(error) => return Some(exec_status::broken(&error)),
-                }
-            }
-            buffer.reserve(BUFFER + 1);
-            buffer.put_u8(channel);
-            match from_kubelet.data(&mut buffer, BUFFER).await {
-                Ok(0) => {
-                    buffer.clear();
-                    break;
-                }
-                Ok(_) => to_client.send(Message::Binary(buffer.split().freeze())).await.ok()?,
-                Err(error) => return Some(exec_status::broken(&error)),
-            }
+
+        let copied = match outputs[at].channel {
+            ERROR => read_status(&mut from_kubelet, &mut status).await,
+            channel => send_output(&mut from_kubelet, to_client, channel, &mut buffer).await,
+        };
+        match copied {
+            Ok(()) => {}
+            Err(OutputError::Kubelet(error)) => return Some(exec_status::broken(&error)),
+            Err(OutputError::ClientGone) => return None,
         }
+
         if last {
             outputs.swap_remove(at);
         }
     }
     Some(exec_status::of_command(&status))
+}
+
+/// Why the data of a frame could not be copied.
+enum OutputError {
+    Kubelet(io::Error),
+    ClientGone,
+}
+
+/// Appends the data of the current frame to `status`, up to [`STATUS_MAX`].
+async fn read_status(from_kubelet: &mut FromKubelet, status: &mut BytesMut) -> Result<(), OutputError> {
+    loop {
+        let room = STATUS_MAX.saturating_sub(status.len());
+        let length = from_kubelet.data(status, room).await.map_err(OutputError::Kubelet)?;
+        if length == 0 {
+            return Ok(());
+        }
+    }
+}
+
+/// Sends the data of the current frame to the client, in messages that begin with `channel`.
+async fn send_output(
+    from_kubelet: &mut FromKubelet,
+    to_client: &mut ToClient,
+    channel: u8,
+    buffer: &mut BytesMut,
+) -> Result<(), OutputError> {
+    loop {
+        buffer.reserve(BUFFER + 1);
+        buffer.put_u8(channel);
+        let length = from_kubelet.data(buffer, BUFFER).await.map_err(OutputError::Kubelet)?;
+        if length == 0 {
+            buffer.clear();
+            return Ok(());
+        }
+
+        let message = Message::Binary(buffer.split().freeze());
+        to_client.send(message).await.map_err(|_| OutputError::ClientGone)?;
+    }
 }

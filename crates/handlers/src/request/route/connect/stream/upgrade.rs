@@ -37,15 +37,17 @@ impl Upgrade {
     /// Sends the request. The backend may not accept the upgrade.
     pub(super) async fn send(self, server: &Server) -> Result<http::Response<Incoming>, Unreachable> {
         let mut request = http::Request::new(response::whole(Bytes::new()));
-        (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) =
-            (self.method, self.url, self.headers);
+        *request.method_mut() = self.method;
+        *request.uri_mut() = self.url;
+        *request.headers_mut() = self.headers;
+
         server.kubelets.send(self.peer, request).await
     }
 }
 
 impl Connect {
-    /// Upgrades the client connection and connects it to the backend, if that accepts; else returns the response of the
-    /// backend.
+    /// Upgrades the client connection and connects it to the backend, if that accepts; else returns the
+    /// response of the backend.
     pub(super) async fn upgrade(&self, upgrade: Upgrade) -> Result<Response, Status> {
         let client = websocket::takeover(&self.head)?;
         let response = upgrade.send(&self.server).await;
@@ -65,7 +67,8 @@ pub(in crate::request::route) fn join(
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         return rejected(response);
     }
-    let other = hyper::upgrade::on(&mut response);
+
+    let backend = hyper::upgrade::on(&mut response);
     let accepted = response.map(|_| response::whole(Bytes::new()));
-    Ok(server.upgraded_connections.serve(accepted, copy::between(client, other)))
+    Ok(server.upgraded_connections.serve(accepted, copy::between(client, backend)))
 }
