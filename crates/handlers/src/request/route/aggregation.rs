@@ -5,7 +5,7 @@
 use super::connect::{self, backend_response, headers};
 use crate::server::Server;
 use bytes::Bytes;
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
 use pintle_auth::Authorized;
 use pintle_catalog::custom::is_true;
 use pintle_meta::Status;
@@ -23,54 +23,63 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// # Errors
 /// 503 while this server does not know yet. The garbage collector deletes dependents after a wrong 404.
 pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Extension>>, Status> {
-    let mut segments = path.strip_prefix("/apis/").into_iter().flat_map(|rest| rest.split('/'));
-    let (Some(group), Some(version)) = (segments.next(), segments.next()) else { return Ok(None) };
-    match server.aggregation.api_services() {
-        Some(known) => Ok(known.extension(group, version).cloned()),
-        None if server.served().group(group).is_some_and(|group| group.version(version).is_some()) => {
-            Ok(None)
-        }
-        None => {
-            Err(Status::service_unavailable("the server has not read the APIServices yet").retry_after(1))
-        }
+    let Some(below_apis) = path.strip_prefix("/apis/") else { return Ok(None) };
+    let mut segments = below_apis.split('/');
+    let Some(group) = segments.next() else { return Ok(None) };
+    let Some(version) = segments.next() else { return Ok(None) };
+
+    if let Some(api_services) = server.aggregation.api_services() {
+        return Ok(api_services.extension(group, version).cloned());
     }
+
+    let is_served_here = server.served().group(group).is_some_and(|group| group.version(version).is_some());
+    if is_served_here {
+        return Ok(None);
+    }
+    Err(Status::service_unavailable("the server has not read the APIServices yet").retry_after(1))
 }
 
 /// Sends the request to the extension server, and streams its response.
 ///
 /// # Errors
-/// 400 for a path that the extension server could resolve to another than the authorized one; those of a failed upgrade.
+/// 400 for a path that the extension server could resolve to another than the authorized one; those of a
+/// failed upgrade.
 pub(super) async fn proxy(
     server: Arc<Server>,
     extension: Arc<Extension>,
     request: Authorized,
 ) -> Result<Response, Status> {
-    let (received, user) = (request.received, request.user);
+    let received = request.received;
+    let user = request.user;
     if received.info.path.split('/').any(|segment| matches!(segment, "." | "..")) {
         return Err(Status::bad_request("the path must not contain . or .."));
     }
     if !extension.is_available() && !is_available_now(&server, &extension).await {
         return Ok(response::text(503, "service unavailable\n"));
     }
+
     let head = &received.head;
-    let client = headers::asks_upgrade(&head.headers).then(|| websocket::takeover(head)).transpose()?;
-    let mut forwarded = http::Request::new(match client {
-        Some(_) => response::whole(Bytes::new()),
-        None => backend_response::streamed(received.body),
-    });
-    (*forwarded.method_mut(), *forwarded.uri_mut()) = (head.method.clone(), head.uri.clone());
-    let fields = forwarded.headers_mut();
-    *fields = headers::of_request(&head.headers, &server.authentication.front_proxy, &received.client, false);
+    let is_upgrade = headers::asks_upgrade(&head.headers);
+    let client = if is_upgrade { Some(websocket::takeover(head)?) } else { None };
+    let body =
+        if is_upgrade { response::whole(Bytes::new()) } else { backend_response::streamed(received.body) };
+
+    let mut fields =
+        headers::of_request(&head.headers, &server.authentication.front_proxy, &received.client, false);
     fields.remove(header::HOST);
     // An audit event here and one there then have the same ID.
     if let Ok(id) = HeaderValue::from_str(&received.audit_id) {
         fields.insert("audit-id", id);
     }
-    if let Some(protocol) = head.headers.get(header::UPGRADE).filter(|_| client.is_some()) {
-        // Not the client's `Connection`: it could name the headers with the user, and have them removed.
-        fields.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
-        fields.insert(header::UPGRADE, protocol.clone());
+    if is_upgrade {
+        forward_upgrade(&head.headers, &mut fields);
     }
+
+    let mut forwarded = http::Request::new(body);
+    *forwarded.method_mut() = head.method.clone();
+    *forwarded.uri_mut() = head.uri.clone();
+    *forwarded.headers_mut() = fields;
+
     let waiting = pintle_flowcontrol::wait_for_webhook();
     let response = extension.send(&user, forwarded).await;
     drop(waiting);
@@ -78,6 +87,7 @@ pub(super) async fn proxy(
         Ok(response) => response,
         Err(why) => return Ok(response::text(503, format!("error trying to reach service: {why}\n"))),
     };
+
     let is_redirect = response.status().is_redirection() && response.headers().contains_key(header::LOCATION);
     match client {
         Some(client) => connect::join(&server, client, response),
@@ -95,11 +105,21 @@ pub(super) async fn proxy(
     }
 }
 
-/// Checks again if the APIService says that it is available: a client may have seen that, and our last check may be older.
+fn forward_upgrade(received: &HeaderMap, forwarded: &mut HeaderMap) {
+    if let Some(protocol) = received.get(header::UPGRADE) {
+        // Not the client's `Connection`: it could name the headers with the user, and have them removed.
+        forwarded.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
+        forwarded.insert(header::UPGRADE, protocol.clone());
+    }
+}
+
+/// Checks again if the APIService says that it is available: a client may have seen that, and our last check
+/// may be older.
 async fn is_available_now(server: &Server, extension: &Extension) -> bool {
     let stored = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices")
         .get("", &extension.name, Freshness::Any)
         .await;
-    stored.is_ok_and(|stored| stored.is_some_and(|stored| is_true(&stored, "Available")))
-        && extension.check(CHECK_INTERVAL).await.is_available()
+    let Ok(Some(stored)) = stored else { return false };
+
+    is_true(&stored, "Available") && extension.check(CHECK_INTERVAL).await.is_available()
 }

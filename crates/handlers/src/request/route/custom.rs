@@ -1,4 +1,5 @@
-//! Routes to custom resources. They are not those of built-in resources, because kube-apiserver has no router for them.
+//! Routes to custom resources. They are not those of built-in resources, because kube-apiserver has no router
+//! for them.
 //!
 //! Upstream: apiserver.crdHandler
 
@@ -19,6 +20,7 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
     if is_known || info.prefix != "apis" || is_built_in(&served, info) {
         return Ok(served);
     }
+
     let has_crd = server.crds.wait_for(&info.group, &info.resource).await?;
     Ok(if has_crd { server.served() } else { served })
 }
@@ -36,9 +38,10 @@ pub(super) fn locate(
     endpoint: ResourceEndpoint,
     info: &RequestInfo,
 ) -> Result<Option<(ResourceEndpoint, Verb)>, Status> {
-    let is_across = matches!(info.verb.as_str(), "list" | "watch");
+    let may_span_namespaces = matches!(info.verb.as_str(), "list" | "watch");
     let in_namespace = !info.namespace.is_empty();
-    let fits_scope = if endpoint.is_namespaced() { in_namespace || is_across } else { !in_namespace };
+    let fits_scope =
+        if endpoint.is_namespaced() { in_namespace || may_span_namespaces } else { !in_namespace };
     if !fits_scope {
         return Ok(None);
     }
@@ -48,6 +51,7 @@ pub(super) fn locate(
         "" => endpoint,
         name => endpoint.with_subresource(name).ok_or_else(|| Status::not_found(&resource, &info.name))?,
     };
+
     let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
     match Verb::parse(&info.verb).filter(|verb| verbs.has(*verb)) {
         None => Err(Status::verb_not_supported(&resource, &info.verb)),

@@ -29,6 +29,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     if received.head.method != Method::PUT {
         return Ok(plain(406, "unsupported http method\n".to_owned()));
     }
+
     let body = read_body(received.body, received.deadline).await?;
     let text = String::from_utf8_lossy(&body);
     Ok(match level(&text) {

@@ -43,27 +43,32 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let requests = server.flow_control.requests(&levels);
     let all = levels.iter().zip(&requests);
 
-    let mut rows = Vec::new();
-    match request.received.info.path.strip_prefix(PATH) {
+    let rows = match request.received.info.path.strip_prefix(PATH) {
         Some("/dump_priority_levels") => {
-            rows.push(header(LEVEL_COLUMNS));
+            let mut rows = vec![header(LEVEL_COLUMNS)];
             rows.extend(all.map(|(level, requests)| level_row(level, requests)));
+            rows
         }
         Some("/dump_queues") => {
-            rows.push(header(QUEUE_COLUMNS));
+            let mut rows = vec![header(QUEUE_COLUMNS)];
             rows.extend(all.flat_map(|(level, requests)| queue_rows(level, requests)));
+            rows
         }
         Some("/dump_requests") => {
             let has_details =
                 request.received.query.first("includeRequestDetails").is_some_and(|on| !on.is_empty());
-            rows.push(header(REQUEST_COLUMNS));
+            let mut columns = header(REQUEST_COLUMNS);
             if has_details {
-                rows[0].extend(header(DETAIL_COLUMNS));
+                columns.extend(header(DETAIL_COLUMNS));
             }
+
+            let mut rows = vec![columns];
             rows.extend(requests.iter().flat_map(|requests| request_rows(&server, requests, has_details)));
+            rows
         }
         _ => return Ok(not_found()),
-    }
+    };
+
     Ok(response::bytes(200, "text/plain; charset=utf-8", aligned(&rows)))
 }
 
@@ -74,9 +79,11 @@ fn header(columns: &str) -> Row {
 fn level_row(level: &LevelSnapshot, requests: &[RequestSnapshot]) -> Row {
     let waiting: Vec<Option<u32>> =
         requests.iter().filter(|request| request.is_queued).map(|request| request.queue).collect();
+    let active_queues: BTreeSet<_> = waiting.iter().collect();
+
     vec![
         level.name.clone(),
-        waiting.iter().collect::<BTreeSet<_>>().len().to_string(),
+        active_queues.len().to_string(),
         requests.is_empty().to_string(),
         level.is_quiescing.to_string(),
         waiting.len().to_string(),
@@ -93,23 +100,28 @@ fn queue_rows(level: &LevelSnapshot, requests: &[RequestSnapshot]) -> Vec<Row> {
     let mut indexes: BTreeSet<u32> = (0..configured.min(IDLE_QUEUES_MAX)).collect();
     indexes.extend(requests.iter().filter_map(|request| request.queue));
 
-    let row = |index: u32| {
-        let rest = &requests[requests.partition_point(|request| request.queue < Some(index))..];
-        let own = &rest[..rest.partition_point(|request| request.queue == Some(index))];
-        let waiting = own.iter().filter(|request| request.is_queued).count();
-        vec![
-            level.name.clone(),
-            index.to_string(),
-            waiting.to_string(),
-            (own.len() - waiting).to_string(),
-            own.iter().filter(|request| request.has_seat).count().to_string(),
-            seat_seconds(level.virtual_times.get(&index).copied().unwrap_or_default()),
-            waiting.to_string(),
-            waiting.to_string(),
-            seat_seconds(ESTIMATED_SEAT_TIME * u32::try_from(waiting).unwrap_or(u32::MAX)),
-        ]
-    };
-    indexes.into_iter().map(row).collect()
+    indexes.into_iter().map(|index| queue_row(level, index, requests)).collect()
+}
+
+/// `requests` are those of the whole level, sorted by queue.
+fn queue_row(level: &LevelSnapshot, index: u32, requests: &[RequestSnapshot]) -> Row {
+    let start = requests.partition_point(|request| request.queue < Some(index));
+    let rest = &requests[start..];
+    let in_queue = &rest[..rest.partition_point(|request| request.queue == Some(index))];
+
+    let waiting = in_queue.iter().filter(|request| request.is_queued).count();
+    let seats = in_queue.iter().filter(|request| request.has_seat).count();
+    vec![
+        level.name.clone(),
+        index.to_string(),
+        waiting.to_string(),
+        (in_queue.len() - waiting).to_string(),
+        seats.to_string(),
+        seat_seconds(level.virtual_times.get(&index).copied().unwrap_or_default()),
+        waiting.to_string(),
+        waiting.to_string(),
+        seat_seconds(ESTIMATED_SEAT_TIME * u32::try_from(waiting).unwrap_or(u32::MAX)),
+    ]
 }
 
 fn seat_seconds(time: Duration) -> String {
@@ -169,6 +181,7 @@ fn timestamp(server: &Server, time: Option<Instant>) -> String {
 /// Comma-separated cells in columns that are at least 8 characters wide.
 fn aligned(rows: &[Row]) -> String {
     let rows: Vec<Row> = rows.iter().map(|row| row.iter().map(|cell| printable(cell)).collect()).collect();
+
     let mut widths = vec![8; rows[0].len()];
     for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {

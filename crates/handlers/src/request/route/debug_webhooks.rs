@@ -1,4 +1,5 @@
-//! `/debug/admission/webhooks`: the admission webhooks that this server knows, with the states of their circuit breakers.
+//! `/debug/admission/webhooks`: the admission webhooks that this server knows, with the states of their
+//! circuit breakers.
 
 use crate::server::Server;
 use pintle_admission::WebhookState;
@@ -10,7 +11,8 @@ use std::sync::Arc;
 
 pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
     let webhooks: Value = server.admission.webhook_states().into_iter().map(describe).collect();
-    Ok(response::bytes(200, "application/json", to_pretty_json(&Value::from([("webhooks", webhooks)]))))
+    let document = Value::from([("webhooks", webhooks)]);
+    Ok(response::bytes(200, "application/json", to_pretty_json(&document)))
 }
 
 fn describe(state: WebhookState) -> Value {
@@ -20,6 +22,7 @@ fn describe(state: WebhookState) -> Value {
     members.insert("type", if state.is_mutating { "Mutating" } else { "Validating" });
     members.insert("failurePolicy", if state.ignores_failures { "Ignore" } else { "Fail" });
     members.insert("circuitBreaker", if state.open.is_some() { "Open" } else { "Closed" });
+
     if let Some((duration, error)) = state.open {
         members.insert("openSeconds", i64::try_from(duration.as_secs()).unwrap_or(i64::MAX));
         members.insert("lastError", error);

@@ -1,19 +1,19 @@
 //! `/healthz`, `/livez`, `/readyz`: health checks of the server.
 //!
-//! Each path runs a list of named checks. `?verbose` lists all of them, `?exclude=` skips some, and a subpath runs one.
-//! Everybody may read the lists, so they have no reasons: these are in the log, and in the responses of single checks.
+//! Each path runs a list of named checks. `?verbose` lists all of them, `?exclude=` skips some, and a subpath
+//! runs one. Everybody may read the lists, so they have no reasons: these are in the log, and in the
+//! responses of single checks.
 
 use super::{measure, not_found};
 use crate::server::{FailingChecks, Server};
 use pintle_auth::Authorized;
-use pintle_config::{StartHook, record_health_check};
+use pintle_config::record_health_check;
 use pintle_meta::Status;
 use pintle_resources::Query;
 use pintle_storage::ClusterIndex;
 use pintle_transport::{Response, response};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::fmt::Write;
 use std::sync::Arc;
 
 pub(super) const PATHS: [&str; 3] = ["/healthz", "/livez", "/readyz"];
@@ -48,6 +48,7 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         Check::new("ping", true, ""),
         Check::new("log", !(server.config.log_is_blocked)(), "logging blocked"),
     ];
+
     for cluster in server.storage.indexes() {
         checks.push(storage_health(server, cluster));
         if is_readyz {
@@ -57,25 +58,27 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
     if is_readyz {
         checks.push(informer_sync(server));
     }
+
     // A restart does not help a KMS plugin.
     if path != "livez"
         && let Some(outcome) = server.encryption.health()
     {
         checks.push(Check::with_outcome("kms-providers", outcome));
     }
+
     // A restart would only delay a long start.
     let is_starting = path == "livez" && server.started.elapsed() <= server.config.livez_grace_period;
-    let hook = |(hook, passed): (StartHook, bool)| {
-        Check::new(hook.check_name(), passed || is_starting, "not finished")
-    };
-    checks.extend(server.start_hooks.all().into_iter().map(hook));
+    for (hook, has_passed) in server.start_hooks.all() {
+        checks.push(Check::new(hook.check_name(), has_passed || is_starting, "not finished"));
+    }
+
     if is_readyz {
-        if let Some(signer) =
-            server.authentication.token_issuer.as_ref().and_then(|issuer| issuer.external_signer())
-        {
+        let issuer = server.authentication.token_issuer.as_ref();
+        if let Some(signer) = issuer.and_then(|issuer| issuer.external_signer()) {
             let reason = "--service-account-signing-endpoint has not sent its keys";
             checks.push(Check::new("external-jwt-signer", signer.is_ready(), reason));
         }
+
         let is_stopping = server.stopping.announced.is_cancelled();
         checks.push(Check::new("shutdown", !is_stopping, "process is shutting down"));
     }
@@ -109,7 +112,8 @@ fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
     Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome).in_group(NAME)
 }
 
-/// Unlike in kube-apiserver it can fail again, so that a server that is ready does not grant by a long deleted binding.
+/// Unlike in kube-apiserver it can fail again, so that a server that is ready does not grant by a long
+/// deleted binding.
 fn informer_sync(server: &Server) -> Check {
     const NAME: &str = "informer-sync";
 
@@ -134,10 +138,11 @@ pub(super) async fn respond(
         measure::path(&server, &request, path);
         return Ok(all(&path[1..], checks, &request.received.query, &server.failing_checks));
     };
-    Ok(match checks.into_iter().find(|check| check.name == name).map(|check| check.outcome) {
-        Some(Ok(())) => response::text(200, "ok"),
-        Some(Err(reason)) => response::text(500, format!("internal server error: {reason}\n")),
-        None => not_found(),
+
+    let Some(check) = checks.into_iter().find(|check| check.name == name) else { return Ok(not_found()) };
+    Ok(match check.outcome {
+        Ok(()) => response::text(200, "ok"),
+        Err(reason) => response::text(500, format!("internal server error: {reason}\n")),
     })
 }
 
@@ -156,8 +161,10 @@ pub(super) fn paths(server: &Server) -> Vec<String> {
 fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingChecks) -> Response {
     let excluded: BTreeSet<&str> = query.all("exclude").collect();
     let mut unmatched = excluded.clone();
-    let (mut output, mut failed) = (String::new(), Vec::new());
+    let mut output = String::new();
+    let mut failed = Vec::new();
     let mut has_new_failure = false;
+
     for Check { name, group, outcome } in checks {
         let line = if excluded.contains(&*name) {
             unmatched.remove(&*name);
@@ -174,25 +181,25 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingC
             failing.lock().remove(&(path, name.to_string()));
             format!("[+]{name} ok")
         };
-        let _ = writeln!(output, "{line}");
+        output.push_str(&line);
+        output.push('\n');
     }
+
     if !unmatched.is_empty() {
         let names: Vec<String> = unmatched.iter().map(|name| pintle_meta::field::go_quote(name)).collect();
-        let _ = writeln!(
-            output,
-            "warn: some health checks cannot be excluded: no matches for {}",
-            names.join(",")
-        );
+        let names = names.join(",");
+        output.push_str(&format!("warn: some health checks cannot be excluded: no matches for {names}\n"));
     }
     if has_new_failure {
         tracing::warn!(path, failed = failed.join("; "), "health check failed; responding with 500");
     }
+
     if !failed.is_empty() {
-        return response::text(500, format!("{output}{path} check failed\n"));
-    }
-    match query.first("verbose") {
-        Some(_) => response::text(200, format!("{output}{path} check passed\n")),
-        None => response::text(200, "ok"),
+        response::text(500, format!("{output}{path} check failed\n"))
+    } else if query.first("verbose").is_some() {
+        response::text(200, format!("{output}{path} check passed\n"))
+    } else {
+        response::text(200, "ok")
     }
 }
 
@@ -258,10 +265,12 @@ mod tests {
         assert_eq!(response_for("", false).await, (200, "ok".to_owned()));
         let passed = "[+]ping ok\n[+]log ok\n[+]poststarthook/rbac/bootstrap-roles ok\nlivez check passed\n";
         assert_eq!(response_for("verbose", false).await, (200, passed.to_owned()));
+
         let failed = "[+]ping ok\n[-]log failed: reason withheld\n[+]poststarthook/rbac/bootstrap-roles ok\n\
                       livez check failed\n";
         assert_eq!(response_for("", true).await, (500, failed.to_owned()));
         assert_eq!(response_for("exclude=log", true).await, (200, "ok".to_owned()));
+
         let excluded = "[+]ping ok\n[+]log excluded: ok\n[+]poststarthook/rbac/bootstrap-roles ok\n\
                         warn: some health checks cannot be excluded: no matches for \"a\",\"b\"\n\
                         livez check passed\n";

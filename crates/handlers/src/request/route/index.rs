@@ -7,29 +7,44 @@ use pintle_meta::{Status, Value};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 
-/// Responds to `/`.
+/// Paths that every server has, besides those of health checks.
+const FIXED_PATHS: [&str; 9] = [
+    "/api",
+    "/apis",
+    "/apis/",
+    "/metrics",
+    super::metrics::SLIS_PATH,
+    "/openapi/v2",
+    "/openapi/v3",
+    "/openapi/v3/",
+    "/version",
+];
+
 pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
-    let mut paths: Vec<String> =
-        ["/api", "/apis", "/apis/", "/openapi/v2", "/openapi/v3", "/openapi/v3/", "/version"]
-            .map(str::to_owned)
-            .into();
-    let served = server.served();
-    for group in served.groups() {
-        let base = if group.name.is_empty() { "/api".to_owned() } else { format!("/apis/{}", group.name) };
-        if !group.name.is_empty() {
-            paths.push(base.clone());
-        }
-        paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
-    }
-    for extension in server.aggregation.extensions() {
-        paths.extend([format!("/apis/{}", extension.group), extension.path()]);
-    }
+    let mut paths = Vec::from(FIXED_PATHS.map(str::to_owned));
+    paths.extend(api_paths(&server));
     paths.extend(super::health::paths(&server));
-    paths.extend(["/metrics", super::metrics::SLIS_PATH].map(str::to_owned));
     paths.extend(super::issuer::paths(&server));
     paths.extend(super::status_pages::paths(&server).map(str::to_owned));
     paths.sort();
     paths.dedup();
-    let paths: Value = paths.into_iter().map(Value::from).collect();
-    Ok(response::bytes(200, "application/json", to_pretty_json(&Value::from([("paths", paths)]))))
+
+    let document = Value::from([("paths", paths.into_iter().map(Value::from).collect())]);
+    Ok(response::bytes(200, "application/json", to_pretty_json(&document)))
+}
+
+/// Paths of all groups and versions, also those of extension servers.
+fn api_paths(server: &Server) -> Vec<String> {
+    let mut paths = Vec::new();
+    for group in server.served().groups() {
+        let base = if group.name.is_empty() { "/api".to_owned() } else { format!("/apis/{}", group.name) };
+        paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
+        paths.push(base);
+    }
+
+    for extension in server.aggregation.extensions() {
+        paths.push(format!("/apis/{}", extension.group));
+        paths.push(extension.path());
+    }
+    paths
 }

@@ -15,22 +15,24 @@ const APPLY: &[u8] = b"application/apply-patch+yaml";
 /// Sets the endpoint of a request to a resource.
 pub(super) fn resource(server: &Server, request: &Authorized, endpoint: &ResourceEndpoint, verb: Verb) {
     let received = &request.received;
-    let is_named = received.info.parts.len() > 1;
-    let labels = EndpointLabels {
-        verb: if matches!(super::access(endpoint), Access::Documents) {
-            let content_type = received.head.headers.get(header::CONTENT_TYPE);
-            label(verb, content_type.is_some_and(|sent| sent.as_bytes() == APPLY))
-        } else {
-            VerbLabel::Connect
-        },
-        scope: match verb {
-            _ if is_named => Scope::Object,
-            Verb::Create => Scope::Object,
-            _ if received.info.namespace.is_empty() => Scope::Cluster,
-            _ => Scope::Namespace,
-        },
-        dry_run: DryRun::of(received.query.all("dryRun")),
+    let verb_label = if matches!(super::access(endpoint), Access::Documents) {
+        let content_type = received.head.headers.get(header::CONTENT_TYPE);
+        label(verb, content_type.is_some_and(|sent| sent.as_bytes() == APPLY))
+    } else {
+        VerbLabel::Connect
     };
+
+    let is_named = received.info.parts.len() > 1;
+    let scope = if is_named || verb == Verb::Create {
+        Scope::Object
+    } else if received.info.namespace.is_empty() {
+        Scope::Cluster
+    } else {
+        Scope::Namespace
+    };
+
+    let labels =
+        EndpointLabels { verb: verb_label, scope, dry_run: DryRun::of(received.query.all("dryRun")) };
     // Each request is routed once.
     let _is_new = received.measured.endpoint.set(endpoint.metrics(&server.metrics.requests, labels));
 }

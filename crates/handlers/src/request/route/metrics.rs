@@ -1,7 +1,7 @@
 //! `/metrics` and `/metrics/slis` in Prometheus' text format.
 //!
-//! As on kube-apiserver, the second path has the results of health checks, and DELETE sets all counters to 0. Other
-//! formats are not served: clients that prefer OpenMetrics get the text format, too.
+//! As on kube-apiserver, the second path has the results of health checks, and DELETE sets all counters to 0.
+//! Other formats are not served: clients that prefer OpenMetrics get the text format, too.
 
 use crate::request::respond;
 use crate::server::Server;
@@ -23,6 +23,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         server.metrics.exporter.reset();
         return Ok(response::text(200, "metrics reset\n"));
     }
+
     let is_health = request.received.info.path == SLIS_PATH;
     let _one_at_a_time = server.metrics.scraping.lock().await;
     let exporter = server.metrics.exporter.clone();
@@ -30,6 +31,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let rendering = pintle_flowcontrol::cpu::spawn_blocking(move || {
         exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)
     });
+
     Ok(match rendering.await {
         Ok(text) => response::bytes(200, CONTENT_TYPE, text),
         Err(error) => {

@@ -1,5 +1,5 @@
-//! Routes an authorized request to a resource or to a non-resource path. Routing follows authorization, so that only
-//! authorized users learn which resources exist.
+//! Routes an authorized request to a resource or to a non-resource path. Routing follows authorization, so
+//! that only authorized users learn which resources exist.
 
 mod aggregation;
 mod connect;
@@ -62,14 +62,21 @@ pub(crate) async fn route(
     let served = custom::served(&server, info).await?;
     let Some((endpoint, verb)) = find(&served, &request, &warnings)? else { return Ok(not_found()) };
     measure::resource(&server, &request, &endpoint, verb);
-    if let Some(warning) = &endpoint.version().deprecated {
-        warnings.add(warning.clone());
-        request.received.annotations.add("k8s.io/deprecated", || "true");
-        if let Some(release) = &endpoint.version().removed_release {
-            request.received.annotations.add("k8s.io/removed-release", || release.as_str());
-        }
-    }
+    report_deprecation(&endpoint, &request, &warnings);
+
     dispatch(server, request, endpoint, verb, warnings).await
+}
+
+/// Warns the client of a deprecated version, and annotates the audit events.
+fn report_deprecation(endpoint: &ResourceEndpoint, request: &Authorized, warnings: &Warnings) {
+    let Some(warning) = &endpoint.version().deprecated else { return };
+    warnings.add(warning.clone());
+
+    let annotations = &request.received.annotations;
+    annotations.add("k8s.io/deprecated", || "true");
+    if let Some(release) = &endpoint.version().removed_release {
+        annotations.add("k8s.io/removed-release", || release.as_str());
+    }
 }
 
 /// Calls the handler of an endpoint and verb.
@@ -89,6 +96,7 @@ async fn dispatch(
     if let Some(review) = write::Review::of(&endpoint) {
         return write::review(server, request, endpoint, review, warnings).await;
     }
+
     let is_read = matches!(verb, Verb::Get | Verb::List | Verb::Watch);
     if *endpoint.view() == View::Action || (endpoint.resource.storage.is_none() && !is_read) {
         return Err(not_implemented(&request.received.info));
@@ -110,6 +118,7 @@ fn find(
     if info.path.starts_with("//") {
         return Ok(None);
     }
+
     let Some(group) = served.group(&info.group) else { return Ok(None) };
     let Some((resource, at)) = served.resource(&info.group, &info.version, &info.resource) else {
         return if group.is_custom() { Ok(None) } else { Err(Status::no_such_path()) };
@@ -119,12 +128,15 @@ fn find(
     if endpoint.resource.is_custom() {
         // kube-apiserver warns of a deprecated version before it checks the subresource and the verb.
         let deprecated = endpoint.version().deprecated.clone();
-        return custom::locate(endpoint, info).inspect_err(|_| {
-            if let Some(warning) = deprecated {
-                warnings.add(warning);
-            }
-        });
+        let located = custom::locate(endpoint, info);
+        if located.is_err()
+            && let Some(warning) = deprecated
+        {
+            warnings.add(warning);
+        }
+        return located;
     }
+
     let endpoint = endpoint_of_path(endpoint, info).ok_or_else(Status::no_such_path)?;
     let verb = supported_verb(&endpoint, &request.received.head.method, info)?;
     Ok(Some((endpoint, verb)))
@@ -163,12 +175,14 @@ fn supported_verb(endpoint: &ResourceEndpoint, method: &Method, info: &RequestIn
         if !is_supported {
             return Err(Status::method_not_allowed());
         }
-        return check_segments(info).map(|()| Verb::Get);
+        check_segments(info)?;
+        return Ok(Verb::Get);
     }
 
     let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
     let verb =
         verb_of(method, info).filter(|verb| verbs.has(*verb)).ok_or_else(Status::method_not_allowed)?;
+
     // Without a namespace, or with an empty one, they cover all namespaces.
     if matches!(verb, Verb::List | Verb::Watch) {
         return Ok(verb);
@@ -209,8 +223,8 @@ fn is_proxy_method(method: &Method) -> bool {
     matches!(*method, Method::PUT | Method::PATCH | Method::DELETE | Method::HEAD | Method::OPTIONS)
 }
 
-/// Returns the verb of a request, if it fits the path: get, update, patch and delete need an object name, list and
-/// deletecollection a collection, and create a collection or a subresource.
+/// Returns the verb of a request, if it fits the path: get, update, patch and delete need an object name,
+/// list and deletecollection a collection, and create a collection or a subresource.
 fn verb_of(method: &Method, info: &RequestInfo) -> Option<Verb> {
     let named = info.parts.len() > 1;
     let verb = match Verb::parse(&info.verb)? {
@@ -218,6 +232,7 @@ fn verb_of(method: &Method, info: &RequestInfo) -> Option<Verb> {
         Verb::List if named => Verb::Get,
         verb => verb,
     };
+
     let fits = match verb {
         Verb::Get | Verb::Update | Verb::Patch | Verb::Delete => named,
         Verb::Create => !named || !info.subresource.is_empty(),
@@ -232,8 +247,8 @@ fn only_get(head: &http::request::Parts) -> Result<(), Status> {
     if head.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
 }
 
-/// 501 for a resource that discovery lists but no handler implements, so that clients do not take the response for
-/// success.
+/// 501 for a resource that discovery lists but no handler implements, so that clients do not take the
+/// response for success.
 fn not_implemented(info: &RequestInfo) -> Status {
     let slash = if info.subresource.is_empty() { "" } else { "/" };
     let text = format!("{}{slash}{} is not implemented by this server yet", info.resource, info.subresource);

@@ -1,6 +1,7 @@
 //! axum's router of all paths that are not those of a resource. It gets only authorized requests.
 //!
-//! Handlers check the method themselves: axum's 405 has an `Allow` header and no Status, unlike that of kube-apiserver.
+//! Handlers check the method themselves: axum's 405 has an `Allow` header and no Status, unlike that of
+//! kube-apiserver.
 
 use super::connect::backend_response::streamed;
 use super::{
@@ -55,9 +56,10 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .route(UI_PATH, handler(ui::respond))
         .route(&format!("{UI_PATH}{{*file}}"), handler(ui::respond))
         .fallback(handler(async |_, _| Ok(not_found())));
+
     for path in health::PATHS {
-        router = router
-            .merge(subtree(path, handler(move |server, request| health::respond(server, request, path))));
+        let checks = handler(move |server, request| health::respond(server, request, path));
+        router = router.merge(subtree(path, checks));
     }
     router
 });
@@ -105,6 +107,7 @@ fn erased_handler(handler: Arc<ErasedHandler>) -> MethodRouter {
     any(move |mut routed: Request| async move {
         let arguments = routed.extensions_mut().remove().and_then(Arc::<Arguments>::into_inner);
         let arguments = arguments.expect("`respond` adds the arguments, and keeps no reference");
+
         let head = Arc::clone(&arguments.request.received.head);
         handler(arguments).await.unwrap_or_else(|status| respond::status(&head, status))
     })

@@ -15,8 +15,8 @@ pub(super) const MINOR: &str = "36";
 pub(super) const GO_VERSION: &str = "go1.26.0";
 const COMPILER: &str = "gc";
 
-/// Labels of the metric `kubernetes_build_info`: the fields of `/version`. Alerts compare the minor version with that of
-/// other components.
+/// Labels of the metric `kubernetes_build_info`: the fields of `/version`. Alerts compare the minor version
+/// with that of other components.
 pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
     [
         ("build_date", server.config.build.date.clone()),
@@ -31,14 +31,16 @@ pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
     ]
 }
 
-/// The Kubernetes release with a suffix that identifies this server, as the releases of other vendors have one.
+/// The Kubernetes release with a suffix that identifies this server, as the releases of other vendors have
+/// one.
 ///
-/// - `+` begins build metadata, which comparisons of versions ignore: those of client-go, of `kubectl version` and of Helm's
-///   `.Capabilities.KubeVersion`. After `-` the version would be a pre-release, and charts with `kubeVersion: ">=1.36.0"` would
-///   reject the server.
-/// - `kubectl --match-server-version` compares this text, the commit and the tree state with its own, and so accepts only
-///   a server that was built together with it. This server was not, so the option fails. With the values of an official
-///   release it would succeed, but only for one build of kubectl, and bug reports would name the wrong program.
+/// - `+` begins build metadata, which comparisons of versions ignore: those of client-go, of
+///   `kubectl version` and of Helm's `.Capabilities.KubeVersion`. After `-` the version would be a
+///   pre-release, and charts with `kubeVersion: ">=1.36.0"` would reject the server.
+/// - `kubectl --match-server-version` compares this text, the commit and the tree state with its own, and so
+///   accepts only a server that was built together with it. This server was not, so the option fails. With
+///   the values of an official release it would succeed, but only for one build of kubectl, and bug reports
+///   would name the wrong program.
 fn git_version() -> String {
     format!("{KUBERNETES_VERSION}+pintle")
 }
@@ -55,10 +57,12 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     if !matches!(request.received.info.path.as_str(), "/version" | "/version/") {
         return Err(Status::no_such_path());
     }
+
+    const JSON: &[&str] = &["application/json"];
     let head = &request.received.head;
     super::only_get(head)?;
-    const JSON: &[&str] = &["application/json"];
     Route { consumes: Some(JSON), produces: JSON }.check(head)?;
+
     let document = Value::from([
         ("major", "1".into()),
         ("minor", MINOR.into()),

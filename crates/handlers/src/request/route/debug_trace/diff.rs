@@ -9,7 +9,8 @@ use std::time::Duration;
 /// Time after which a diff is finished without looking for the shortest one.
 const SEARCH_MAX: Duration = Duration::from_millis(5);
 
-/// Lines that begin with `+`, `-` or a space. `before` and `after` are JSON, and have only the parts that differ.
+/// Lines that begin with `+`, `-` or a space. `before` and `after` are JSON, and have only the parts that
+/// differ.
 pub(super) fn lines(before: &[u8], after: &[u8]) -> Vec<String> {
     let before = as_yaml(before);
     let after = as_yaml(after);
@@ -30,7 +31,10 @@ pub(super) fn lines(before: &[u8], after: &[u8]) -> Vec<String> {
 
 /// JSON that nests too deeply to be parsed stays as it is.
 fn as_yaml(json: &[u8]) -> String {
-    let text = parse(json).map_or_else(|_| json.to_vec(), |value| yaml::emit(&value));
+    let text = match parse(json) {
+        Ok(value) => yaml::emit(&value),
+        Err(_) => json.to_vec(),
+    };
     String::from_utf8_lossy(&text).into_owned()
 }
 

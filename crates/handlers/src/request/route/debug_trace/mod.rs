@@ -1,7 +1,7 @@
 //! `/debug/trace`: the traces of requests, for `pintle trace` and the Requests page.
 //!
-//! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or `?auditID=` returns
-//! one with its steps, as far as the viewer may read the objects that they quote.
+//! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or
+//! `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
 
 mod diff;
 mod viewer;

@@ -1,6 +1,6 @@
 //! Aggregated discovery (apidiscovery.k8s.io, KEP-3352): everything below `/api` or `/apis` in one document.
 
-use super::legacy::{insert_names, resource_verbs, words};
+use super::legacy::{insert_names, resource_verbs, verb_list};
 use super::listing::{ListedGroup, ListedVersion};
 use crate::request::respond::{self, Negotiated};
 use aws_lc_rs::digest;
@@ -15,8 +15,8 @@ use pintle_transport::{Response, response};
 /// Media type parameters of aggregated discovery in `Accept` and `Content-Type`.
 const PARAMETERS: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// Returns the encoding in which the client accepts aggregated discovery; `None` if it does not accept it. Only v2 is
-/// served: Kubernetes removed v2beta1.
+/// Returns the encoding in which the client accepts aggregated discovery; `None` if it does not accept it.
+/// Only v2 is served: Kubernetes removed v2beta1.
 pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
     respond::negotiate_kind(
         head,
@@ -35,8 +35,10 @@ pub(super) fn respond(
     let tag = etag(&to_json(&document));
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
+
     let mut response =
         if is_match { response::empty(304) } else { respond::document(200, negotiated, &document) };
+
     let content_type = format!("{}{PARAMETERS}", negotiated.format.content_type());
     let headers = response.headers_mut();
     let mut set = |name, text: &str| {
@@ -44,6 +46,7 @@ pub(super) fn respond(
             headers.insert(name, value);
         }
     };
+
     if !is_match {
         set(header::CONTENT_TYPE, &content_type);
     }
@@ -82,10 +85,12 @@ fn group(group: &ListedGroup<'_>) -> Value {
 fn version(version: &ListedVersion<'_>) -> Value {
     let (resources, is_current) = match version {
         ListedVersion::Local(local) => {
-            (Some(local.resources.iter().map(|(resource, at)| whole(resource, *at)).collect()), true)
+            let resources = local.resources.iter().map(|(resource, at)| resource_entry(resource, *at));
+            (Some(resources.collect()), true)
         }
         ListedVersion::Remote(extension) => (extension.discovery(), extension.is_discovery_current()),
     };
+
     let freshness = if is_current { "Current" } else { "Stale" };
     let mut map = Map::new();
     map.insert("version", version.name().clone());
@@ -96,36 +101,41 @@ fn version(version: &ListedVersion<'_>) -> Value {
     Value::Map(map)
 }
 
-fn whole(resource: &Resource, at: usize) -> Value {
+/// APIResourceDiscovery of the version at index `at`.
+fn resource_entry(resource: &Resource, at: usize) -> Value {
     let shown = &resource.versions[at];
+    let owner = if resource.is_custom() { None } else { Some(&shown.kind) };
+
     let mut map = Map::new();
     map.insert("resource", resource.names.plural.clone());
-    let owner = (!resource.is_custom()).then_some(&shown.kind);
     map.insert("responseKind", kind(&shown.kind, owner));
     map.insert("scope", if resource.scope == Scope::Namespaced { "Namespaced" } else { "Cluster" });
     map.insert("singularResource", resource.names.singular.clone());
     map.insert("verbs", resource_verbs(resource, shown.verbs));
     insert_names(&mut map, "shortNames", &resource.names.short_names);
     insert_names(&mut map, "categories", &resource.names.categories);
+
     if !shown.subresources.is_empty() {
-        let mut parts: Vec<&Subresource> = shown.subresources.iter().collect();
+        let mut subresources: Vec<&Subresource> = shown.subresources.iter().collect();
         if !resource.is_custom() {
-            parts.sort_by(|a, b| a.name.cmp(&b.name));
+            subresources.sort_by(|a, b| a.name.cmp(&b.name));
         }
-        map.insert("subresources", parts.into_iter().map(|sub| part(owner, sub)).collect::<Value>());
+        let entries: Value = subresources.into_iter().map(|sub| subresource_entry(owner, sub)).collect();
+        map.insert("subresources", entries);
     }
     Value::Map(map)
 }
 
-fn part(owner: Option<&GroupVersionKind>, sub: &Subresource) -> Value {
+fn subresource_entry(owner: Option<&GroupVersionKind>, sub: &Subresource) -> Value {
     Value::from([
         ("subresource", sub.name.clone().into()),
         ("responseKind", kind(&sub.kind, owner)),
-        ("verbs", words(sub.verbs)),
+        ("verbs", verb_list(sub.verbs)),
     ])
 }
 
-/// Kind of a response. Group and version are empty if they are those of `owner`, which custom resources do not have.
+/// Kind of a response. Group and version are empty if they are those of `owner`, which custom resources do
+/// not have.
 fn kind(kind: &GroupVersionKind, owner: Option<&GroupVersionKind>) -> Value {
     let same = owner.is_some_and(|owner| kind.group_version() == owner.group_version());
     let shown = |text: &pintle_meta::Str| if same { Value::from("") } else { Value::from(text.clone()) };

@@ -2,7 +2,7 @@
 
 use super::listing::{ListedGroup, ListedVersion};
 use pintle_catalog::storage_version_hash;
-use pintle_meta::{Map, Str, Value};
+use pintle_meta::{GroupVersionKind, Map, Str, Value};
 use pintle_resources::{ServedResources, ServedVersion};
 use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Subresource, Verb, Verbs};
@@ -25,10 +25,11 @@ pub(super) fn core(served: &ServedResources, address: &str) -> Value {
         group.versions.iter().map(|version| Value::from(version.version.clone())).collect::<Value>()
     });
     let address = Value::from([("clientCIDR", "0.0.0.0/0".into()), ("serverAddress", address.into())]);
+
     Value::from([
         ("kind", "APIVersions".into()),
         ("versions", versions.unwrap_or_default()),
-        ("serverAddressByClientCIDRs", [address].into_iter().collect()),
+        ("serverAddressByClientCIDRs", Value::from_iter([address])),
     ])
 }
 
@@ -50,6 +51,7 @@ pub(super) fn group(group: &ListedGroup<'_>, typed: bool) -> Value {
             ("version", version.name().clone().into()),
         ])
     };
+
     let mut map = Map::new();
     if typed {
         map.insert("kind", "APIGroup");
@@ -61,26 +63,29 @@ pub(super) fn group(group: &ListedGroup<'_>, typed: bool) -> Value {
     Value::Map(map)
 }
 
-/// APIResourceList of a group version: resources and subresources, sorted by name. That of the core group has no
-/// `apiVersion`, as in kube-apiserver.
+/// APIResourceList of a group version: resources and subresources, sorted by name. That of the core group has
+/// no `apiVersion`, as in kube-apiserver.
 pub(super) fn resources(group: &str, version: &ServedVersion) -> Value {
     let group_version = match group {
         "" => version.version.to_string(),
         group => format!("{group}/{}", version.version),
     };
+
     let mut entries: Vec<(String, Value)> = Vec::new();
     for (resource, at) in &version.resources {
         let shown = &resource.versions[*at];
         let plural = &resource.names.plural;
-        entries.push((plural.to_string(), whole(resource, shown.verbs)));
+        entries.push((plural.to_string(), resource_entry(resource, shown.verbs)));
+
         for sub in &shown.subresources {
             let name = format!("{plural}/{}", sub.name);
             // Custom resources have their subresources in the order of their CRD.
             let order = if resource.is_custom() { plural.to_string() } else { name.clone() };
-            entries.push((order, part(resource, sub, &shown.kind.group, &shown.kind.version, name)));
+            entries.push((order, subresource_entry(resource, sub, &shown.kind, name)));
         }
     }
     entries.sort_by(|(a, _), (b, _)| a.cmp(b));
+
     let mut map = Map::new();
     map.insert("kind", "APIResourceList");
     if !group.is_empty() {
@@ -91,7 +96,7 @@ pub(super) fn resources(group: &str, version: &ServedVersion) -> Value {
     Value::Map(map)
 }
 
-fn whole(resource: &Resource, verbs: Verbs) -> Value {
+fn resource_entry(resource: &Resource, verbs: Verbs) -> Value {
     let mut map = Map::new();
     map.insert("name", resource.names.plural.clone());
     map.insert("singularName", resource.names.singular.clone());
@@ -106,37 +111,43 @@ fn whole(resource: &Resource, verbs: Verbs) -> Value {
     Value::Map(map)
 }
 
-fn part(resource: &Resource, sub: &Subresource, group: &str, version: &str, name: String) -> Value {
+/// Names the group and version of the subresource's kind only if they differ from those of `parent`.
+fn subresource_entry(
+    resource: &Resource,
+    sub: &Subresource,
+    parent: &GroupVersionKind,
+    name: String,
+) -> Value {
     let mut map = Map::new();
     map.insert("name", name);
     map.insert("singularName", "");
     map.insert("namespaced", resource.scope == Scope::Namespaced);
-    if sub.kind.group != group || sub.kind.version != version {
+    if sub.kind.group != parent.group || sub.kind.version != parent.version {
         if !sub.kind.group.is_empty() {
             map.insert("group", sub.kind.group.clone());
         }
         map.insert("version", sub.kind.version.clone());
     }
     map.insert("kind", sub.kind.kind.clone());
-    map.insert("verbs", words(sub.verbs));
+    map.insert("verbs", verb_list(sub.verbs));
     Value::Map(map)
 }
 
-/// Verbs of a resource. Those of custom resources have another order, and no objects can be written while their
-/// CRD is being deleted.
+/// Verbs of a resource. Those of custom resources have another order, and no objects can be written while
+/// their CRD is being deleted.
 pub(super) fn resource_verbs(resource: &Resource, verbs: Verbs) -> Value {
     if !resource.is_custom() {
-        return words(verbs);
+        return verb_list(verbs);
     }
+
     let is_terminating = resource.validation.create_forbidden().is_some();
-    let shown = CUSTOM_VERBS.into_iter().filter(|verb| {
-        verbs.has(*verb) && !(is_terminating && matches!(verb, Verb::Create | Verb::Patch | Verb::Update))
-    });
+    let is_forbidden = |verb| is_terminating && matches!(verb, Verb::Create | Verb::Patch | Verb::Update);
+    let shown = CUSTOM_VERBS.into_iter().filter(|verb| verbs.has(*verb) && !is_forbidden(*verb));
     shown.map(|verb| Value::from(verb.as_str())).collect()
 }
 
 /// Verbs in alphabetical order.
-pub(super) fn words(verbs: Verbs) -> Value {
+pub(super) fn verb_list(verbs: Verbs) -> Value {
     verbs.iter().map(|verb| Value::from(verb.as_str())).collect()
 }
 

@@ -18,11 +18,31 @@ pub(super) enum ListedVersion<'a> {
     Remote(&'a Extension),
 }
 
-impl ListedGroup<'_> {
+impl<'a> ListedGroup<'a> {
     fn is_built_in(&self) -> bool {
         self.versions
             .iter()
             .any(|version| matches!(version, ListedVersion::Local(local) if !local.is_custom()))
+    }
+
+    /// Adds the version of an extension server, in place of a local one with the same name.
+    fn add_remote(&mut self, extension: &'a Extension, api_services: &ApiServices) {
+        self.versions.retain(|version| *version.name() != extension.version);
+        self.versions.push(ListedVersion::Remote(extension));
+
+        let priority =
+            |version: &ListedVersion<'_>| api_services.priority(&extension.group, version.name()).version;
+        self.versions
+            .sort_by(|a, b| priority(b).cmp(&priority(a)).then_with(|| compare_versions(b.name(), a.name())));
+    }
+
+    /// Sort key of the first of its APIServices: by group priority, the highest first, then by name.
+    fn first_api_service(&self, api_services: &ApiServices) -> Option<(Reverse<i64>, String)> {
+        let keys = self.versions.iter().map(ListedVersion::name).map(|version| {
+            let priority = api_services.priority(self.name, version).group;
+            (Reverse(priority), format!("{version}.{}", self.name))
+        });
+        keys.min()
     }
 }
 
@@ -42,37 +62,28 @@ pub(super) fn groups<'a>(served: &'a ServedResources, api_services: &'a ApiServi
         versions: group.versions.iter().map(ListedVersion::Local).collect(),
     });
     let mut groups: Vec<ListedGroup<'a>> = local.collect();
+
     for extension in api_services.extensions() {
         let at = groups.iter().position(|group| *group.name == extension.group).unwrap_or_else(|| {
             groups.push(ListedGroup { name: &extension.group, versions: Vec::new() });
             groups.len() - 1
         });
-        let versions = &mut groups[at].versions;
-        versions.retain(|version| *version.name() != extension.version);
-        versions.push(ListedVersion::Remote(extension));
-        let priority =
-            |version: &ListedVersion<'_>| api_services.priority(&extension.group, version.name()).version;
-        versions
-            .sort_by(|a, b| priority(b).cmp(&priority(a)).then_with(|| compare_versions(b.name(), a.name())));
+        groups[at].add_remote(extension, api_services);
     }
+
     // The local groups are in order already.
     if api_services.extensions().next().is_some() {
         groups.sort_by_cached_key(|group| {
-            let versions = group.versions.iter().map(ListedVersion::name);
-            let places = versions.map(|version| {
-                (
-                    Reverse(api_services.priority(group.name, version).group),
-                    format!("{version}.{}", group.name),
-                )
-            });
-            (!group.name.is_empty(), group.name != API_REGISTRATION_GROUP, places.min())
+            let is_core = group.name.is_empty();
+            let is_registration = group.name == API_REGISTRATION_GROUP;
+            (!is_core, !is_registration, group.first_api_service(api_services))
         });
     }
     groups
 }
 
-/// Like [`groups`], in the order of aggregated discovery: groups of one priority are sorted by their own names,
-/// and not by those of their APIServices.
+/// Like [`groups`], in the order of aggregated discovery: groups of one priority are sorted by their own
+/// names, and not by those of their APIServices.
 ///
 /// Upstream: aggregated.resourceDiscoveryManager.calculateAPIGroupsLocked
 pub(super) fn aggregated_groups<'a>(

@@ -13,6 +13,7 @@ use crate::server::Server;
 use http::request::Parts;
 use pintle_auth::Authorized;
 use pintle_meta::{Status, Value};
+use pintle_resources::ServedResources;
 use pintle_transport::Response;
 use std::sync::Arc;
 
@@ -36,46 +37,56 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let head = &request.received.head;
     let path = request.received.info.path.as_str();
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
+
     let served = server.served();
     let api_services = server.aggregation.api_services().unwrap_or_default();
     let listed = || listing::groups(&served, &api_services);
-    let document = match parsed {
+
+    match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.
         DiscoveryPath::Group(name) => match listed().iter().find(|group| group.name == name) {
-            Some(group) => return document_response(head, &legacy::group(group, true)),
-            None => return Ok(not_found()),
+            Some(group) => document_response(head, &legacy::group(group, true)),
+            None => Ok(not_found()),
         },
         DiscoveryPath::Groups => {
-            let aggregated = if path.ends_with('/') { None } else { aggregated::wanted(head) };
-            return match aggregated {
-                Some(negotiated) => {
-                    let groups = listing::aggregated_groups(&served, &api_services);
-                    Ok(aggregated::respond(&groups, false, &negotiated, head))
-                }
-                None => document_response(head, &legacy::groups(&listed())),
-            };
+            if !path.ends_with('/')
+                && let Some(negotiated) = aggregated::wanted(head)
+            {
+                let groups = listing::aggregated_groups(&served, &api_services);
+                return Ok(aggregated::respond(&groups, false, &negotiated, head));
+            }
+            document_response(head, &legacy::groups(&listed()))
         }
         DiscoveryPath::CoreVersions => {
             only_get(head)?;
             DISCOVERY.check(head)?;
+
             if let Some(negotiated) = aggregated::wanted(head) {
                 return Ok(aggregated::respond(&listed(), true, &negotiated, head));
             }
-            legacy::core(&served, &server.config.external_address(server.address.port()))
+            let address = server.config.external_address(server.address.port());
+            document_response(head, &legacy::core(&served, &address))
         }
-        DiscoveryPath::Resources(name, version) => {
-            let Some(group) = served.group(name) else { return Ok(not_found()) };
-            let version = match group.version(version) {
-                Some(version) => version,
-                None if group.is_custom() => return Ok(not_found()),
-                None => return Err(Status::no_such_path()),
-            };
-            only_get(head)?;
-            DISCOVERY.check(head)?;
-            legacy::resources(name, version)
-        }
+        DiscoveryPath::Resources(group, version) => resource_list(&served, head, group, version),
+    }
+}
+
+fn resource_list(
+    served: &ServedResources,
+    head: &Parts,
+    name: &str,
+    version: &str,
+) -> Result<Response, Status> {
+    let Some(group) = served.group(name) else { return Ok(not_found()) };
+    let version = match group.version(version) {
+        Some(version) => version,
+        None if group.is_custom() => return Ok(not_found()),
+        None => return Err(Status::no_such_path()),
     };
-    document_response(head, &document)
+
+    only_get(head)?;
+    DISCOVERY.check(head)?;
+    document_response(head, &legacy::resources(name, version))
 }
 
 impl<'a> DiscoveryPath<'a> {

@@ -1,5 +1,5 @@
-//! Compares the discovery documents of the built-in resources with those that Kubernetes publishes, except for
-//! addresses.
+//! Compares the discovery documents of the built-in resources with those that Kubernetes publishes, except
+//! for addresses.
 
 use super::{aggregated, legacy};
 use pintle_config::{FeatureGates, RuntimeConfig};
@@ -13,7 +13,9 @@ fn discovery_documents_match_the_published_ones() {
     let Some(directory) = pintle_skip::shared("kubernetes/discovery") else { return };
     let served =
         ServedResources::new(&RuntimeConfig::default(), FeatureGates::default(), SystemTime::UNIX_EPOCH);
-    let (mut compared, mut problems) = (0, Vec::new());
+
+    let mut compared = 0;
+    let mut problems = Vec::new();
     for file in std::fs::read_dir(directory).unwrap() {
         let path = file.unwrap().path();
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
@@ -24,6 +26,7 @@ fn discovery_documents_match_the_published_ones() {
         }
         compared += 1;
     }
+
     assert!(problems.is_empty(), "{} differences\n{}", problems.len(), problems.join("\n"));
     assert!(compared > 20, "only {compared} documents compared");
 }
@@ -33,6 +36,7 @@ fn build(served: &ServedResources, name: &str) -> Option<Value> {
     let api_services = pintle_resources::ApiServices::default();
     let listed = super::listing::groups(served, &api_services);
     let parts: Vec<&str> = name.split("__").collect();
+
     Some(match parts[..] {
         ["aggregated_api"] => aggregated::document(&listed, true),
         ["aggregated_apis"] => aggregated::document(&listed, false),

@@ -55,12 +55,10 @@ pub(super) fn paths(server: &Server) -> impl Iterator<Item = &'static str> {
     [FLAGZ, STATUSZ].into_iter().filter(move |page| gates.is_enabled(page.gate)).map(|page| page.path)
 }
 
-/// Responds to `/statusz`.
 pub(super) async fn statusz(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     Ok(STATUSZ.respond(&server, &request))
 }
 
-/// Responds to `/flagz`.
 pub(super) async fn flagz(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     Ok(FLAGZ.respond(&server, &request))
 }
@@ -106,6 +104,7 @@ impl Page {
         let media_type = negotiated.format.content_type();
         let content_type = format!("{media_type};g={GROUP};v={version};as={}", self.kind);
         response.headers_mut().insert(header::CONTENT_TYPE, header_value(content_type));
+
         if version == DEPRECATED_VERSION {
             let name = self.name();
             let warning = format!(

@@ -30,7 +30,7 @@ fn representation(head: &Parts, clause: &Clause, kind: &str) -> Option<Represent
     }
     if ["g", "v", "as"].iter().all(|name| clause.parameter(name).is_none()) {
         let is_text = matches!(clause.media_type.as_str(), "text/plain" | "text/*" | "*/*");
-        return is_text.then_some(Representation::Text);
+        return if is_text { Some(Representation::Text) } else { None };
     }
 
     let format = match clause.media_type.as_str() {

@@ -55,11 +55,11 @@ pub struct ResourceUsage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NamespaceUsage {
-    /// Name.
+    /// Shown only to viewers who may get or list it.
     pub namespace: String,
     /// Number of objects.
     pub objects: u64,
-    /// Size of all objects.
+    /// Size of all objects, in bytes, without encryption.
     pub bytes: u64,
     /// The resource with the most bytes in it.
     pub largest_resource: String,
@@ -72,9 +72,9 @@ pub struct NamespaceUsage {
 pub struct ObjectUsage {
     /// Its resource, with the API group.
     pub resource: String,
-    /// Its namespace, or "".
+    /// "" for a cluster-scoped object.
     pub namespace: String,
-    /// Its name.
+    /// Shown only to viewers who may get or list the object.
     pub name: String,
     /// Size of its last version.
     pub bytes: u64,

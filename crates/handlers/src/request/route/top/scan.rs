@@ -89,7 +89,9 @@ async fn count_writes(view: &ResourceView, window: Duration) -> Writes {
     for (number, entry) in view.recent_changes(window).enumerate() {
         match writes.get_mut(entry.key()) {
             Some((_, count)) => *count += 1,
-            None => drop(writes.insert(entry.key().to_vec(), (Arc::clone(&entry), 1))),
+            None => {
+                writes.insert(entry.key().to_vec(), (Arc::clone(&entry), 1));
+            }
         }
         if number % SLICE == 0 {
             yield_now().await;

@@ -1,5 +1,6 @@
-//! `/ui`: a web page that shows the server at work. It has no data itself. It gets objects from the API with the rights
-//! of its user, and everything else from `/ui/state` and from paths below `/debug`, which need their own rights.
+//! `/ui`: a web page that shows the server at work. It has no data itself. It gets objects from the API with
+//! the rights of its user, and everything else from `/ui/state` and from paths below `/debug`, which need
+//! their own rights.
 
 use super::not_found;
 use crate::server::Server;
@@ -47,11 +48,13 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     if !matches!(request.received.head.method, Method::GET | Method::HEAD) {
         return Err(Status::method_not_allowed());
     }
+
     let mut response = match &request.received.info.path[UI_PATH.len()..] {
         "" | "/" => response::bytes(200, "text/html; charset=utf-8", PAGE.as_str()),
         "/state" => response::bytes(200, "application/json", to_json(&state(&server).await?)),
         _ => return Ok(not_found()),
     };
+
     response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(&POLICY));
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     Ok(response)
@@ -60,6 +63,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 async fn state(server: &Server) -> Result<Value, Status> {
     let clusters = try_join_all(server.storage.iter().map(|(_, storage)| storage.members())).await;
     let clusters = clusters.map_err(|error| Status::service_unavailable(error.to_string()))?;
+
     Ok(Value::from([
         ("server", server.advertised_address().to_string().into()),
         ("resources", resources(server, &server.served())),
@@ -79,6 +83,7 @@ fn resources(server: &Server, served: &ServedResources) -> Value {
         } else {
             format!("/apis/{}/{version}", resource.group)
         };
+
         Value::from([
             ("name", resource.group_resource().to_string().into()),
             ("base", base.into()),
@@ -97,12 +102,14 @@ fn member(MemberStatus { address, status }: MemberStatus) -> Value {
         Ok(status) => status,
         Err(error) => return Value::from([("address", address.into()), ("error", error.into())]),
     };
+
     let role = match status.leader {
         Some(leader) if leader == status.member => "leader",
         _ if status.learner => "learner",
         Some(_) => "follower",
         None => "no leader",
     };
+
     Value::from([
         ("address", address.into()),
         ("id", format!("{:x}", status.member).into()),
