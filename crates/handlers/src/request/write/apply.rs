@@ -15,8 +15,20 @@ use pintle_schema::{decode, object_meta, yaml};
 
 /// Configuration that a field manager applies. Parsed once for all attempts.
 pub(super) struct ApplyConfiguration {
-    document: Result<yaml::Parsed, String>,
+    document: Result<yaml::Parsed, InvalidBody>,
     force: bool,
+}
+
+/// Why the body of an apply is no configuration, in the words of Go's decoders.
+#[derive(Debug, thiserror::Error)]
+enum InvalidBody {
+    #[error("error converting YAML to JSON: {0}")]
+    Syntax(String),
+    #[error(
+        "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {json_kind} into Go value of type \
+         map[string]interface {{}}"
+    )]
+    NotAMapping { json_kind: &'static str },
 }
 
 impl ApplyConfiguration {
@@ -31,14 +43,10 @@ impl ApplyConfiguration {
 }
 
 /// Parses a body that has a YAML mapping, or nothing.
-fn parse(body: &[u8]) -> Result<yaml::Parsed, String> {
-    let parsed = yaml::parse(body).map_err(|error| format!("error converting YAML to JSON: {error}"))?;
+fn parse(body: &[u8]) -> Result<yaml::Parsed, InvalidBody> {
+    let parsed = yaml::parse(body).map_err(|error| InvalidBody::Syntax(error.to_string()))?;
     if !matches!(parsed.value, Value::Map(_) | Value::Null) {
-        return Err(format!(
-            "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {} into Go value of type \
-             map[string]interface {{}}",
-            parsed.value.json_kind()
-        ));
+        return Err(InvalidBody::NotAMapping { json_kind: parsed.value.json_kind() });
     }
     Ok(parsed)
 }
@@ -128,6 +136,7 @@ fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Va
             decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| error.to_string())
         }
     };
+
     let decoded = decoded.map_err(|error| {
         let kind = ctx.endpoint.document_kind();
         not_converted(ctx, config, &format!("unable to convert unstructured object to {kind}: {error}"))
@@ -181,6 +190,7 @@ fn conflict(conflicts: &Conflicts) -> Status {
         message: format!("conflict with {}", conflict.manager),
         field: conflict.path,
     });
+
     let details = Details { causes: causes.collect(), ..Details::default() };
     let status = Status::failure(409, Reason::Conflict, conflicts.text());
     Status { details: Some(Box::new(details)), ..status }

@@ -91,7 +91,7 @@ pub(super) async fn create(
     let is_generated = has_generate_name && object.name().is_empty();
     let attempts = if is_generated { NAME_ATTEMPTS } else { 1 };
 
-    let mut taken = Status::already_exists(&ctx.group_resource(), object.name());
+    let mut conflict = Status::already_exists(&ctx.group_resource(), object.name());
     for _ in 0..attempts {
         let mut named = mutated.clone();
         if is_generated {
@@ -106,11 +106,11 @@ pub(super) async fn create(
             CommitOutcome::Conflict(found) => {
                 let is_terminating = found.is_some_and(|live| live.object.deletion_timestamp().is_some());
                 // An object with both a name and `generateName` gets the message about generated names.
-                taken = metadata::name_taken(ctx, &name, has_generate_name, is_terminating);
+                conflict = metadata::name_taken(ctx, &name, has_generate_name, is_terminating);
             }
         }
     }
-    Err(taken)
+    Err(conflict)
 }
 
 /// Updates the object of the URL, or creates it if the request may do so.
@@ -146,6 +146,7 @@ async fn mutate_existing(
 ) -> Result<Mutated, Status> {
     let document = field_manager::with_conversions(ctx, || info.updated(ctx, live, options)).await?;
     trace::requested_update(ctx, live, &document);
+
     let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
     escalation::check(ctx, &mutated.document, Some(live)).await?;
 
@@ -188,6 +189,7 @@ where
 {
     // A dry run has no transaction that would find a cached object outdated.
     let mut live = if is_dry_run { live::get_stored(ctx, name).await? } else { live::get(ctx, name).await? };
+
     loop {
         let version = live.as_ref().map(LiveObject::version);
         live = match attempt(live).await {
@@ -213,7 +215,11 @@ async fn allocate_and_commit(
     base: Base<'_>,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let live = if let Base::Update(live) = base { Some(live) } else { None };
+    let live = match base {
+        Base::Update(live) => Some(live),
+        Base::Create | Base::CreateOnUpdate => None,
+    };
+
     let mut step = ctx.tracer().step("allocation", "cluster IPs and node ports");
     step.before(&mutated.document);
     let allocated = allocator::allocate(ctx, &mut mutated.document, live, options.dry_run);
@@ -252,6 +258,7 @@ async fn commit_create(
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
+
     if matches!(base, Base::CreateOnUpdate) {
         authorize_create(ctx).await?;
     }
@@ -280,6 +287,7 @@ async fn commit_update(
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
+
     if finishes_deletion(ctx, &admitted.object, live) {
         return finish_deletion(ctx, admitted, live, options).await;
     }

@@ -23,7 +23,7 @@ use pintle_storage::{
 };
 use std::ops::ControlFlow;
 
-/// Options of a commit.
+/// What the request allows a commit to do.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CommitOptions {
     /// Store nothing.
@@ -203,7 +203,9 @@ impl Put<'_> {
                     self.refresh_conditions(reservation.as_mut(), revision).await?
                 }
                 ControlFlow::Break(outcome) => {
-                    if let (CommitOutcome::Done(revision), Some(reservation)) = (&outcome, reservation) {
+                    if let CommitOutcome::Done(revision) = &outcome
+                        && let Some(reservation) = reservation
+                    {
                         reservation.committed(*revision, quotas);
                     }
                     return Ok(outcome);
@@ -253,14 +255,15 @@ impl Put<'_> {
             quota::add_writes(&mut txn, reservation, quotas);
         }
 
-        txn.when(Compare::unchanged(self.key.clone(), self.expected.unwrap_or(Revision::ZERO)))
+        let expected = self.expected.unwrap_or(Revision::ZERO);
+        txn.when(Compare::unchanged(self.key.clone(), expected))
     }
 
     /// Sends `txn` with the write of the object.
     async fn send(&mut self, txn: &Txn) -> StorageResult<TxnResponse> {
         let span = if self.stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
-        let bytes = self.stored.bytes.clone();
-        run(self.ctx, span, &self.key, self.allocation, put_bytes(self.ctx, txn, &self.key, bytes)).await
+        let request = put_bytes(self.ctx, txn, &self.key, self.stored.bytes.clone());
+        run(self.ctx, span, &self.key, self.allocation, request).await
     }
 
     fn drop_managed_fields(&mut self) -> Result<(), Status> {
@@ -305,18 +308,19 @@ impl Put<'_> {
 /// it again.
 async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
     let resource = &ctx.endpoint.resource;
-    if !ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await? {
+    let has_crd = ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await?;
+    if !has_crd {
         return Err(Status::no_such_path());
     }
 
     let served = ctx.server.served();
-    match served.resource(&resource.group, &ctx.endpoint.version().name, &resource.names.plural) {
-        Some(_) if ctx.server.crds.defines(resource) => Ok(()),
-        _ => {
-            let text = "the definition of the custom resource has changed; please try again";
-            Err(Status::service_unavailable(text).retry_after(1))
-        }
+    let current = served.resource(&resource.group, &ctx.endpoint.version().name, &resource.names.plural);
+    if current.is_some() && ctx.server.crds.defines(resource) {
+        return Ok(());
     }
+
+    let text = "the definition of the custom resource has changed; please try again";
+    Err(Status::service_unavailable(text).retry_after(1))
 }
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
@@ -399,8 +403,8 @@ pub(super) async fn delete(
 
     // Nothing is allocated, but an unknown outcome may leak what the object has.
     let mut allocation = Allocation::of(ctx, &live.object);
-    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, ctx.view().storage().txn(txn)).await
-    {
+    let request = ctx.view().storage().txn(txn);
+    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, request).await {
         Ok(response) => response,
         Err(error) => return storage_failure(&error),
     };
@@ -442,6 +446,7 @@ pub(super) async fn to_stored(
 ) -> Result<Stored, Status> {
     let storage = ctx.storage()?;
     let resource = &ctx.endpoint.resource;
+
     let mut step = ctx.tracer().step("storage", "defaults and pruning after admission");
     step.before(&admitted.object);
     let object = as_read_back(ctx, admitted.object);
@@ -458,12 +463,14 @@ pub(super) async fn to_stored(
 }
 
 /// Prunes a custom object, or sets the defaults of a built-in one. kube-apiserver does so when it reads the
-/// object back, so validating admission sees neither for what mutating admission and preparation have changed.
+/// object back, so validating admission sees neither for what mutating admission and preparation have
+/// changed.
 fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
     let version = ctx.endpoint.version();
     if version.schema.is_open() {
         return decode::stored(object, &version.schema).map_err(|error| Status::internal(error.to_string()));
     }
+
     form::default(&ctx.endpoint.resource, version, &mut object);
     Ok(object)
 }
@@ -473,6 +480,7 @@ fn stored_bytes(ctx: &WriteContext, object: &Value, before: Option<&Bytes>) -> R
     let storage = ctx.storage()?;
     let bytes = form::stored_bytes(storage, object, ctx.server.config.stored_as)
         .map_err(|error| Status::internal(error.to_string()))?;
+
     match before {
         Some(before) => {
             form::keep_unknown(storage, before, bytes).map_err(|error| Status::internal(error.to_string()))

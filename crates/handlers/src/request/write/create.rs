@@ -24,6 +24,7 @@ pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response
     let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
     let created = attempt::create(&ctx, mutated, commit_options).await?;
+
     ctx.respond(201, created)
 }
 

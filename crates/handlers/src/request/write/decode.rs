@@ -67,6 +67,7 @@ pub(super) fn object(
     let endpoint = &ctx.endpoint;
     let expected =
         Expected { kind: endpoint.document_kind(), schema: endpoint.document_schema(), also: None };
+
     let document = document(&expected, format, body, validation, &ctx.warnings)?;
     if let Some(why) = conversion_error(endpoint, &document) {
         return Err(cannot_handle(endpoint.document_kind(), &expected, &why));
@@ -83,8 +84,8 @@ pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) ->
     nested_schema_error(endpoint, document).or_else(|| endpoint.resource.strategy.conversion_error(document))
 }
 
-/// Decodes the result of a JSON or merge patch that has set another version of the built-in kind, and converts it
-/// to that of `endpoint`. `None` if it has no such version.
+/// Decodes the result of a JSON or merge patch that has set another version of the built-in kind, and
+/// converts it to that of `endpoint`. `None` if it has no such version.
 ///
 /// Upstream decodes it into the internal type, to which all versions convert, even those that are not served.
 pub(super) fn other_version(endpoint: &ResourceEndpoint, patched: &Value) -> Option<Result<Decoded, String>> {
@@ -135,7 +136,7 @@ pub(super) fn document(
     validation: FieldValidation,
     warnings: &Warnings,
 ) -> Result<Value, Status> {
-    let (decoded, mut strict) = match format {
+    let (decoded, duplicates) = match format {
         // Unknown fields of a protobuf message come from newer clients. They are ignored.
         BodyFormat::Protobuf => return message(expected, body),
         BodyFormat::Json => (decode::json(body, expected.schema), Vec::new()),
@@ -145,22 +146,18 @@ pub(super) fn document(
             (decode::value(parsed.value, expected.schema), parsed.duplicates)
         }
     };
-    let Decoded { value, strict: found } = check_kind(expected, format, body, decoded)?;
+    let Decoded { value, strict } = check_kind(expected, format, body, decoded)?;
 
-    if format == BodyFormat::Yaml && !strict.is_empty() && validation == FieldValidation::Strict {
-        strict = vec![format!("yaml: unmarshal errors:\n  {}", strict.join("\n  "))];
-    }
-    strict.extend(found);
     match validation {
         FieldValidation::Ignore => {}
         FieldValidation::Warn => {
-            for text in strict {
+            for text in duplicates.into_iter().chain(strict) {
                 warnings.add(text);
             }
         }
-        FieldValidation::Strict if strict.is_empty() => {}
+        FieldValidation::Strict if duplicates.is_empty() && strict.is_empty() => {}
         FieldValidation::Strict => {
-            let text = format!("strict decoding error: {}", strict.join(", "));
+            let text = strict_decoding_error(&duplicates, strict);
             return Err(cannot_handle(&kind_of(&value, expected), expected, &text));
         }
     }
@@ -169,10 +166,19 @@ pub(super) fn document(
     Ok(if expected.schema.is_open() { value } else { with_expected_type(value, expected) })
 }
 
+/// The duplicate keys of a YAML body count as one error, which comes first.
+fn strict_decoding_error(yaml_duplicates: &[String], mut errors: Vec<String>) -> String {
+    if !yaml_duplicates.is_empty() {
+        errors.insert(0, format!("yaml: unmarshal errors:\n  {}", yaml_duplicates.join("\n  ")));
+    }
+    format!("strict decoding error: {}", errors.join(", "))
+}
+
 /// Reads a protobuf body of the expected kind.
 fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
     let envelope = Envelope::read(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
     let found = check_type(expected, body, &envelope.api_version, &envelope.kind)?;
+
     let document = envelope.document(expected.schema);
     let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
     Ok(with_expected_type(document, expected))
@@ -187,12 +193,14 @@ fn check_type(
 ) -> Result<GroupVersionKind, Status> {
     let mut group_version =
         GroupVersion::parse(api_version).map_err(|error| unrecognized(expected, &error, body))?;
+
     // Upstream: json.gvkWithDefaults
     if group_version.version.is_empty()
         && (group_version.group.is_empty() || group_version.group == expected.kind.group)
     {
         group_version = expected.kind.group_version();
     }
+
     let kind = if kind.is_empty() { expected.kind.kind.clone() } else { kind.into() };
 
     let found = group_version.with_kind(kind);
@@ -229,6 +237,7 @@ fn check_kind(
     if expected.schema.is_open() {
         return check_custom(expected, body, type_meta, decoded);
     }
+
     let found = check_type(expected, body, &type_meta.api_version, &type_meta.kind)?;
     decoded.map_err(|error| cannot_handle(&found, expected, &error.to_string()))
 }
@@ -352,8 +361,9 @@ mod tests {
         let kind = GroupVersionKind::new("", "v1", "ConfigMap");
         let schema = pintle_catalog::catalog().kind(&kind).unwrap();
         let expected = Expected { kind: &kind, schema, also: None };
-        let (strict, warnings) = (FieldValidation::Strict, Warnings::default());
-        let read = document(&expected, BodyFormat::Protobuf, body, strict, &warnings);
+
+        let read =
+            document(&expected, BodyFormat::Protobuf, body, FieldValidation::Strict, &Warnings::default());
         read.map_err(|status| status.message)
     }
 
@@ -371,6 +381,7 @@ mod tests {
             let object = read(&body).unwrap();
             assert_eq!((object.name(), object.kind(), object.api_version()), ("one", "ConfigMap", "v1"));
         }
+
         let text = "Secret in version \"v1\" cannot be handled as a ConfigMap: converting (v1.Secret) to \
                      (core.ConfigMap): unknown conversion";
         assert_eq!(read(&sealed("v1", "Secret")).unwrap_err(), text);
@@ -389,6 +400,7 @@ mod tests {
         ] {
             assert_eq!(read(body).unwrap_err(), format!("{prefix}{text}"));
         }
+
         let cut_off = seal("v1", "ConfigMap", ReverseWriter::default(), |out| out.bytes(&[0x0a, 0x05]));
         let text = "ConfigMap in version \"v1\" cannot be handled as a ConfigMap: unexpected EOF";
         assert_eq!(read(&cut_off.unwrap()).unwrap_err(), text);

@@ -42,9 +42,10 @@ async fn check_rights(
     object: &Value,
     live: Option<&LiveObject>,
 ) -> Result<(), Status> {
-    let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // A right that was just taken away must not be granted any more.
     let index = ctx.server.rbac.latest().await?;
+
+    let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // As in authorization, a POST has no name, so a right for some names does not cover it.
     let name = if ctx.head.method == http::Method::POST { "" } else { ctx.name.as_str() };
     let escalates = Attributes {
@@ -108,6 +109,7 @@ async fn check_binding(
         return Err(Status::bad_request("Name parameter required."));
     }
     check_object_name(role("name"))?;
+
     let found = index.role(&ctx.namespace, role("kind"), role("name"));
     let found = found.ok_or_else(|| Status::not_found(resource, role("name")))?;
 
@@ -172,8 +174,7 @@ fn check_rules(ctx: &WriteContext, index: &Index, rules: &[PolicyRule]) -> Resul
 }
 
 fn has_aggregation_rule(role: &Value) -> bool {
-    let selectors = role.at(&["aggregationRule", "clusterRoleSelectors"]);
-    selectors.and_then(Value::as_list).is_some_and(|selectors| !selectors.is_empty())
+    !role.items_at(&["aggregationRule", "clusterRoleSelectors"]).is_empty()
 }
 
 fn everything() -> [PolicyRule; 2] {

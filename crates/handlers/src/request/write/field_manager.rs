@@ -49,8 +49,8 @@ fn ignored_fields(ctx: &WriteContext) -> FieldSet {
     FieldSet::of_names(resets.iter().map(Str::as_str))
 }
 
-/// The document with the annotations that a conversion derives from its fields, if it lacks some. They are not
-/// stored, but kube-apiserver tracks a document after converting it, so the client manages them.
+/// The document with the annotations that a conversion derives from its fields, if it lacks some. They are
+/// not stored, but kube-apiserver tracks a document after converting it, so the client manages them.
 fn with_conversion_annotations(ctx: &WriteContext, document: &Value) -> Option<Value> {
     let strategy = &ctx.endpoint.resource.strategy;
     if strategy.conversion_annotations().is_empty() {
@@ -59,7 +59,7 @@ fn with_conversion_annotations(ctx: &WriteContext, document: &Value) -> Option<V
 
     let mut annotated = document.clone();
     strategy.default_on_read(&mut annotated);
-    (annotated != *document).then_some(annotated)
+    if annotated == *document { None } else { Some(annotated) }
 }
 
 /// `fieldManager`, else the client's own name: its user agent up to the first slash.
@@ -139,7 +139,6 @@ pub(super) fn invalid_version(api_version: &str) -> String {
 }
 
 impl<'a> FieldManager<'a> {
-    /// Field manager of this request.
     pub(super) fn new(ctx: &'a WriteContext) -> FieldManager<'a> {
         let endpoint = &ctx.endpoint;
         let api_version = endpoint.document_kind().group_version().to_string();

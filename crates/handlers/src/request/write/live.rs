@@ -14,9 +14,9 @@ use pintle_watchcache::{Error as CacheError, Freshness};
 /// A stored object, in the requested version.
 #[derive(Clone, Debug)]
 pub(super) struct LiveObject {
-    /// The stored bytes.
+    /// Its bytes in the storage version, decrypted.
     pub(super) stored: Bytes,
-    /// The object, with its resourceVersion.
+    /// Decoded, with its resourceVersion.
     pub(super) object: Value,
     /// Revision of its last write.
     pub(super) revision: Revision,
@@ -55,6 +55,7 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
         found => found.map_err(cache_status)?,
     };
     let Some(entry) = found.entry else { return Ok(None) };
+
     let stored = entry.value().map_err(Status::internal)?.clone();
     super::workload::expect(stored.len()).await;
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
@@ -68,7 +69,8 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
 /// The object of this name from storage.
 pub(super) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let Some(kv) = read(ctx, name).await? else { return Ok(None) };
-    super::workload::expect(kv.bytes().map_err(Status::internal)?.len()).await;
+    let size = kv.bytes().map_err(Status::internal)?.len();
+    super::workload::expect(size).await;
     from_storage(ctx, &kv).await.map(Some)
 }
 
@@ -84,6 +86,7 @@ pub(super) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyVal
 pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
     let stored = kv.bytes().map_err(Status::internal)?.clone();
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+
     let resource = &ctx.endpoint.resource;
     let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
     let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
@@ -99,6 +102,7 @@ pub(super) async fn refresh(
     if !version.cached {
         return Ok(Refreshed::Current);
     }
+
     Ok(match read(ctx, name).await? {
         Some(now) if now.mod_revision == version.revision && !now.stale => Refreshed::Current,
         Some(now) => Refreshed::Changed(from_storage(ctx, &now).await?),
@@ -108,9 +112,10 @@ pub(super) async fn refresh(
 
 fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
     let endpoint = &ctx.endpoint;
+    let storage = ctx.storage()?;
     form::from_stored_with_hidden_fields(
         &endpoint.resource,
-        ctx.storage()?,
+        storage,
         endpoint.version(),
         bytes,
         revision.get(),

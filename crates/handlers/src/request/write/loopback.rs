@@ -16,8 +16,7 @@ use http::HeaderValue;
 use pintle_config::{AUTHENTICATED, MASTERS, Sources, User};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::{Query, RequestInfo, ResourceEndpoint, Warnings};
-use pintle_schema::decode;
-use pintle_schema::{form, object_meta};
+use pintle_schema::{decode, form, object_meta};
 use std::sync::{Arc, LazyLock};
 use tokio::time::Instant;
 
@@ -127,7 +126,8 @@ pub async fn get_stored(
     named: &Value,
 ) -> Result<Option<Value>, Status> {
     let ctx = WriteContext::loopback(server, endpoint, named)?;
-    Ok(live::get_stored(&ctx, &ctx.name).await?.map(|live| live.object))
+    let live = live::get_stored(&ctx, &ctx.name).await?;
+    Ok(live.map(|live| live.object))
 }
 
 /// The object with the name and namespace of `named`, read from the watch cache, which may be behind.
@@ -140,7 +140,8 @@ pub async fn get_cached(
     named: &Value,
 ) -> Result<Option<Value>, Status> {
     let ctx = WriteContext::loopback(server, endpoint, named)?;
-    Ok(live::get_cached(&ctx, &ctx.name).await?.map(|live| live.object))
+    let live = live::get_cached(&ctx, &ctx.name).await?;
+    Ok(live.map(|live| live.object))
 }
 
 /// Deletes the object with this UID, if it still exists.
@@ -198,8 +199,10 @@ impl WriteContext {
         object: &Value,
     ) -> Result<WriteContext, Status> {
         let prefix = endpoint.storage_prefix().cloned().ok_or_else(Status::method_not_allowed)?;
+
         let (mut head, ()) = http::Request::new(()).into_parts();
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
+
         let namespace = if endpoint.is_namespaced() { Str::from(object.namespace()) } else { Str::new() };
         let skips_webhooks = SKIPS_WEBHOOKS.try_with(|()| ()).is_ok();
 
@@ -236,6 +239,7 @@ fn normalize(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
     let version = ctx.endpoint.version();
     let decoded =
         decode::value(object, &version.schema).map_err(|error| Status::bad_request(error.to_string()))?;
+
     let mut object = decoded.value;
     form::default(&ctx.endpoint.resource, version, &mut object);
     object.set_group_version_kind(&version.kind);

@@ -12,11 +12,11 @@ use std::sync::Arc;
 /// Client of the server itself, as one field manager.
 #[derive(Clone, Copy, Debug)]
 pub struct ManagedLoopback<'a> {
-    /// The server.
+    /// Server whose stages the writes pass.
     pub server: &'a Arc<Server>,
-    /// What it writes to.
+    /// Resource or subresource that is written.
     pub endpoint: &'a ResourceEndpoint,
-    /// Name of the field manager.
+    /// Name in `metadata.managedFields`. It is put in a query without escaping.
     pub manager: &'static str,
 }
 

@@ -55,7 +55,7 @@ pub(super) fn dedup_owner_references(ctx: &WriteContext, object: &mut Value, whe
 pub(super) fn generate_name(ctx: &WriteContext, base: &str) -> String {
     let suffix = ctx.server.sources.name_suffix();
     let room = GENERATED_MAX - suffix.len();
-    let end = (0..=room.min(base.len())).rev().find(|end| base.is_char_boundary(*end)).unwrap_or_default();
+    let end = base.floor_char_boundary(room);
     format!("{}{suffix}", &base[..end])
 }
 
@@ -81,6 +81,7 @@ pub(super) fn check_name_in_url(ctx: &WriteContext, object: &Value) -> Result<()
     if name.is_empty() {
         return Err(name_undeterminable(ctx));
     }
+
     if name != ctx.name.as_str() {
         let text =
             format!("the name of the object ({name}) does not match the name on the URL ({})", ctx.name);
@@ -130,6 +131,7 @@ pub(super) fn check_resource_version(
     live: &LiveObject,
 ) -> Result<(), Status> {
     let requested = ResourceVersion::parse(object.resource_version()).map_err(Status::unclassified)?;
+
     match requested {
         ResourceVersion::At(revision) if revision == live.revision.get() => Ok(()),
         ResourceVersion::At(_) => {

@@ -164,7 +164,6 @@ impl WriteContext {
         Ok(body)
     }
 
-    /// Trace of the request.
     fn tracer(&self) -> Tracer<'_> {
         self.stages.tracer()
     }
@@ -263,6 +262,7 @@ impl WriteContext {
             is_dry_run,
             is_loopback: self.is_loopback(),
         };
+
         AdmissionRequest {
             attributes,
             endpoint: &self.endpoint,

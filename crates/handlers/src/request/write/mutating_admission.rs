@@ -17,7 +17,8 @@ pub(super) struct Mutated {
 /// Mutates a new object, whose name may not be generated yet.
 ///
 /// # Errors
-/// 403 if no objects of the resource can be created, 429 if the memory budget has no room, and those of the plugins.
+/// 403 if no objects of the resource can be created, 429 if the memory budget has no room, and those of the
+/// plugins.
 pub(super) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Mutated, Status> {
     if let Some(why) = ctx.endpoint.resource.validation.create_forbidden() {
         return Err(Status::forbidden(&ctx.group_resource(), document.name(), why));

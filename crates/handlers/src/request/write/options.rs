@@ -23,7 +23,7 @@ pub(super) enum FieldValidation {
 pub(super) struct WriteOptions {
     /// Run all stages, but store nothing.
     pub dry_run: bool,
-    /// Handling of unknown and duplicate fields.
+    /// `fieldValidation`; `Warn` if it is not set.
     pub field_validation: FieldValidation,
 }
 
@@ -128,9 +128,11 @@ mod tests {
     fn invalid_options_are_rejected() {
         let read = |query: &str, kind| WriteOptions::read(&Query::parse(query), kind);
         assert!(read("dryRun=All&dryRun=All", OptionsKind::Create).unwrap().dry_run);
+
         let status = read("dryRun=all", OptionsKind::Create).unwrap_err();
         let message = "CreateOptions.meta.k8s.io \"\" is invalid: dryRun: Unsupported value: [\"all\"]: supported values: \"All\"";
         assert_eq!(status.message, message);
+
         assert_eq!(read("force=true", OptionsKind::Patch).unwrap_err().code, 422);
         assert_eq!(read("fieldManager=a%0Ab", OptionsKind::Update).unwrap_err().code, 422);
     }

@@ -21,6 +21,7 @@ const CUSTOM_TYPES: [&str; 3] =
 /// Parsed patch of an object, and what strict decoding finds in it.
 struct ParsedPatch {
     patch: Patch,
+    /// Empty with `fieldValidation=Ignore`.
     strict_errors: Vec<String>,
 }
 
@@ -33,6 +34,7 @@ enum Patch {
 pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let kind = patch_type(&ctx)?;
     let body = ctx.read_body(body).await?;
+
     let options_kind = if kind == PatchType::Apply { OptionsKind::Apply } else { OptionsKind::Patch };
     let options = WriteOptions::read(&ctx.query, options_kind)?;
     ctx.record(|audit| audit.record_patch(&body));
@@ -43,7 +45,10 @@ pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response,
     } else {
         let patch = match ParsedPatch::read(kind, &body, options.field_validation) {
             Ok(patch) => patch,
-            Err(error) => return Err(parse_failure(&ctx, error).await?),
+            Err(error) => {
+                check_exists(&ctx).await?;
+                return Err(error.into_status());
+            }
         };
         attempt::update(&ctx, &patch, &options).await?
     };
@@ -60,6 +65,7 @@ impl UpdatedObjectInfo for ParsedPatch {
         let before = scale::live_document(ctx, live);
         let mut document = patched(ctx, self, &before, options)?;
         field_manager::track_update(ctx, &mut document, &before);
+
         metadata::set_namespace(ctx, &mut document)?;
         metadata::check_name_in_url(ctx, &document)?;
         Ok(document)
@@ -93,13 +99,13 @@ impl ParsedPatch {
     }
 }
 
-/// Error for a patch that can't be parsed: 404 comes first if the object does not exist.
-async fn parse_failure(ctx: &WriteContext, error: PatchError) -> Result<Status, Status> {
+/// 404 comes before the error for a patch that can't be parsed.
+async fn check_exists(ctx: &WriteContext) -> Result<(), Status> {
     check_object_name(&ctx.name)?;
-    Ok(match live::get_stored(ctx, &ctx.name).await? {
-        Some(_) => error.into_status(),
-        None => ctx.not_found(),
-    })
+    match live::get_stored(ctx, &ctx.name).await? {
+        Some(_) => Ok(()),
+        None => Err(ctx.not_found()),
+    }
 }
 
 fn patch_type(ctx: &WriteContext) -> Result<PatchType, Status> {
@@ -176,6 +182,7 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
         let text = format!("couldn't get version/kind; json parse error: {error}");
         invalid_patch(patch, patched, &text)
     })?;
+
     let group_version = match type_meta.api_version.as_str() {
         // Upstream reads it as an object of no version, which has no name either.
         "" => return Err(metadata::name_undeterminable(ctx)),

@@ -33,6 +33,7 @@ pub(super) fn create(ctx: &WriteContext, mutated: Mutated) -> Prepared {
     for warning in resource.strategy.warnings_before_prepare(&object) {
         ctx.warnings.add(warning);
     }
+
     resource.strategy.prepare_for_create(&mut object, &ctx.validation_context());
     Prepared { object: canonical(ctx, object), _proof: () }
 }
@@ -98,18 +99,16 @@ fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
         None if field == "metadata" => {
             let version = object.resource_version().to_owned();
             let managed = object.metadata().and_then(|meta| meta.get("managedFields")).cloned();
+
             restore_top_level(ctx, object, old, field);
             object_meta::set_meta(schema, object, "resourceVersion", version);
-            match managed {
-                Some(managed) => object_meta::set_meta(schema, object, "managedFields", managed),
-                None => drop(object.remove_meta("managedFields")),
-            }
+            set_or_remove_meta(ctx, object, "managedFields", managed);
         }
         None => restore_top_level(ctx, object, old, field),
-        Some(("metadata", key)) => match old.metadata().and_then(|meta| meta.get(key)) {
-            Some(value) => object_meta::set_meta(schema, object, key, value.clone()),
-            None => drop(object.remove_meta(key)),
-        },
+        Some(("metadata", key)) => {
+            let value = old.metadata().and_then(|meta| meta.get(key)).cloned();
+            set_or_remove_meta(ctx, object, key, value);
+        }
         Some((section, key)) => {
             let value = old.at(&[section, key]).cloned().unwrap_or_default();
             if let Some(slot) = object.entry_at(&[section, key]) {
@@ -119,12 +118,21 @@ fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
     }
 }
 
+fn set_or_remove_meta(ctx: &WriteContext, object: &mut Value, key: &str, value: Option<Value>) {
+    if let Some(value) = value {
+        object_meta::set_meta(&ctx.endpoint.version().schema, object, key, value);
+    } else {
+        object.remove_meta(key);
+    }
+}
+
 /// Copies a top-level field from `source`, or removes it if `source` does not have it.
 fn restore_top_level(ctx: &WriteContext, object: &mut Value, source: &Value, field: &str) {
     let Some(map) = object.as_map_mut() else { return };
-    match source.get(field) {
-        Some(value) => decode::set_field(&ctx.endpoint.version().schema, map, field, value.clone()),
-        None => drop(map.remove(field)),
+    if let Some(value) = source.get(field) {
+        decode::set_field(&ctx.endpoint.version().schema, map, field, value.clone());
+    } else {
+        map.remove(field);
     }
 }
 

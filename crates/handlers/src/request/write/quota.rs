@@ -1,5 +1,5 @@
-//! The quotas that a commit writes together with its object. Each passes the stages as an update of its status
-//! by the server.
+//! The quotas that a commit writes together with its object. Each passes the stages as an update of its
+//! status by the server.
 
 use super::live::LiveObject;
 use super::{
@@ -35,6 +35,7 @@ async fn encode_one(ctx: &WriteContext, before: &StoredQuota, quota: &Value) -> 
     let quotas = ctx.server.served().preferred("", "resourcequotas");
     let status = quotas.and_then(|quotas| quotas.with_subresource("status"));
     let endpoint = status.ok_or_else(Status::no_such_path)?;
+
     let ctx =
         &WriteContext { deadline: ctx.deadline, ..WriteContext::loopback(&ctx.server, &endpoint, quota)? };
     let live = &LiveObject {
@@ -48,7 +49,8 @@ async fn encode_one(ctx: &WriteContext, before: &StoredQuota, quota: &Value) -> 
     let mut object = quota.clone();
     field_manager::track_update(ctx, &mut object, &live.object);
     let mutated = mutating_admission::update(ctx, object, live, false).await?;
-    let valid = validate::update(ctx, prepare::update(ctx, mutated, live), live).await?;
+    let prepared = prepare::update(ctx, mutated, live);
+    let valid = validate::update(ctx, prepared, live).await?;
     let admitted = validating_admission::update(ctx, valid, live, false).await?;
 
     let object = admitted.object.clone();

@@ -66,6 +66,7 @@ pub(super) fn to_object(
     if document.resource_version().is_empty() {
         object_meta::set_meta(schema, &mut object, "resourceVersion", live.object.resource_version());
     }
+
     let managers = scale::owners_of_object(
         &replicas(ctx, paths),
         ManagedFields::of(&live.object),

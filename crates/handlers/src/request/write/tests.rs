@@ -31,6 +31,7 @@ impl Cluster {
         let storage = Arc::new(Memory::new());
         let server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
         server.cache.wait_ready().await;
+
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
         for (plural, object) in [
             ("nodes", format!(r#"{{"metadata":{{"name":"m","labels":{{"{ZONE}":"z"}}}}}}"#)),
@@ -65,6 +66,7 @@ async fn create_with_taken_name_and_generate_name_returns_the_error_for_generate
         cluster.create("", "configmaps", &map).await.unwrap();
         cluster.create("", "configmaps", &map).await.unwrap_err().message
     };
+
     assert_eq!(twice(r#""name":"a""#).await, "configmaps \"a\" already exists");
     let message =
         "configmaps \"b\" already exists, the server was not able to generate a unique name for the object";
@@ -79,6 +81,7 @@ async fn update_with_uid_of_a_missing_object_conflicts() {
         let lease = format!(r#"{{"metadata":{{"name":"l","namespace":"n"{meta}}}}}"#);
         loopback::update(&cluster.server, &leases, parse(lease.as_bytes()).unwrap()).await.map(drop)
     };
+
     let error = put(r#","uid":"gone""#).await.unwrap_err();
     assert_eq!(error.code, 409);
     assert!(error.message.ends_with("UID in precondition: gone, UID in object meta: "), "{error}");
@@ -90,10 +93,12 @@ async fn background_delete_drops_the_orphan_finalizer_in_one_write() {
     let cluster = Cluster::start().await;
     let map = r#"{"metadata":{"name":"a","namespace":"n","finalizers":["orphan"]}}"#;
     let map = cluster.create("", "configmaps", map).await.unwrap();
+
     let options = r#"{"propagationPolicy":"Background"}"#;
     let Deleted::Gone(mut gone) = cluster.delete("configmaps", &map, options).await else {
         panic!("the object still exists")
     };
+
     let revision = |object: &Value| object.resource_version().parse::<u64>().unwrap();
     assert_eq!(revision(&gone), revision(&map) + 1, "the deletion is the only write");
     gone.set_meta("resourceVersion", map.resource_version());
@@ -118,6 +123,7 @@ async fn apply_to_scale_validates_uid_and_metadata() {
         "template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i"}]}}}}"#;
     let deployment = cluster.create("apps", "deployments", deployment).await.unwrap();
     let scales = cluster.endpoint("apps", "deployments").with_subresource("scale").unwrap();
+
     let apply = async |meta: &str| {
         let scale = format!(
             r#"{{"kind":"Scale","apiVersion":"autoscaling/v1","metadata":{{"name":"d","namespace":"n",{meta}}},"spec":{{"replicas":3}}}}"#
@@ -126,6 +132,7 @@ async fn apply_to_scale_validates_uid_and_metadata() {
         let config = ApplyConfiguration::read(scale.as_bytes(), &Query::parse("force=true"));
         attempt::update(&write, &config, &WriteOptions::default()).await.map(drop)
     };
+
     let error = apply(r#""uid":"other""#).await.unwrap_err();
     let message = format!(
         "Operation cannot be fulfilled on deployments/scale.apps \"d\": Precondition failed: UID in precondition: \
@@ -133,6 +140,7 @@ async fn apply_to_scale_validates_uid_and_metadata() {
         deployment.uid()
     );
     assert_eq!(error.message, message);
+
     let error = apply(r#""labels":{"a":"no value"}"#).await.unwrap_err();
     assert!(error.message.starts_with("Scale.autoscaling \"d\" is invalid: metadata.labels: "), "{error}");
     assert_eq!(apply(&format!(r#""uid":"{}""#, deployment.uid())).await, Ok(()));
@@ -141,18 +149,22 @@ async fn apply_to_scale_validates_uid_and_metadata() {
 #[tokio::test]
 async fn only_the_binding_subresource_of_pods_sets_the_zone_label() {
     let cluster = Cluster::start().await;
-    let (pods, bindings) = (cluster.endpoint("", "pods"), cluster.endpoint("", "bindings"));
+    let pods = cluster.endpoint("", "pods");
+    let bindings = cluster.endpoint("", "bindings");
     let of_pod = pods.clone().with_subresource("binding").unwrap();
+
     for (name, endpoint, zone) in [("p", &of_pod, Some("z")), ("q", &bindings, None)] {
         let meta = format!(r#""metadata":{{"name":"{name}","namespace":"n"}}"#);
         let pod = format!(r#"{{{meta},"spec":{{"containers":[{{"name":"c","image":"i"}}]}}}}"#);
         let pod = cluster.create("", "pods", &pod).await.unwrap();
+
         let binding = format!(r#"{{{meta},"target":{{"kind":"Node","name":"m"}}}}"#);
         let binding = decode::json(binding.as_bytes(), of_pod.document_schema()).unwrap().value;
         let write = WriteContext::loopback(&cluster.server, &of_pod, &pod).unwrap();
         actions::carry_out(write, Action::Bind, binding, endpoint.clone(), &WriteOptions::default())
             .await
             .unwrap();
+
         let bound = loopback::get_stored(&cluster.server, &pods, &pod).await.unwrap().unwrap();
         assert_eq!(bound.text_at(&["spec", "nodeName"]), "m");
         assert_eq!(bound.labels().and_then(|labels| labels.get(ZONE)?.as_str()), zone, "{name}");

@@ -35,8 +35,12 @@ pub(super) fn requested_update(ctx: &WriteContext, live: &LiveObject, document: 
 /// Ends a step that most writes don't need. It is only recorded if it has changed the object, or failed.
 pub(super) fn if_notable(mut step: Step<'_>, outcome: Result<&Value, &Status>) {
     match outcome {
-        Ok(object) if step.after(object) => {}
-        Ok(_) => step.discard(),
+        Ok(object) => {
+            let is_changed = step.after(object);
+            if !is_changed {
+                step.discard();
+            }
+        }
         Err(status) => step.fault(Verdict::Rejected, &status.message),
     }
 }
@@ -59,7 +63,8 @@ pub(super) fn begin_validation(ctx: &WriteContext) -> Step<'_> {
     ctx.tracer().step("validation", format_args!("rules of {}", ctx.endpoint.document_kind().kind))
 }
 
-/// Records the outcome of validation, and returns it. The invalid fields are named even if their values are secret.
+/// Records the outcome of validation, and returns it. The invalid fields are named even if their values are
+/// secret.
 pub(super) fn end_validation(mut step: Step<'_>, outcome: Result<Valid, Status>) -> Result<Valid, Status> {
     let Err(status) = &outcome else {
         step.verdict(Verdict::Allowed);
@@ -76,7 +81,10 @@ pub(super) fn end_validation(mut step: Step<'_>, outcome: Result<Valid, Status>)
 /// Records the outcome of a commit that charges quotas. They reject a write with 403.
 pub(super) fn charged(ctx: &WriteContext, error: Option<&Status>) {
     let mut step = ctx.tracer().report("validating admission", "ResourceQuota");
-    let Some(error) = error else { return step.verdict(Verdict::Allowed) };
+    let Some(error) = error else {
+        step.verdict(Verdict::Allowed);
+        return;
+    };
 
     ctx.tracer().quotes(|| ObjectRef {
         resource: GroupResource::new("", "resourcequotas"),
@@ -97,7 +105,8 @@ pub(super) fn written(ctx: &WriteContext, before: Option<&Value>, after: &Value,
         return;
     }
     if before == Some(after) {
-        return storage_key(ctx, "no write: nothing has changed", after);
+        storage_key(ctx, "no write: nothing has changed", after);
+        return;
     }
 
     storage_key(ctx, if is_dry_run { "write, skipped by the dry run" } else { "write" }, after);

@@ -44,14 +44,14 @@ pub(super) async fn bind(
     check_object_name(&pods.name)?;
 
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
-    let bound = retry(pods, &pods.name, options.dry_run, |live| async move {
+    let update = retry(pods, &pods.name, options.dry_run, |live| async move {
         let live = live.ok_or_else(|| pods.not_found())?;
         let pod = bound(pods, binding, &live.object)?;
         // Straight to the commit: the validation of updates forbids to change spec.nodeName.
         let stored = commit::to_stored(pods, binding.permit.admit(pod), Some(&live)).await?;
         commit::update(pods, &pods.name, stored, &live, &mut Allocation::default(), commit_options).await
     });
-    bound.await.map(drop)
+    update.await.map(drop)
 }
 
 /// kube-apiserver has no reason for these errors, so clients see 500 without one.
@@ -75,7 +75,9 @@ fn bound(ctx: &WriteContext, binding: &Binding, pod: &Value) -> Result<Value, St
         bindings.resource = format!("{}/binding", bindings.resource).into();
         return Err(Status::conflict(&bindings, pod.name(), &why));
     }
-    Ok(prepare::canonical(ctx, binding.applied_to(pod, &ctx.now(), ctx.server.config.feature_gates)))
+
+    let pod = binding.applied_to(pod, &ctx.now(), ctx.server.config.feature_gates);
+    Ok(prepare::canonical(ctx, pod))
 }
 
 fn not_bindable(pod: &Value) -> Option<String> {
@@ -132,6 +134,7 @@ fn merge(object: &mut Value, key: &str, more: &Map) {
     if more.is_empty() {
         return;
     }
+
     let mut all = object.metadata().and_then(|meta| meta.get(key)?.as_map()).cloned().unwrap_or_default();
     for (name, value) in more.iter() {
         all.insert(name.clone(), value.clone());
@@ -153,11 +156,13 @@ mod tests {
         let pod = parse(
             br#"{"metadata":{"name":"p","annotations":{"a":"old","c":"2"}},"spec":{},"status":{"nominatedNodeName":"m"}}"#,
         );
+
         let bound = Binding::read(&binding.unwrap(), AdmissionPermit::in_test()).applied_to(
             &pod.unwrap(),
             "now",
             FeatureGates::default(),
         );
+
         let want = parse(
             br#"{"metadata":{"name":"p","annotations":{"a":"new","b":"1","c":"2"},"labels":{"zone":"z"}},"spec":{"nodeName":"n"},
                 "status":{"conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"lastTransitionTime":"now"}]}}"#,

@@ -40,13 +40,14 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
         let why = "pdb disruptions allowed is negative";
         return Err(forbidden(name, why, why));
     }
+
     let unseen = budget.at(&["status", "disruptedPods"]).and_then(Value::as_map).map_or(0, Map::len);
     if unseen > UNSEEN_MAX {
         let why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller";
         return Err(forbidden(name, why, "too many pending evictions not confirmed by PDB controller"));
     }
     if allowed == 0 {
-        return Err(because(too_many(0), exhausted(budget)));
+        return Err(with_cause(too_many_requests(0), exhausted(budget)));
     }
 
     let mut budget = budget.clone();
@@ -65,10 +66,8 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
 
 /// 429 while the controller has not processed the budget.
 pub(super) fn busy(name: &str) -> Status {
-    because(
-        too_many(RETRY_SECONDS),
-        format!("The disruption budget {name} is still being processed by the server."),
-    )
+    let cause = format!("The disruption budget {name} is still being processed by the server.");
+    with_cause(too_many_requests(RETRY_SECONDS), cause)
 }
 
 /// Reason why the budget allows no disruption.
@@ -98,33 +97,36 @@ fn exhausted(budget: &Value) -> String {
 }
 
 fn insufficient(generation: i64) -> Value {
-    let mut condition = Value::from([("type", "DisruptionAllowed".into()), ("status", "False".into())]);
-    if let Some(map) = condition.as_map_mut() {
-        if generation != 0 {
-            map.insert("observedGeneration", generation);
-        }
-        map.insert("lastTransitionTime", Value::Null);
-        map.insert("reason", "InsufficientPods");
-        map.insert("message", "");
+    let mut condition = Map::new();
+    condition.insert("type", "DisruptionAllowed");
+    condition.insert("status", "False");
+    if generation != 0 {
+        condition.insert("observedGeneration", generation);
     }
-    condition
+    condition.insert("lastTransitionTime", Value::Null);
+    condition.insert("reason", "InsufficientPods");
+    condition.insert("message", "");
+    Value::Map(condition)
 }
 
 fn count(budget: &Value, member: &str) -> i64 {
     budget.at(&["status", member]).and_then(Value::as_int).unwrap_or_default()
 }
 
-fn too_many(retry_seconds: u32) -> Status {
-    let words = "Cannot evict pod as it would violate the pod's disruption budget.";
-    Status::too_many_requests(words, retry_seconds)
+fn too_many_requests(retry_seconds: u32) -> Status {
+    let message = "Cannot evict pod as it would violate the pod's disruption budget.";
+    Status::too_many_requests(message, retry_seconds)
 }
 
 fn forbidden(name: &str, why: &str, cause: &str) -> Status {
     let status = Status::forbidden(&GroupResource::new("policy", "poddisruptionbudget"), name, why);
-    because(status, format!("The disruption budget {name} does not allow evicting pods currently: {cause}"))
+    with_cause(
+        status,
+        format!("The disruption budget {name} does not allow evicting pods currently: {cause}"),
+    )
 }
 
-fn because(mut status: Status, message: String) -> Status {
+fn with_cause(mut status: Status, message: String) -> Status {
     let cause = Cause { reason: "DisruptionBudget".into(), message, field: String::new() };
     status.details.get_or_insert_default().causes.push(cause);
     status
@@ -172,6 +174,7 @@ mod tests {
                     {{"type":"DisruptionAllowed","status":"False","reason":"{reason}","message":"why"}}]}}"#
             )
         };
+
         for (status, code, cause) in [
             (
                 r#"{"observedGeneration":1,"disruptionsAllowed":1}"#,

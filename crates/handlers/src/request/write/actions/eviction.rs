@@ -55,7 +55,9 @@ pub(super) async fn evict(
         return Err(Status::bad_request("name in URL does not match name in Eviction object"));
     }
     check_unsafe_options(&document)?;
-    let (options, problem) = DeleteOptions::of(&propagate_dry_run(posted, &mut document)?);
+
+    let delete_options = propagate_dry_run(posted, &mut document)?;
+    let (options, problem) = DeleteOptions::of(&delete_options);
     let permit = validating_admission::document(posted, &document, write_options.dry_run).await?;
     let eviction = EvictionRequest { options, problem, permit };
 
@@ -65,6 +67,7 @@ pub(super) async fn evict(
         if !needs_no_budget(&pod) {
             break pod;
         }
+
         // A pending pod may become ready, and count for its budget, before it is deleted.
         let is_pending = pod.text_at(&["status", "phase"]) == "Pending" && pod.deletion_timestamp().is_none();
         let pinned = if is_pending { Some(&pod) } else { None };
@@ -76,17 +79,16 @@ pub(super) async fn evict(
 
     let Some(budget) = budget_of(pods, &pod).await? else { return delete_pod(pods, &eviction, None).await };
     if !is_ready(&pod) && budget::allows_unhealthy(&budget) {
+        let has_precondition = eviction.options.preconditions.resource_version.is_some();
         return match delete_pod(pods, &eviction, Some(&pod)).await {
             // It changed, so it may be ready now.
-            Err(status)
-                if status.reason == Reason::Conflict
-                    && eviction.options.preconditions.resource_version.is_none() =>
-            {
+            Err(status) if status.reason == Reason::Conflict && !has_precondition => {
                 Err(budget::busy(budget.name()))
             }
             outcome => outcome,
         };
     }
+
     disrupt(pods, &eviction, &budget).await
 }
 
@@ -99,13 +101,13 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
 
     let endpoint = served.preferred("policy", "poddisruptionbudgets").ok_or_else(Status::no_such_path)?;
     let budgets = read::objects(&ctx.server, &endpoint, pod.namespace(), &Query::default()).await?;
-    let mut found = None;
-    for budget in budgets {
-        if budget::selects(&budget, pod) && found.replace(budget).is_some() {
-            let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does \
-                       not support.";
-            return Err(Status::unclassified(why));
-        }
+
+    let mut selecting = budgets.into_iter().filter(|budget| budget::selects(budget, pod));
+    let found = selecting.next();
+    if selecting.next().is_some() {
+        let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does \
+                   not support.";
+        return Err(Status::unclassified(why));
     }
     Ok(found)
 }
@@ -128,18 +130,19 @@ fn budgets_not_served() -> Status {
     Status { details: Some(Box::new(details)), ..Status::failure(404, Reason::NotFound, message) }
 }
 
-/// Decrements the allowed disruptions of the live budget, and deletes the pod. If that fails, the controller of
-/// the budget sees that the pod stays, and allows the disruption again.
+/// Decrements the allowed disruptions of the live budget, and deletes the pod. If that fails, the controller
+/// of the budget sees that the pod stays, and allows the disruption again.
 async fn disrupt(pods: &WriteContext, eviction: &EvictionRequest, budget: &Value) -> Result<(), Status> {
     if eviction.options.dry_run || eviction.problem.is_some() {
         budget::decrement(budget, &pods.name, &pods.now())?;
     } else {
         let endpoint = pods.server.served().preferred("policy", "poddisruptionbudgets");
         let status = endpoint.and_then(|endpoint| endpoint.with_subresource("status"));
-        let budgets =
-            WriteContext::loopback(&pods.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
+        let status = status.ok_or_else(Status::no_such_path)?;
+        let budgets = WriteContext::loopback(&pods.server, &status, budget)?;
         attempt::update(&budgets, &DecrementBudget { pod: &pods.name }, &WriteOptions::default()).await?;
     }
+
     delete_pod(pods, eviction, None).await
 }
 
@@ -152,6 +155,7 @@ async fn delete_pod(
     if let Some(problem) = &eviction.problem {
         return Err(problem.clone());
     }
+
     let mut options = eviction.options.clone();
     if let Some(pod) = pinned
         && options.preconditions.resource_version.is_none()
@@ -180,14 +184,15 @@ async fn mark(ctx: &WriteContext, options: &DeleteOptions, permit: AdmissionPerm
         if commit::is_unchanged(&stored, &live) {
             return commit::skip(ctx, &ctx.name, &live).await;
         }
+
         commit::update(ctx, &ctx.name, stored, &live, &mut Allocation::default(), CommitOptions::default())
             .await
     })
     .await
 }
 
-/// Returns the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both. If the
-/// Eviction has options, they get that of the URL.
+/// Returns the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both. If
+/// the Eviction has options, they get that of the URL.
 ///
 /// Upstream: storage.propagateDryRun
 fn propagate_dry_run(ctx: &WriteContext, eviction: &mut Value) -> Result<Value, Status> {
@@ -223,14 +228,13 @@ impl EvictionRequest {
 /// Rejects the option that deletes unreadable objects: the budget of such a pod is unknown.
 fn check_unsafe_options(eviction: &Value) -> Result<(), Status> {
     let path = ["deleteOptions", "ignoreStoreReadErrorWithClusterBreakingPotential"];
-    match eviction.at(&path) {
-        Some(Value::Bool(true)) => {
-            let why = "can not be set for pod eviction, try after removing the option";
-            let error = FieldError::invalid(path.join("."), &Value::Bool(true), why);
-            Err(Status::invalid("policy", "Eviction", eviction.name(), &[error]))
-        }
-        _ => Ok(()),
+    if eviction.at(&path) != Some(&Value::Bool(true)) {
+        return Ok(());
     }
+
+    let why = "can not be set for pod eviction, try after removing the option";
+    let error = FieldError::invalid(path.join("."), &Value::Bool(true), why);
+    Err(Status::invalid("policy", "Eviction", eviction.name(), &[error]))
 }
 
 /// Whether a pod can be deleted without its budget: it is pending, finished, or being deleted.
@@ -274,6 +278,7 @@ mod tests {
             check_unsafe_options(&parse(text.as_bytes()).unwrap()).map_err(|status| status.message)
         };
         assert_eq!(eviction(false), Ok(()));
+
         let message = "Eviction.policy \"p\" is invalid: \
                      deleteOptions.ignoreStoreReadErrorWithClusterBreakingPotential: Invalid value: true: \
                      can not be set for pod eviction, try after removing the option";

@@ -87,6 +87,7 @@ async fn respond(
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
+
     let expected = Expected {
         kind: ctx.endpoint.document_kind(),
         schema: ctx.endpoint.document_schema(),

@@ -9,6 +9,7 @@ use crate::request::write::{
 };
 use crate::server::Server;
 use pintle_auth::{Authorized, BoundObject, NewToken, SignError, TokenIssuer, validate_token_request};
+use pintle_config::Gate;
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings, check_object_name};
@@ -54,6 +55,7 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
+
     let kind_schema = ctx.endpoint.document_schema();
     let expected = Expected { kind: ctx.endpoint.document_kind(), schema: kind_schema, also: None };
     let mut document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
@@ -73,39 +75,9 @@ async fn issue(
     mut document: Value,
     options: &WriteOptions,
 ) -> Result<(Value, String), Status> {
-    let name = ctx.name.as_str();
-    let mismatch = |field: &str, value: &str, what: &str| {
-        let why = format!("must match the service account {what} if specified");
-        Status::invalid(GROUP, KIND, name, &[FieldError::invalid(field, &value.into(), why)])
-    };
-    if !document.name().is_empty() && document.name() != name {
-        return Err(mismatch("metadata.name", document.name(), "name"));
-    }
-    if document.namespace() != ctx.namespace.as_str() {
-        return Err(mismatch("metadata.namespace", document.namespace(), "namespace"));
-    }
-
-    let account = stored(ctx, "serviceaccounts", name).await?;
-    if !document.uid().is_empty() && document.uid() != account.uid() {
-        let why = format!(
-            "the UID in the token request ({}) does not match the UID of the service account ({})",
-            document.uid(),
-            account.uid()
-        );
-        if ctx
-            .server
-            .config
-            .feature_gates
-            .is_enabled(pintle_config::Gate::TokenRequestServiceAccountUIDValidation)
-        {
-            return Err(Status::conflict(&GroupResource::new(GROUP, KIND), name, &why));
-        }
-        ctx.annotations.add("authentication.k8s.io/token-request-uid-mismatch", || why.as_str());
-        ctx.warnings.add(format!(
-            "{why} but TokenRequestServiceAccountUIDValidation is not enabled. In the future, this will return a \
-             conflict error"
-        ));
-    }
+    check_names(ctx, &document)?;
+    let account = stored(ctx, "serviceaccounts", &ctx.name).await?;
+    check_uid(ctx, &document, &account)?;
 
     let now = ctx.server.sources.unix_seconds();
     complete(ctx, issuer, &account, now, &mut document);
@@ -121,8 +93,8 @@ async fn issue(
     let lifetime = issuer.lifetime(requested, &audiences, &bound.borrowed()).map_err(not_generated)?;
     if lifetime.reported != requested {
         let reported = lifetime.reported;
-        ctx.warnings
-            .add(format!("requested expiration of {requested} seconds shortened to {reported} seconds"));
+        let warning = format!("requested expiration of {requested} seconds shortened to {reported} seconds");
+        ctx.warnings.add(warning);
         if let Some(slot) = document.entry_at(&["spec", "expirationSeconds"]) {
             *slot = reported.into();
         }
@@ -145,6 +117,46 @@ async fn issue(
     Ok((document, id))
 }
 
+/// Checks that the document names no other service account than the URL.
+fn check_names(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
+    let name = ctx.name.as_str();
+    let mismatch = |field: &str, value: &str, what: &str| {
+        let why = format!("must match the service account {what} if specified");
+        Status::invalid(GROUP, KIND, name, &[FieldError::invalid(field, &value.into(), why)])
+    };
+
+    if !document.name().is_empty() && document.name() != name {
+        return Err(mismatch("metadata.name", document.name(), "name"));
+    }
+    if document.namespace() != ctx.namespace.as_str() {
+        return Err(mismatch("metadata.namespace", document.namespace(), "namespace"));
+    }
+    Ok(())
+}
+
+/// Checks that the document has no other UID than the service account. Without the gate, that is a warning.
+fn check_uid(ctx: &WriteContext, document: &Value, account: &Value) -> Result<(), Status> {
+    if document.uid().is_empty() || document.uid() == account.uid() {
+        return Ok(());
+    }
+
+    let why = format!(
+        "the UID in the token request ({}) does not match the UID of the service account ({})",
+        document.uid(),
+        account.uid()
+    );
+    if ctx.server.config.feature_gates.is_enabled(Gate::TokenRequestServiceAccountUIDValidation) {
+        return Err(Status::conflict(&GroupResource::new(GROUP, KIND), &ctx.name, &why));
+    }
+
+    ctx.annotations.add("authentication.k8s.io/token-request-uid-mismatch", || why.as_str());
+    ctx.warnings.add(format!(
+        "{why} but TokenRequestServiceAccountUIDValidation is not enabled. In the future, this will return a \
+         conflict error"
+    ));
+    Ok(())
+}
+
 fn not_generated(error: SignError) -> Status {
     Status::internal(format!("failed to generate token: {error}"))
 }
@@ -157,10 +169,13 @@ fn complete(ctx: &WriteContext, issuer: &TokenIssuer, account: &Value, now: i64,
         set_meta(schema, document, "uid", account.uid());
     }
     set_meta(schema, document, "creationTimestamp", Time::from_unix(now).to_value());
-    let audiences = document.entry_at(&["spec", "audiences"]);
-    if let Some(audiences) = audiences.filter(|audiences| audiences.is_empty()) {
+
+    if let Some(audiences) = document.entry_at(&["spec", "audiences"])
+        && audiences.is_empty()
+    {
         *audiences = issuer.audiences().iter().map(|audience| Value::from(audience.as_str())).collect();
     }
+
     let empty = schema::zero(schema).get("status").cloned().unwrap_or_default();
     set(ctx, document, "status", empty);
 }
@@ -176,11 +191,13 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
     let Some(reference) = document.at(&["spec", "boundObjectRef"]).filter(|found| !found.is_null()) else {
         return Ok(Bound::None);
     };
+
     let name = reference.text_at(&["name"]);
     let kind = reference.text_at(&["kind"]);
-    let version = GroupVersion::parse(reference.text_at(&["apiVersion"]));
-    let kind =
-        version.map_or_else(|_| GroupVersionKind::new("", "", kind), |version| version.with_kind(kind));
+    let kind = match GroupVersion::parse(reference.text_at(&["apiVersion"])) {
+        Ok(version) => version.with_kind(kind),
+        Err(_) => GroupVersionKind::new("", "", kind),
+    };
 
     let bound = match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Pod") => {
@@ -217,12 +234,15 @@ async fn node_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Statu
     if name.is_empty() {
         return Ok(None);
     }
+
     let nodes = ctx.server.served().preferred("", "nodes").ok_or_else(Status::no_such_path)?;
     let named = Value::from([("metadata", Value::from([("name", name.into())]))]);
     if let Ok(Some(node)) = loopback::get_cached(&ctx.server, &nodes, &named).await {
         return Ok(Some(node));
     }
-    Ok(Some(loopback::get_stored(&ctx.server, &nodes, &named).await?.unwrap_or(named)))
+
+    let node = loopback::get_stored(&ctx.server, &nodes, &named).await?;
+    Ok(Some(node.unwrap_or(named)))
 }
 
 /// Object of the request's namespace, read from storage.
@@ -231,6 +251,7 @@ async fn stored(ctx: &WriteContext, plural: &str, name: &str) -> Result<Value, S
         return Err(Status::bad_request("Name parameter required."));
     }
     check_object_name(name)?;
+
     let endpoint = ctx.server.served().preferred("", plural).ok_or_else(Status::no_such_path)?;
     let found = loopback::get_stored(&ctx.server, &endpoint, &loopback::named(&ctx.namespace, name)).await?;
     found.ok_or_else(|| Status::not_found(&endpoint.group_resource(), name))

@@ -16,9 +16,9 @@ pub(super) struct AddressesAndPorts {
 /// Service that addresses and ports are allocated to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Owner {
-    /// Its namespace.
+    /// `spec.parentRef.namespace` of its IPAddresses.
     pub namespace: Str,
-    /// Its name.
+    /// `spec.parentRef.name` of its IPAddresses.
     pub name: Str,
 }
 
@@ -49,6 +49,7 @@ impl AddressesAndPorts {
                 server.possible_leak.notify_one();
             }
         }
+
         if self.ports.is_empty() {
             return;
         }

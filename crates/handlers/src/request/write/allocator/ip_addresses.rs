@@ -100,7 +100,7 @@ impl AddressAllocator<'_> {
             for range in self.ranges(family, freshness).await? {
                 match self.allocate_from(&range, freshness).await {
                     Err(Failure::Full) => {}
-                    taken => return taken,
+                    outcome => return outcome,
                 }
             }
         }
@@ -120,7 +120,7 @@ impl AddressAllocator<'_> {
             match self.create(address).await {
                 // Another API server was faster.
                 Err(Failure::Taken) => {}
-                taken => return taken,
+                outcome => return outcome,
             }
         }
         Err(Failure::Full)
@@ -131,6 +131,7 @@ impl AddressAllocator<'_> {
         let ranges = self.ranges(wanted.family, Freshness::Any).await?;
         let first = ranges.first().ok_or(Failure::NoRange)?;
         let address = wanted.address.unwrap_or(first.network());
+
         if wanted.address.is_some() && !ranges.iter().any(|range| range.contains(address)) {
             return Err(Failure::NotIn(address, first.to_string()));
         }
@@ -156,6 +157,7 @@ impl AddressAllocator<'_> {
         if !self.ctx.is_loopback() {
             return Ok(false);
         }
+
         let server = &self.ctx.server;
         let endpoint = ip_address_endpoint(server)?;
         let named = ip_address(self.owner, address);

@@ -148,7 +148,12 @@ impl Allocation {
         if unused.is_empty() {
             return None;
         }
-        Some(spawn_release(&Arc::clone(&server), async move { unused.release(&server, &owner).await }))
+
+        let work = {
+            let server = Arc::clone(&server);
+            async move { unused.release(&server, &owner).await }
+        };
+        Some(spawn_release(&server, work))
     }
 }
 

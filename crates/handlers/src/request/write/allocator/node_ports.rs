@@ -31,6 +31,13 @@ struct StoredPorts {
     cached: bool,
 }
 
+/// Outcome of a compare-and-swap of the bitmap.
+enum PutOutcome {
+    Stored,
+    /// Another API server was faster, and has stored this.
+    Conflict(StoredPorts),
+}
+
 /// Allocates ports. `work` runs again when another API server was faster; its errors are final once they are
 /// computed from storage.
 ///
@@ -51,19 +58,22 @@ pub(super) async fn dry_run<T>(
     server: &Server,
     mut work: impl FnMut(&mut NodePortRange) -> Result<T, Status>,
 ) -> Result<T, Status> {
-    work(&mut ports_of(server, &stored(server).await?).await?)
+    let found = stored(server).await?;
+    let mut ports = ports_of(server, &found).await?;
+    work(&mut ports)
 }
 
 /// Releases these ports.
 pub(super) async fn release(server: &Server, ports: &[i64]) -> Result<(), Status> {
     // The cache may not have their allocation yet.
-    change_from(server, stored(server).await?, |set| {
+    let found = stored(server).await?;
+    let release_all = |allocated: &mut NodePortRange| {
         for port in ports {
-            set.release(*port);
+            allocated.release(*port);
         }
         Ok(())
-    })
-    .await
+    };
+    change_from(server, found, release_all).await
 }
 
 /// Compares the bitmap with all Services: `work` corrects it, and runs again when another API server was
@@ -80,9 +90,15 @@ pub async fn repair<T>(
         // list.
         let found = stored(server).await?;
         let mut ports = ports_of(server, &found).await?;
-        let done = work(&mut ports, &services(server).await?);
-        if found.equals(&ports) || put(server, found.revision, &ports).await?.is_none() {
+        let services = services(server).await?;
+        let done = work(&mut ports, &services);
+
+        if found.equals(&ports) {
             return Ok(done);
+        }
+        match put(server, found.revision, &ports).await? {
+            PutOutcome::Stored => return Ok(done),
+            PutOutcome::Conflict(_) => {}
         }
     }
 }
@@ -107,8 +123,8 @@ async fn change_from<T>(
             return Ok(done);
         }
         match put(server, found.revision, &ports).await? {
-            None => return Ok(done),
-            Some(now) => found = now,
+            PutOutcome::Stored => return Ok(done),
+            PutOutcome::Conflict(now) => found = now,
         }
     }
 }
@@ -122,10 +138,7 @@ async fn ports_of(server: &Server, found: &StoredPorts) -> Result<NodePortRange,
     }
 
     // Ports of Services that are being created are only in the old bitmap.
-    let before =
-        found.range.split_once('-').and_then(|(first, last)| Some((first.parse().ok()?, last.parse().ok()?)));
-    let before = before.filter(|(first, last)| first <= last);
-    let before = before.map(|(first, last)| NodePortRange::new(first, last).with_allocated(&found.data));
+    let before = found.ports();
     let services = services(server).await?;
     let of_services = services.iter().flat_map(allocated_node_ports);
     for port in before.iter().flat_map(NodePortRange::iter).chain(of_services) {
@@ -142,12 +155,12 @@ async fn services(server: &Server) -> Result<Vec<Value>, Status> {
     }
 }
 
-/// Stores the bitmap unless it was changed. Returns the changed one.
+/// Stores the bitmap if it still has this revision.
 async fn put(
     server: &Server,
     revision: Option<Revision>,
     ports: &NodePortRange,
-) -> Result<Option<StoredPorts>, Status> {
+) -> Result<PutOutcome, Status> {
     let key = key(server);
     let unchanged = match revision {
         Some(revision) => Compare::unchanged(key.clone(), revision),
@@ -161,10 +174,12 @@ async fn put(
     let response =
         server.storage.for_prefix(PREFIX).txn(txn).await.map_err(|error| storage_status(&error))?;
     if response.succeeded {
-        return Ok(None);
+        return Ok(PutOutcome::Stored);
     }
-    let found = response.responses.into_iter().find_map(OpResponse::into_range);
-    StoredPorts::of(found.and_then(|found| found.kvs.into_iter().next())).map(Some)
+
+    let range = response.responses.into_iter().find_map(OpResponse::into_range);
+    let now = StoredPorts::of(range.and_then(|range| range.kvs.into_iter().next()))?;
+    Ok(PutOutcome::Conflict(now))
 }
 
 async fn cached(server: &Server) -> Result<StoredPorts, Status> {
@@ -186,6 +201,15 @@ async fn stored(server: &Server) -> Result<StoredPorts, Status> {
 }
 
 impl StoredPorts {
+    /// The allocated ports in the stored range; `None` if that is invalid.
+    fn ports(&self) -> Option<NodePortRange> {
+        let (first, last) = self.range.split_once('-')?;
+        let first = first.parse().ok()?;
+        let last = last.parse().ok()?;
+
+        if first <= last { Some(NodePortRange::new(first, last).with_allocated(&self.data)) } else { None }
+    }
+
     /// Whether the bitmap has just these ports.
     fn equals(&self, ports: &NodePortRange) -> bool {
         ports.range() == self.range.as_str() && ports.data() == self.data
@@ -219,13 +243,14 @@ fn to_stored(server: &Server, ports: &NodePortRange) -> Result<Bytes, Status> {
     let storage = storage_of_bitmap()?;
     let mut record = decode::zero(&storage.schema);
     record.set_group_version_kind(&storage.kind);
-    for (member, value) in
-        [("range", Value::from(ports.range())), ("data", base64::encode(&ports.data()).into())]
-    {
+
+    let members = [("range", Value::from(ports.range())), ("data", base64::encode(&ports.data()).into())];
+    for (member, value) in members {
         if let Some(slot) = record.entry_at(&[member]) {
             *slot = value;
         }
     }
+
     form::stored_bytes(&storage, &record, server.config.stored_as)
         .map_err(|error| Status::internal(error.to_string()))
 }

@@ -18,10 +18,10 @@ pub(super) async fn allocate(
     allocation: &mut Allocation,
 ) -> Result<(), Status> {
     let cluster = families(&ctx.server);
-    let old = old.cloned().map(|mut old| {
-        service_allocation::complete(&mut old, cluster.first().copied());
-        old
-    });
+    let mut old = old.cloned();
+    if let Some(old) = &mut old {
+        service_allocation::complete(old, cluster.first().copied());
+    }
 
     service_allocation::default_allocated(service, old.as_ref(), &cluster, ctx.server.config.feature_gates)
         .map_err(|errors| to_status(service.name(), AllocationError::Invalid(errors)))?;
@@ -37,6 +37,7 @@ pub(super) fn release_deleted(server: &Arc<Server>, gone: Value) -> JoinHandle<(
         if let Err(status) = delete_endpoints(&server, &gone).await {
             tracing::warn!(service = %Owner::of(&gone), %status, "Endpoints of a deleted Service could not be deleted");
         }
+
         let held = AddressesAndPorts {
             addresses: service_allocation::allocated_cluster_ips(&gone),
             ports: service_allocation::allocated_node_ports(&gone),
@@ -78,6 +79,7 @@ async fn allocate_addresses(
             allocation.allocated.addresses.push(allocated.address);
         }
     }
+
     if !dry_run {
         allocation.unused.addresses = needed.released;
     }
@@ -108,27 +110,40 @@ async fn allocate_ports(
     let mut chance = |below| server.sources.below(below);
     let before = service.clone();
     let choose = |ports: &mut service_allocation::NodePortRange| {
-        let mut chosen = before.clone();
-        let free = ports.clone();
-        let mut choice =
-            NodePortAllocation { ports, chance: &mut chance, dry_run: dry_run.then(Default::default) };
-        let left = service_allocation::allocate_node_ports(&mut chosen, old, &mut choice)
+        let mut service = before.clone();
+        let allocated_before = ports.clone();
+        let dry_run = if dry_run { Some(Default::default()) } else { None };
+
+        let mut choice = NodePortAllocation { ports, chance: &mut chance, dry_run };
+        let unused = service_allocation::allocate_node_ports(&mut service, old, &mut choice)
             .map_err(|error| to_status(before.name(), error))?;
-        let taken: Vec<i64> = ports.iter().filter(|port| !free.has(*port)).collect();
-        Ok((chosen, taken, left))
+
+        let allocated = ports.iter().filter(|port| !allocated_before.has(*port)).collect();
+        Ok(ChosenPorts { service, allocated, unused })
     };
 
-    let (chosen, taken, left) = if dry_run {
+    let chosen = if dry_run {
         node_ports::dry_run(server, choose).await?
     } else {
         node_ports::allocate(server, choose).await?
     };
-    *service = chosen;
+
+    *service = chosen.service;
     if !dry_run {
-        allocation.allocated.ports = taken;
-        allocation.unused.ports = left;
+        allocation.allocated.ports = chosen.allocated;
+        allocation.unused.ports = chosen.unused;
     }
     Ok(())
+}
+
+/// Result of the allocation of node ports.
+struct ChosenPorts {
+    /// The Service with its node ports.
+    service: Value,
+    /// Ports that were free before.
+    allocated: Vec<i64>,
+    /// Ports that only the old Service has.
+    unused: Vec<i64>,
 }
 
 fn to_status(name: &str, error: AllocationError) -> Status {

@@ -40,11 +40,13 @@ pub(super) struct Range {
 pub(super) async fn ranges(server: &Server, freshness: Freshness) -> Result<Vec<Range>, Status> {
     let served = server.served();
     let Some(endpoint) = served.preferred("networking.k8s.io", "servicecidrs") else { return Ok(Vec::new()) };
-    let mut found = read::all_objects(server, &endpoint, freshness).await?;
-    found.retain(is_ready);
-    found.sort_by_key(|range| range.name() != DEFAULT);
-    let texts = found.iter().filter_map(|range| range.at(&["spec", "cidrs"])?.as_list());
-    Ok(texts.flatten().filter_map(|text| Range::parse(text.as_str()?)).collect())
+
+    let mut service_cidrs = read::all_objects(server, &endpoint, freshness).await?;
+    service_cidrs.retain(is_ready);
+    service_cidrs.sort_by_key(|service_cidr| service_cidr.name() != DEFAULT);
+
+    let cidrs = service_cidrs.iter().flat_map(|service_cidr| service_cidr.texts_at(&["spec", "cidrs"]));
+    Ok(cidrs.filter_map(Range::parse).collect())
 }
 
 /// A ServiceCIDR without the condition `Ready` is ready.
@@ -63,6 +65,7 @@ impl Range {
             IpAddr::V6(_) if network.prefix < IPV6_PREFIX_MIN => return None,
             IpAddr::V6(address) => (address.to_bits(), 128),
         };
+
         let size = 1_u128 << (bits - network.prefix);
         // Without the network address, and without the broadcast address of IPv4.
         let count = size.saturating_sub(if bits == 32 { 2 } else { 1 });
@@ -97,14 +100,15 @@ impl Range {
         random: &mut dyn FnMut(u64) -> u64,
     ) -> impl Iterator<Item = IpAddr> + use<> {
         let range = *self;
-        let parts =
-            [(range.reserved, range.count - range.reserved), (0, range.reserved)].map(|(from, count)| {
-                let start = random(u64::try_from(count).unwrap_or(u64::MAX).max(1));
-                (range.first.wrapping_add(from), count, u128::from(start))
-            });
-        parts.into_iter().flat_map(move |(from, count, start)| {
-            (0..count).map(move |step| range.address(from + (start + step) % count))
-        })
+        let mut from_random_start = |offset: u128, count: u128| {
+            let first = range.first.wrapping_add(offset);
+            let start = u128::from(random(u64::try_from(count).unwrap_or(u64::MAX).max(1)));
+            (0..count).map(move |step| range.address(first + (start + step) % count))
+        };
+
+        let unreserved = from_random_start(range.reserved, range.count - range.reserved);
+        let reserved = from_random_start(0, range.reserved);
+        unreserved.chain(reserved)
     }
 
     fn address(&self, number: u128) -> IpAddr {
@@ -155,6 +159,7 @@ mod tests {
                 assert_eq!(tried.len(), size, "{text}");
                 assert!(tried.iter().all(|address| range.contains(*address)));
                 assert_eq!(tried.iter().collect::<HashSet<_>>().len(), size);
+
                 let lowest = tried.iter().min();
                 let at = tried.iter().position(|address| Some(address) == lowest).unwrap_or_default();
                 assert!(reserved == 0 || at >= size - reserved, "{text}: {at}");

@@ -22,6 +22,7 @@ pub(super) async fn store(
     if !is_charged {
         return put.store(None).await;
     }
+
     let _turn = if charge.only_counts() { Some(charge.wait_for_turn().await) } else { None };
 
     // Most writes that will fail are noticed here, before they cost anything: the name is taken, the object

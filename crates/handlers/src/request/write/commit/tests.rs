@@ -77,6 +77,7 @@ async fn delete_whose_response_is_lost_is_not_reported_as_missing() {
     options.preconditions.resource_version = Some(map.resource_version().to_owned());
     cluster.fail_next("configmaps", Fault::LoseResponse).await;
     assert_unconfirmed(delete::delete_object(&ctx, "a", &options).await);
+
     cluster.fail_next("configmaps", Fault::LoseResponse).await;
     assert_unconfirmed(attempt::update(&ctx, &RemoveFirstFinalizer, &WriteOptions::default()).await);
     assert!(cluster.list("configmaps").await.is_empty());
@@ -120,6 +121,7 @@ async fn eviction_uses_the_budget_once() {
     cluster
         .set_status("pods", pod, r#"{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}"#)
         .await;
+
     let budget = r#"{"metadata":{"name":"b","namespace":"n"},"spec":{"selector":{},"minAvailable":1}}"#;
     let budget = cluster.create("poddisruptionbudgets", budget).await.unwrap();
     cluster

@@ -31,8 +31,10 @@ impl AuditedWrite {
         let Some(mut record) = open(ctx, method, name)? else {
             return Ok(AuditedWrite { record: None, code });
         };
+
         ctx.audit = Some(record.context());
-        if !record.request_received().await {
+        let is_stored = record.request_received().await;
+        if !is_stored {
             return Err(Status::internal("failed to store audit event"));
         }
         Ok(AuditedWrite { record: Some(record), code })

@@ -52,7 +52,7 @@ tokio::task_local! {
 /// Client of one controller.
 #[derive(Clone, Copy, Debug)]
 pub struct ControllerClient<'a> {
-    /// The server.
+    /// Server whose stages the writes pass.
     pub server: &'a Arc<Server>,
     /// Name of the controller's ServiceAccount in `kube-system`.
     pub name: &'static str,
@@ -70,7 +70,9 @@ impl ControllerClient<'_> {
         let mut ctx = self.context(endpoint, &object)?;
         let audited = AuditedWrite::begin(&mut ctx, &Method::POST, "").await?;
         ctx.record(|audit| audit.record_object(&object));
-        audited.end(&ctx, self.write(Box::pin(loopback::create_in(&ctx, object))).await).await
+
+        let created = self.write(Box::pin(loopback::create_in(&ctx, object))).await;
+        audited.end(&ctx, created).await
     }
 
     /// Replaces an object, or the part of it that the subresource covers, if all conditions hold in storage.
@@ -90,7 +92,9 @@ impl ControllerClient<'_> {
     async fn update_in(&self, mut ctx: WriteContext, object: Value) -> Result<Value, Status> {
         let audited = AuditedWrite::begin(&mut ctx, &Method::PUT, object.name()).await?;
         ctx.record(|audit| audit.record_object(&object));
-        audited.end(&ctx, self.write(Box::pin(loopback::update_in(&ctx, object))).await).await
+
+        let updated = self.write(Box::pin(loopback::update_in(&ctx, object))).await;
+        audited.end(&ctx, updated).await
     }
 
     /// Applies a configuration with force, as the field manager `manager`. It has the name and UID of
@@ -105,8 +109,12 @@ impl ControllerClient<'_> {
         object: &Value,
         field: Option<(&str, Value)>,
     ) -> Result<(), Status> {
-        let mut configuration =
-            Value::Map(field.map(|(key, value)| (key.into(), value)).into_iter().collect());
+        let mut configuration = Map::new();
+        if let Some((key, value)) = field {
+            configuration.insert(key, value);
+        }
+
+        let mut configuration = Value::Map(configuration);
         configuration.set_group_version_kind(endpoint.document_kind());
         configuration.set_meta("name", object.name());
         configuration.set_meta("uid", object.uid());
@@ -115,8 +123,10 @@ impl ControllerClient<'_> {
         let query = Query::parse(&format!("fieldManager={manager}&force=true"));
         let configuration = ApplyConfiguration::read(&body, &query);
         let mut ctx = WriteContext { query, ..self.context(endpoint, object)? };
+
         let audited = AuditedWrite::begin(&mut ctx, &Method::PATCH, object.name()).await?;
         ctx.record(|audit| audit.record_patch(&body));
+
         let applied =
             self.write(Box::pin(attempt::update(&ctx, &configuration, &WriteOptions::default()))).await;
         audited.end(&ctx, applied.map(|updated| updated.object)).await.map(drop)
@@ -196,6 +206,7 @@ impl ControllerClient<'_> {
 
         let audited = AuditedWrite::begin(&mut ctx, &Method::DELETE, object.name()).await?;
         ctx.record(|audit| audit.record_document(&document));
+
         let deleted = self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await;
         let deleted = deleted.map(|(Deleted::Gone(object) | Deleted::Pending(object))| object);
         match audited.end(&ctx, deleted).await {
@@ -266,9 +277,9 @@ impl ControllerAuthorizer {
 
 impl Authorizer for ControllerAuthorizer {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
-        let is_allowed = WRITER.try_with(|controller| has_default_right(controller, attributes));
-        let evaluation =
-            if is_allowed.unwrap_or(false) { Evaluation::allow("") } else { Evaluation::default() };
+        let is_allowed =
+            WRITER.try_with(|controller| has_default_right(controller, attributes)).unwrap_or(false);
+        let evaluation = if is_allowed { Evaluation::allow("") } else { Evaluation::default() };
         Box::pin(ready(evaluation))
     }
 

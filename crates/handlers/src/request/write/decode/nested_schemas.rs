@@ -1,7 +1,7 @@
 //! Values of the wrong type in the nested schemas of a CRD, such as `items` and `additionalProperties`.
 //!
-//! These fields may also be a list or a boolean, so decoding keeps them as they came. If such a value was stored, no
-//! client in Go could list CRDs any more.
+//! These fields may also be a list or a boolean, so decoding keeps them as they came. If such a value was
+//! stored, no client in Go could list CRDs any more.
 
 use pintle_meta::Value;
 use pintle_resources::ResourceEndpoint;
@@ -20,11 +20,8 @@ pub(crate) fn nested_schema_error(endpoint: &ResourceEndpoint, document: &Value)
     let error = check_struct(endpoint.document_schema(), document, &mut path).err()?;
 
     // The error has the path within the nested schema, after the name of a struct.
-    let Some((start, (_, rest))) =
-        error.split_once("Go struct field ").and_then(|(start, rest)| Some((start, rest.split_once('.')?)))
-    else {
-        return Some(error);
-    };
+    let Some((start, field)) = error.split_once("Go struct field ") else { return Some(error) };
+    let Some((_struct_name, rest)) = field.split_once('.') else { return Some(error) };
     Some(format!("{start}Go struct field JSONSchemaProps.{}.{rest}", path.join(".")))
 }
 

@@ -66,8 +66,9 @@ async fn delete_all(ctx: &WriteContext, listed: &ListPage, options: &DeleteOptio
             match objects.next().await {
                 Ok(Some(entry)) => running.push(delete_entry(ctx, entry, options)),
                 // The deletes that have begun still finish.
-                end => {
-                    outcome = outcome.and(end.map(drop).map_err(cache_status));
+                Ok(None) => workers = 0,
+                Err(error) => {
+                    outcome = outcome.and(Err(cache_status(error)));
                     workers = 0;
                 }
             }
@@ -83,6 +84,7 @@ async fn delete_all(ctx: &WriteContext, listed: &ListPage, options: &DeleteOptio
 
 async fn delete_entry(ctx: &WriteContext, entry: Arc<Entry>, options: &DeleteOptions) -> Result<(), Status> {
     pintle_flowcontrol::cpu::check_slice();
+
     let ctx = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
     match delete::delete_object(&ctx, entry.name(), options).await {
         Err(status) if status.code != 404 => Err(status),

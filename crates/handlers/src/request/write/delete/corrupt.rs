@@ -1,5 +1,5 @@
-//! Unsafe DELETE of an object that can't be decrypted or decoded. No finalizer, precondition or admission plugin
-//! sees it, and what it has allocated is left to the repair loops.
+//! Unsafe DELETE of an object that can't be decrypted or decoded. No finalizer, precondition or admission
+//! plugin sees it, and what it has allocated is left to the repair loops.
 //!
 //! Upstream: registry.corruptObjectDeleter
 
@@ -16,8 +16,8 @@ use pintle_transport::Response;
 const VERB: &str = "unsafe-delete-ignore-read-errors";
 const AUDIT_ANNOTATION: &str = "apiserver.k8s.io/unsafe-delete-ignore-read-error";
 
-/// Without the gate the option is ignored, as in kube-apiserver, unless the object is certainly corrupt. So no
-/// restart is needed to get rid of one.
+/// Without the gate the option is ignored, as in kube-apiserver, unless the object is certainly corrupt. So
+/// no restart is needed to get rid of one.
 pub(super) fn is_gate_on(ctx: &WriteContext) -> bool {
     ctx.server.config.feature_gates.is_enabled(Gate::AllowUnsafeMalformedObjectDeletion)
 }
@@ -34,6 +34,7 @@ pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Resul
 
     options.check_ignore_read_errors()?;
     ctx.annotations.add(AUDIT_ANNOTATION, || "");
+
     let resource = ctx.group_resource();
     // Its content would stay forever.
     if resource.group.is_empty() && resource.resource == "namespaces" {
@@ -63,7 +64,7 @@ async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status
     }
 
     let is_corrupt = live::from_storage(ctx, &kv).await.is_err();
-    Ok(is_corrupt.then_some(kv.mod_revision))
+    Ok(if is_corrupt { Some(kv.mod_revision) } else { None })
 }
 
 /// Whether an intact value may be unreadable, because a KMS plugin or a conversion webhook is down.
@@ -90,13 +91,12 @@ async fn authorize(ctx: &WriteContext) -> Result<(), Status> {
 async fn remove(ctx: &WriteContext, revision: Revision) -> Result<(), Status> {
     let key = ctx.key(&ctx.name);
     let txn = Txn::new().when(Compare::unchanged(key.clone(), revision)).then(Op::delete(key.clone()));
+
     let response = ctx.stages.run("storage", ctx.view().storage().txn(txn)).await;
-    if !response.map_err(|error| storage_status(&error))?.succeeded {
-        return Err(Status::conflict(
-            &ctx.group_resource(),
-            &ctx.name,
-            "the object has changed; please try again",
-        ));
+    let response = response.map_err(|error| storage_status(&error))?;
+    if !response.succeeded {
+        let why = "the object has changed; please try again";
+        return Err(Status::conflict(&ctx.group_resource(), &ctx.name, why));
     }
 
     let key = String::from_utf8_lossy(&key);

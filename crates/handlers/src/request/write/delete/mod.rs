@@ -98,8 +98,8 @@ pub(super) async fn delete_admitted(
     Deletion { ctx, name: &ctx.name, options, permit: Some(permit) }.run().await.map(drop)
 }
 
-/// Delete of one object. Admission runs before each write that kube-apiserver attempts, so twice for an object
-/// that is marked and then removed.
+/// Delete of one object. Admission runs before each write that kube-apiserver attempts, so twice for an
+/// object that is marked and then removed.
 ///
 /// Upstream: registry.Store.Delete
 struct Deletion<'a> {
@@ -153,10 +153,10 @@ impl Deletion<'_> {
                 CommitOutcome::Done(Deleted::Pending(object)) if options.dry_run => {
                     Ok(CommitOutcome::Done(Deleted::Gone(object)))
                 }
-                CommitOutcome::Done(Deleted::Pending(object)) => Ok(self
-                    .remove_marked(object, &seen)
-                    .await
-                    .unwrap_or_else(CommitOutcome::failed_after_store)),
+                CommitOutcome::Done(Deleted::Pending(object)) => {
+                    let removed = self.remove_marked(object, &seen).await;
+                    Ok(removed.unwrap_or_else(CommitOutcome::failed_after_store))
+                }
                 outcome => Ok(outcome),
             },
         }
@@ -205,8 +205,9 @@ impl Deletion<'_> {
         Ok(outcome.map(Deleted::Pending))
     }
 
-    /// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled the
-    /// preconditions and changed the resourceVersion, so a conflict does not start the whole delete again.
+    /// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled
+    /// the preconditions and changed the resourceVersion, so a conflict does not start the whole delete
+    /// again.
     async fn remove_marked(
         &self,
         marked: Value,
@@ -227,8 +228,8 @@ impl Deletion<'_> {
     }
 }
 
-/// Whether nothing but `metadata.finalizers` keeps an object that is being deleted. Only then does a delete that
-/// changes nothing pass admission: not during a grace period, and not while a namespace has content.
+/// Whether nothing but `metadata.finalizers` keeps an object that is being deleted. Only then does a delete
+/// that changes nothing pass admission: not during a grace period, and not while a namespace has content.
 fn waits_only_for_finalizers(ctx: &WriteContext, object: &Value) -> bool {
     object.deletion_grace_period_seconds().unwrap_or_default() == 0
         && ctx.endpoint.resource.strategy.may_finish_deletion(object)

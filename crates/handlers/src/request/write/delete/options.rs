@@ -92,6 +92,7 @@ fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
     let schema = pintle_catalog::catalog()
         .definition("io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions")
         .ok_or_else(|| Status::internal("the catalog lacks DeleteOptions"))?;
+
     let (document, TypeMeta { api_version, kind }) = match body_format(&ctx.head.headers)? {
         BodyFormat::Protobuf => {
             let envelope = Envelope::read(body).map_err(bad_request)?;
@@ -186,8 +187,8 @@ impl DeleteOptions {
         if errors.is_empty() { Ok(()) } else { Err(invalid_options(&errors)) }
     }
 
-    /// The options as admission sees them for the delete of `object`. kube-apiserver completes those of a single
-    /// delete in place, and works on a copy for each object of a collection.
+    /// The options as admission sees them for the delete of `object`. kube-apiserver completes those of a
+    /// single delete in place, and works on a copy for each object of a collection.
     ///
     /// Upstream: rest.BeforeDelete, and `Delete` of the storage of namespaces and CRDs
     pub(super) fn seen_by_admission(&self, ctx: &WriteContext, object: &Value) -> DeleteOptions {
@@ -218,7 +219,7 @@ impl DeleteOptions {
     pub(in crate::request::write) fn of(document: &Value) -> (DeleteOptions, Option<Status>) {
         let policy = document.get("propagationPolicy").and_then(Value::as_str);
         let orphan = document.get("orphanDependents").and_then(Value::as_bool);
-        let dry_run: Vec<&str> = document.items_at(&["dryRun"]).iter().filter_map(Value::as_str).collect();
+        let dry_run: Vec<&str> = document.texts_at(&["dryRun"]).collect();
 
         let mut errors = Vec::new();
         if let Some(policy) = policy
@@ -227,6 +228,7 @@ impl DeleteOptions {
             let detail = "orphanDependents and deletionPropagation cannot be both set";
             errors.push(FieldError::invalid("propagationPolicy", &Value::from(policy), detail));
         }
+
         let propagation = match policy {
             None => None,
             Some("Orphan") => Some(Propagation::Orphan),
@@ -254,6 +256,7 @@ impl DeleteOptions {
             propagation,
             ignores_read_errors: document[IGNORE_READ_ERRORS].as_bool() == Some(true),
         };
+
         if errors.is_empty() {
             return (options, None);
         }

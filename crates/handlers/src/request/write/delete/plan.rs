@@ -63,6 +63,7 @@ fn set_grace_period(
     if !resource.flags.graceful_deletion {
         return Grace::None;
     }
+
     // Old versions of kube-apiserver also stored negative periods.
     let not_negative = |seconds: i64| if seconds < 0 { 1 } else { seconds };
     let requested = options.grace_period_seconds.map(not_negative);
@@ -131,6 +132,7 @@ fn set_propagation(ctx: &WriteContext, object: &mut Value, options: &DeleteOptio
     if is_first_delete && strategy.first_delete_ignores_propagation() {
         return;
     }
+
     // As in kube-apiserver, the flag does not apply to the first delete of a namespace.
     let is_custom = is_first_delete && strategy.has_custom_delete();
     if !ctx.server.config.deletion.garbage_collection && !is_custom {

@@ -14,18 +14,7 @@ use pintle_meta::{Map, Str, Value};
 /// Whether the user in the document may do something.
 pub(super) async fn subject(ctx: &WriteContext, document: Value) -> Value {
     let spec = document.get("spec").cloned().unwrap_or_default();
-    let texts = |value: &Value| -> Vec<String> { value.texts_at(&[]).map(str::to_owned).collect() };
-    let extra = spec.get("extra").and_then(Value::as_map);
-    let user = User {
-        name: spec.text_at(&["user"]).to_owned(),
-        uid: spec.text_at(&["uid"]).to_owned(),
-        groups: spec.get("groups").map(texts).unwrap_or_default(),
-        extra: extra
-            .into_iter()
-            .flat_map(Map::iter)
-            .map(|(key, value)| (key.to_string(), texts(value)))
-            .collect(),
-    };
+    let user = user_of(&spec);
 
     let (attributes, selector_errors) = attributes(&user, &spec);
     let evaluation = if controller::is_allowed_on_extension(&ctx.server, &attributes) {
@@ -34,6 +23,18 @@ pub(super) async fn subject(ctx: &WriteContext, document: Value) -> Value {
         ctx.server.authorization.evaluate(&attributes).await
     };
     with_status(document, status(evaluation, selector_errors))
+}
+
+fn user_of(spec: &Value) -> User {
+    let texts = |list: &Value| -> Vec<String> { list.texts_at(&[]).map(str::to_owned).collect() };
+    let extra = spec["extra"].as_map().into_iter().flat_map(Map::iter);
+
+    User {
+        name: spec.text_at(&["user"]).to_owned(),
+        uid: spec.text_at(&["uid"]).to_owned(),
+        groups: texts(&spec["groups"]),
+        extra: extra.map(|(key, values)| (key.to_string(), texts(values))).collect(),
+    }
 }
 
 /// Whether the client may do something.
@@ -47,6 +48,7 @@ pub(super) async fn self_subject(ctx: &WriteContext, document: Value) -> Value {
 fn status(evaluation: Evaluation, selector_errors: Vec<String>) -> Value {
     let Evaluation { decision, reason, error, .. } = evaluation;
     let errors: Vec<String> = error.into_iter().chain(selector_errors).collect();
+
     let mut status = Map::new();
     status.insert("allowed", decision == Decision::Allow);
     if decision == Decision::Deny {
@@ -75,6 +77,7 @@ fn attributes<'a>(user: &'a User, spec: &'a Value) -> (Attributes<'a>, Vec<Strin
         selector(resource.get("fieldSelector"), "fieldSelector", raw_fields, field);
     let (label_selector, label_error) =
         selector(resource.get("labelSelector"), "labelSelector", raw_labels, label);
+
     let attributes = Attributes {
         version: if text("version").is_empty() { "*" } else { text("version") },
         namespace: text("namespace"),
@@ -94,10 +97,11 @@ fn attributes<'a>(user: &'a User, spec: &'a Value) -> (Attributes<'a>, Vec<Strin
 fn selector<T>(
     selector: Option<&Value>,
     name: &str,
-    parse: fn(&str) -> Result<Vec<T>, String>,
+    parse: fn(&str) -> Option<Vec<T>>,
     read: fn(&Value) -> Option<T>,
 ) -> (Vec<T>, Option<String>) {
     let Some(selector) = selector else { return (Vec::new(), None) };
+
     let requirements = selector.get("requirements").and_then(Value::as_list).filter(|list| !list.is_empty());
     let (found, is_complete) = match (requirements, selector.text_at(&["rawSelector"])) {
         (Some(requirements), _) => {
@@ -106,8 +110,12 @@ fn selector<T>(
             (found, is_complete)
         }
         (None, "") => (Vec::new(), true),
-        (None, raw) => parse(raw).map_or((Vec::new(), false), |found| (found, true)),
+        (None, raw) => match parse(raw) {
+            Some(found) => (found, true),
+            None => (Vec::new(), false),
+        },
     };
+
     if is_complete {
         return (found, None);
     }
@@ -116,12 +124,14 @@ fn selector<T>(
     (found, Some(format!("spec.resourceAttributes.{name} {partially}ignored due to parse error")))
 }
 
-fn raw_fields(text: &str) -> Result<Vec<FieldRequirement>, String> {
-    FieldSelector::parse(text).map(|selector| selector.requirements().to_vec())
+fn raw_fields(text: &str) -> Option<Vec<FieldRequirement>> {
+    let selector = FieldSelector::parse(text).ok()?;
+    Some(selector.requirements().to_vec())
 }
 
-fn raw_labels(text: &str) -> Result<Vec<LabelRequirement>, String> {
-    LabelSelector::parse(text).map(|selector| selector.requirements().to_vec())
+fn raw_labels(text: &str) -> Option<Vec<LabelRequirement>> {
+    let selector = LabelSelector::parse(text).ok()?;
+    Some(selector.requirements().to_vec())
 }
 
 /// Upstream: util.fieldSelectorAsSelector
@@ -133,6 +143,7 @@ fn field(requirement: &Value) -> Option<FieldRequirement> {
         "NotIn" => true,
         _ => return None,
     };
+
     Some(FieldRequirement {
         field: requirement.text_at(&["key"]).into(),
         negated,
@@ -149,6 +160,7 @@ fn label(requirement: &Value) -> Option<LabelRequirement> {
         "DoesNotExist" => LabelOperator::DoesNotExist,
         _ => return None,
     };
+
     let values: Vec<Str> = requirement.texts_at(&["values"]).map(Str::from).collect();
     LabelRequirement::new(requirement.text_at(&["key"]), operator, values).ok()
 }
@@ -171,11 +183,12 @@ mod tests {
             of("fieldSelector: {rawSelector: 'a=b,c!=d'}, labelSelector: {rawSelector: e}"),
             (2, 1, vec![])
         );
-        let (ignored, partially) = (
-            "spec.resourceAttributes.labelSelector ignored due to parse error".to_owned(),
-            "spec.resourceAttributes.fieldSelector partially ignored due to parse error".to_owned(),
-        );
+
+        let ignored = "spec.resourceAttributes.labelSelector ignored due to parse error".to_owned();
         assert_eq!(of("labelSelector: {rawSelector: 'a in'}"), (0, 0, vec![ignored]));
+
+        let partially =
+            "spec.resourceAttributes.fieldSelector partially ignored due to parse error".to_owned();
         let requirements = "{key: a, operator: In, values: [b]}, {key: a, operator: Like, values: [b]}";
         assert_eq!(
             of(&format!("fieldSelector: {{requirements: [{requirements}]}}")),
@@ -185,7 +198,8 @@ mod tests {
 
     #[test]
     fn paths_are_no_resources() {
-        let (user, spec) = (User::default(), "{nonResourceAttributes: {path: /x, verb: get}}");
+        let user = User::default();
+        let spec = "{nonResourceAttributes: {path: /x, verb: get}}";
         let spec = yaml::parse(spec.as_bytes()).unwrap().value;
         let (attributes, _) = attributes(&user, &spec);
         assert_eq!((attributes.is_resource, attributes.path, attributes.verb), (false, "/x", "get"));

@@ -11,6 +11,7 @@ pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Value {
     let namespace = document.text_at(&["spec", "namespace"]);
     let UserRules { rules, is_incomplete, errors } =
         ctx.server.authorization.rules(&ctx.user, namespace).await;
+
     // Validation does not allow both in one rule.
     let (resources, paths): (Vec<PolicyRule>, Vec<PolicyRule>) =
         rules.into_iter().partition(|rule| rule.non_resource_urls.is_empty());

@@ -74,7 +74,9 @@ async fn hanging_cluster_does_not_hold_up_other_resources_of_the_quota() {
     };
     tokio::select! {
         _ = cluster.create("secrets", "a") => panic!("the transaction was not held"),
-        created = other_resource => drop(created.unwrap().unwrap()),
+        created = other_resource => {
+            created.unwrap().unwrap();
+        }
     }
 }
 

@@ -87,7 +87,7 @@ impl Guard {
                 denied.always = resource_claims::check_status(ctx, object, old).await?;
             }
             (Guard::PodCertificateStatus, _) => {
-                denied.if_valid = pod_certificates::check_status(ctx, object, old).await?
+                denied.if_valid = pod_certificates::check_status(ctx, object, old).await?;
             }
             // The spec is immutable, and the status is restored.
             (Guard::Claim | Guard::ClaimTemplate, Some(_)) => {}
@@ -108,6 +108,7 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
         let converted = to_validated_version(ctx, storage, &object);
         let root = FieldValue::root(&converted, form::validated_schema(storage, ctx.endpoint.version()));
         ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+
         if errors.is_empty() {
             errors.extend(denied.if_valid);
         }

@@ -25,7 +25,8 @@ pub(super) async fn check_status(
     for name in [signer, &format!("{domain}/*")] {
         let attributes =
             Attributes { version: "*", name, ..Attributes::of_resource(&ctx.user, "sign", GROUP, "signers") };
-        if ctx.server.authorization.evaluate(&attributes).await.loaded()?.decision == Decision::Allow {
+        let evaluation = ctx.server.authorization.evaluate(&attributes).await.loaded()?;
+        if evaluation.decision == Decision::Allow {
             return Ok(None);
         }
     }

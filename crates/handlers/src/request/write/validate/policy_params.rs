@@ -74,6 +74,7 @@ pub(super) async fn check_binding(
     }
 
     let params = ParamResource::of_policy(ctx, policies, binding.text_at(&["spec", "policyName"])).await?;
+
     let name = param_ref.text_at(&["name"]);
     let namespace = param_ref.text_at(&["namespace"]);
     let verb = if name.is_empty() { "list" } else { "get" };

@@ -25,10 +25,8 @@ const REJECTED_DRIVERS_MAX: usize = 64;
 pub(super) async fn check_spec(ctx: &WriteContext, spec: &Value) -> Result<Vec<FieldError>, Status> {
     // In v1beta1, the fields of `exactly` are in the request itself.
     let requests = spec.items_at(&["devices", "requests"]);
-    let Some(index) = requests.iter().position(|request| is_admin(request.get("exactly").unwrap_or(request)))
-    else {
-        return Ok(Vec::new());
-    };
+    let first_admin = requests.iter().position(|request| is_admin(request.get("exactly").unwrap_or(request)));
+    let Some(index) = first_admin else { return Ok(Vec::new()) };
 
     let path = format!("spec.devices.requests[{index}].adminAccess");
     Ok(Vec::from_iter(check_admin_access(ctx, path).await?))
@@ -86,6 +84,7 @@ async fn check_admin_access(ctx: &WriteContext, path: String) -> Result<Option<F
         let detail = format!("could not retrieve namespace to verify admin access: {}", not_found.message);
         return Ok(Some(FieldError::new(FieldErrorKind::Internal, path, detail)));
     };
+
     if namespace.text_at(&["metadata", "labels", ADMIN_ACCESS_LABEL]) == "true" {
         return Ok(None);
     }
@@ -135,9 +134,9 @@ fn modified_drivers<'a>(ctx: &WriteContext, claim: &'a Value, old: &'a Value) ->
     let mut drivers = BTreeSet::new();
     for (device, field) in claim.items_at(&["status", "devices"]).iter().zip(fields.items()) {
         // `data` is opaque: a null in it differs from a missing field.
-        let is_unchanged = old_devices
-            .remove(&key(device))
-            .is_some_and(|old| field.is_equal(&field.with_value(old)) && device["data"] == old["data"]);
+        let old = old_devices.remove(&key(device));
+        let is_unchanged =
+            old.is_some_and(|old| field.is_equal(&field.with_value(old)) && device["data"] == old["data"]);
         if !is_unchanged {
             drivers.insert(device.text_at(&["driver"]));
         }
@@ -197,6 +196,7 @@ fn allocated_node(allocation: &Value) -> Option<&str> {
     let [term] = allocation.items_at(&["nodeSelector", "nodeSelectorTerms"]) else { return None };
     let [field] = term.items_at(&["matchFields"]) else { return None };
     let [node] = field.items_at(&["values"]) else { return None };
+
     let selects_name = field.text_at(&["key"]) == "metadata.name" && field.text_at(&["operator"]) == "In";
     if !selects_name || !term.items_at(&["matchExpressions"]).is_empty() {
         return None;
