@@ -11,10 +11,14 @@ use pintle_config::{
     Config, ServerMetrics, SharedLeases, ShutdownSignals, Sources, StartHook, StartHooks, WatchTermination,
 };
 use pintle_encryption::Encryption;
+use pintle_flowcontrol::accounts::Accounts;
+use pintle_flowcontrol::cpu::CpuScheduler;
+use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
 use pintle_meta::{Status, Value};
 use pintle_resources::{
-    Aggregation, ClusterServices, Conversions, Crds, RecentRequests, ResourceEndpoint, ServedResources,
+    Aggregation, ClusterServices, Conversions, Crds, OpenWatches, RecentRequests, ResourceEndpoint,
+    ServedResources, Traces,
 };
 use pintle_storage::{ClusterIndex, StorageClusters};
 use pintle_transport::{Kubelets, UpgradedConnections};
@@ -26,9 +30,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
-/// API server.
+/// State of one API server, which its requests and background loops share.
 pub struct Server {
-    /// Settings.
+    /// Settings from the command line. They never change.
     pub config: Config,
     /// Clock, UUIDs and random numbers.
     pub sources: Sources,
@@ -42,15 +46,15 @@ pub struct Server {
     pub flow_control: FlowControl,
     /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
     pub rbac: Rbac,
-    /// Audit logging.
+    /// Audit policy, and the backends that get the events.
     pub audit: Audit,
-    /// Admission plugins.
+    /// Enabled admission plugins, with policies and webhooks.
     pub admission: Admission,
-    /// Storage clusters.
+    /// Target of all writes. Reads go to `cache`.
     pub storage: StorageClusters,
     /// Watch cache of all storage clusters.
     pub cache: Arc<WatchCache>,
-    /// CustomResourceDefinitions.
+    /// CustomResourceDefinitions, and how far the served resources are synced with them.
     pub crds: Crds,
     /// Encryption at rest. `storage` applies it already.
     pub encryption: Arc<Encryption>,
@@ -58,7 +62,7 @@ pub struct Server {
     pub conversions: Conversions,
     /// Extension API servers.
     pub aggregation: Aggregation,
-    /// Client for kubelets.
+    /// Client for the logs, streams and proxies of nodes.
     pub kubelets: Kubelets,
     /// Client connections that were upgraded to another protocol.
     pub upgraded_connections: UpgradedConnections,
@@ -73,8 +77,8 @@ pub struct Server {
     /// Notified when a ClusterIP or node port may have leaked, so that the next repair runs earlier.
     pub possible_leak: Notify,
     served: RwLock<Arc<ServedResources>>,
-    /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go
-    /// on.
+    /// Announces changes of `served`. Its lock lets one writer at a time make the next state, while readers
+    /// go on.
     served_changes: watch::Sender<()>,
     /// In the order of `storage`.
     storage_health: Vec<RwLock<StorageHealth>>,
@@ -87,23 +91,23 @@ pub struct Server {
     /// The last requests, while somebody looks at them.
     pub recent_requests: RecentRequests,
     /// Shares CPU time between flows.
-    pub cpu: pintle_flowcontrol::cpu::CpuScheduler,
+    pub cpu: CpuScheduler,
     /// Memory that requests and connections may take.
-    pub memory: Arc<pintle_flowcontrol::memory::MemoryBudget>,
-    /// Traces of requests.
-    pub traces: pintle_resources::Traces,
+    pub memory: Arc<MemoryBudget>,
+    /// Requested and sampled traces, for `/debug/trace`.
+    pub traces: Traces,
     /// Clients and selectors of the open watches, for traces.
-    pub open_watches: pintle_resources::OpenWatches,
-    /// Open watches.
+    pub open_watches: OpenWatches,
+    /// Ends the open watches at shutdown, spread over the grace period.
     pub watches: WatchTermination,
     /// What clients have cost in the last minutes.
-    pub accounts: pintle_flowcontrol::accounts::Accounts,
+    pub accounts: Accounts,
     /// Tasks that undo what a running server has published, such as its endpoint. They start when the
     /// shutdown is announced. Requests are served until they have ended.
     pub pre_shutdown_hooks: TaskTracker,
-    /// Metrics.
+    /// What `/metrics` exports.
     pub metrics: ServerMetrics,
-    /// Shutdown signals.
+    /// Phases of the shutdown, for requests and loops that end with one.
     pub stopping: ShutdownSignals,
 }
 
@@ -157,51 +161,52 @@ pub trait LoopbackClient: std::fmt::Debug + Send + Sync {
     ) -> BoxFuture<'a, Result<(), Status>>;
 }
 
-/// Parts from which a [`Server`] is built.
+/// Parts from which a [`Server`] is built. Each becomes the field of the same name.
 pub struct ServerParts {
-    /// Settings.
+    /// See [`Server::config`].
     pub config: Config,
-    /// Accepted credentials.
+    /// See [`Server::authentication`].
     pub authentication: Authentication,
-    /// Authorizers, in order.
+    /// See [`Server::authorization`].
     pub authorization: Arc<Authorization>,
-    /// Admission control.
+    /// See [`Server::admission`].
     pub admission: Admission,
-    /// Addresses of Services.
+    /// Finds the conversion webhooks that run behind Services.
     pub services: Arc<ClusterServices>,
-    /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
+    /// See [`Server::rbac`].
     pub rbac: Rbac,
-    /// Audit logging.
+    /// See [`Server::audit`].
     pub audit: Audit,
-    /// Storage clusters.
+    /// See [`Server::storage`].
     pub storage: StorageClusters,
-    /// Watch cache of all storage clusters.
+    /// See [`Server::cache`].
     pub cache: Arc<WatchCache>,
-    /// Extension API servers.
+    /// See [`Server::aggregation`].
     pub aggregation: Aggregation,
-    /// Client for kubelets.
+    /// See [`Server::kubelets`].
     pub kubelets: Kubelets,
-    /// Client connections that were upgraded to another protocol.
+    /// See [`Server::upgraded_connections`].
     pub upgraded_connections: UpgradedConnections,
-    /// Client of the server itself.
+    /// See [`Server::loopback`].
     pub loopback: &'static dyn LoopbackClient,
-    /// Encryption at rest. `storage` applies it already.
+    /// See [`Server::encryption`].
     pub encryption: Arc<Encryption>,
-    /// Resources served at start.
+    /// Resources served at the start, before any CRD is synced.
     pub served: ServedResources,
-    /// Listening address.
+    /// See [`Server::address`].
     pub address: SocketAddr,
-    /// Metrics.
+    /// See [`Server::metrics`].
     pub metrics: ServerMetrics,
-    /// Shutdown signals.
+    /// See [`Server::stopping`].
     pub stopping: ShutdownSignals,
 }
 
 impl Server {
-    /// Builds a server.
+    /// Builds a server on the current runtime, whose workers it schedules. It starts no background loop.
     pub fn new(parts: ServerParts) -> Server {
         let watches =
             WatchTermination::new(parts.config.shutdown_watch_grace_period, parts.stopping.begun.clone());
+
         Server {
             admission: parts.admission,
             shared_leases: SharedLeases::new(parts.config.expiry),
@@ -210,7 +215,7 @@ impl Server {
             conversions: Conversions::new(&parts.cache, &parts.services),
             config: parts.config,
             sources: Sources,
-            cpu: pintle_flowcontrol::cpu::CpuScheduler::for_current_runtime(),
+            cpu: CpuScheduler::for_current_runtime(),
             authentication: parts.authentication,
             authorization: parts.authorization,
             impersonation_modes: LastModes::default(),
@@ -233,12 +238,12 @@ impl Server {
             start_hooks: StartHooks::default(),
             started: Instant::now(),
             recent_requests: RecentRequests::default(),
-            traces: pintle_resources::Traces::default(),
-            open_watches: pintle_resources::OpenWatches::default(),
+            traces: Traces::default(),
+            open_watches: OpenWatches::default(),
             pre_shutdown_hooks: TaskTracker::new(),
             memory: Arc::default(),
             watches,
-            accounts: pintle_flowcontrol::accounts::Accounts::default(),
+            accounts: Accounts::default(),
             metrics: parts.metrics,
             stopping: parts.stopping,
         }
@@ -257,7 +262,7 @@ impl Server {
         });
     }
 
-    /// Tells of later changes of the served resources.
+    /// Receiver that is woken by each later change of the served resources.
     pub fn served_changes(&self) -> watch::Receiver<()> {
         self.served_changes.subscribe()
     }

@@ -1,13 +1,14 @@
 //! A server without a listener, for the tests of this crate and of the loops above it.
 
-use crate::server::Server;
-use crate::server::ServerParts;
+use crate::request::write::loopback::Loopback;
+use crate::server::{Server, ServerParts};
+use pintle_admission::Admission;
 use pintle_auth::{Authentication, Authorization, Rbac};
 use pintle_config::{
     AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, ServerMetrics,
     ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
 };
-use pintle_resources::ServedResources;
+use pintle_resources::{Aggregation, ClusterServices, ServedResources};
 use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use pintle_transport::Kubelets;
@@ -17,7 +18,8 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Server with default settings and RBAC on `storage`. Its watch cache runs on `tasks` until `halt`; no loop is started.
+/// Server with default settings and RBAC on `storage`. Its watch cache runs on `tasks` until `halt`; no loop
+/// is started.
 pub fn test_server(
     storage: impl Into<StorageClusters>,
     tasks: &TaskTracker,
@@ -25,28 +27,23 @@ pub fn test_server(
 ) -> Arc<Server> {
     let storage = storage.into();
     let config = config();
-    let cache = WatchCache::start(
-        storage.clone(),
-        pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() },
-        tasks,
-        halt,
-    );
+    let cache_config =
+        pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() };
+    let cache = WatchCache::start(storage.clone(), cache_config, tasks, halt);
+
     let authorization = Arc::new(Authorization::default());
-    let services = pintle_resources::ClusterServices::new(&cache, false, &config.egress);
+    let services = ClusterServices::new(&cache, false, &config.egress);
+    let admission =
+        Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services);
+    let aggregation = Aggregation::new(&config.aggregation, &services);
+    let kubelets = Kubelets::load(&Default::default(), &config.egress);
+
     Arc::new(Server::new(ServerParts {
-        admission: pintle_admission::Admission::new(
-            &config.admission,
-            config.feature_gates,
-            &cache,
-            &authorization,
-            &services,
-        )
-        .expect("default settings are valid"),
-        aggregation: pintle_resources::Aggregation::new(&config.aggregation, &services)
-            .expect("default settings are valid"),
+        admission: admission.expect("default settings are valid"),
+        aggregation: aggregation.expect("default settings are valid"),
         services,
-        kubelets: Kubelets::load(&Default::default(), &config.egress).expect("default settings are valid"),
-        loopback: &crate::request::write::loopback::Loopback,
+        kubelets: kubelets.expect("default settings are valid"),
+        loopback: &Loopback,
         upgraded_connections: Default::default(),
         audit: Default::default(),
         authentication: Authentication::default(),
@@ -65,6 +62,7 @@ pub fn test_server(
 
 fn config() -> Config {
     let minute = Duration::from_secs(60);
+
     Config {
         bind_address: ([127, 0, 0, 1], 6443).into(),
         advertise_address: [127, 0, 0, 1].into(),

@@ -14,7 +14,8 @@ use std::sync::Arc;
 /// Number of bytes of a header that are read. A key keeps fewer.
 const HEADER_MAX: usize = 256;
 
-/// Size of a body, in bytes, above which its request is counted while it is sent: its client may never read it.
+/// Size of a body, in bytes, above which its request is counted while it is sent: its client may never read
+/// it.
 const SHORT_BODY_MAX: u64 = 16 << 10;
 
 /// Accounting of one request. Dropping it charges the request.
@@ -71,8 +72,8 @@ impl BodyObserver for ByteCounter {
     }
 }
 
-/// An impersonated user is a part of the user agent. As the user, it would let one client spread its cost over
-/// any number of accounts.
+/// An impersonated user is a part of the user agent. As the user, it would let one client spread its cost
+/// over any number of accounts.
 fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
     let agent = header(headers, "user-agent");
     let impersonated = header(headers, "impersonate-user");

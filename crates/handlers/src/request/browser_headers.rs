@@ -62,5 +62,5 @@ fn allowed_origin<'a>(config: &ServingConfig, headers: &'a HeaderMap) -> Option<
     let origin = headers.get(header::ORIGIN)?;
     let text = origin.to_str().ok().filter(|text| !text.is_empty() && text.len() <= ORIGIN_MAX)?;
     let is_allowed = config.cors_origins.iter().any(|pattern| pattern.is_match(text) == Ok(true));
-    is_allowed.then_some(origin)
+    if is_allowed { Some(origin) } else { None }
 }

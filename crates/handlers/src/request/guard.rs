@@ -26,14 +26,19 @@ pub(super) async fn guard<T>(deadline: Option<Instant>, work: impl Future<Output
         },
         None => work.await,
     };
-    done.map_or_else(|panic| Outcome::Panicked(message(&*panic)), Outcome::Completed)
+
+    match done {
+        Ok(output) => Outcome::Completed(output),
+        Err(panic) => Outcome::Panicked(panic_message(&*panic)),
+    }
 }
 
-/// Message of a panic.
-fn message(panic: &(dyn Any + Send)) -> String {
-    let text =
-        panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or_default().to_owned()
+/// "" if the payload is not text.
+fn panic_message(panic: &(dyn Any + Send)) -> String {
+    if let Some(text) = panic.downcast_ref::<&str>() {
+        return (*text).to_owned();
+    }
+    panic.downcast_ref::<String>().cloned().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -52,8 +52,8 @@ pub(super) async fn authenticate(
     )
     .await;
 
-    // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one request
-    // for each connection.
+    // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one
+    // request for each connection.
     let is_mitigated = server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation);
     if is_mitigated && received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
         received.client.goaway.cancel();

@@ -31,9 +31,12 @@ impl Measurement {
     pub(super) fn begin(server: &Server, received: &Received) -> Measurement {
         let request = Arc::clone(&received.measured);
         let agent = received.head.headers.get(header::USER_AGENT);
-        let is_short = received.deadline.is_some();
-        let in_flight =
-            is_short.then(|| server.metrics.in_flight.begin(received.info.is_read(), request.arrived));
+        let in_flight = if received.deadline.is_some() {
+            Some(server.metrics.in_flight.begin(received.info.is_read(), request.arrived))
+        } else {
+            None
+        };
+
         Measurement {
             request,
             usage: Arc::clone(&received.usage),
@@ -51,7 +54,8 @@ impl Measurement {
         }
     }
 
-    /// Keeps the accounting of the request until the end of the response, so that the body needs only one observer.
+    /// Keeps the accounting of the request until the end of the response, so that the body needs only one
+    /// observer.
     pub(super) fn with_accounting(self, accounting: Accounting) -> Measurement {
         Measurement { accounting: Some(accounting), ..self }
     }
@@ -62,6 +66,7 @@ impl Measurement {
         if let Some(line) = &mut self.log_line {
             line.code = Some(code);
         }
+
         let endpoint = self.request.endpoint.get();
         if endpoint.is_none() && self.log_line.is_none() && self.accounting.is_none() {
             return response;
@@ -99,6 +104,7 @@ impl Drop for OpenResponse {
             let waited = usage.waited(Wait::Webhook) + usage.waited(Wait::Queue);
             endpoint.finished(self.code, *client, request.arrived.elapsed(), waited, self.sent);
         }
+
         if let Some(gauge) = &self.long_running {
             gauge.decrement(1);
         }

@@ -1,5 +1,5 @@
-//! Request pipeline. [`process`] has the order of the stages. All but flow control consume the output of the previous one,
-//! so none of them can be left out.
+//! Request pipeline. [`process`] has the order of the stages. All but flow control consume the output of the
+//! previous one, so none of them can be left out.
 //!
 //! ```text
 //! receive > authenticate > impersonate > flow control > authorize > route
@@ -84,6 +84,7 @@ async fn respond_to(
         }
         Err(Rejected::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
     };
+
     if let Some(response) = early_response(&server, &received) {
         request_log::log_early_response(&received, response.status().as_u16());
         return respond::finish(response, &received.audit_id, &warnings);
@@ -151,7 +152,8 @@ fn early_response(server: &Server, received: &Received) -> Option<Response> {
 
 /// Emits the first audit event. Returns the response if the request must not go on without it.
 async fn audit_failure(open: &mut OpenRequest) -> Option<Response> {
-    if open.record.as_mut()?.request_received().await {
+    let is_stored = open.record.as_mut()?.request_received().await;
+    if is_stored {
         return None;
     }
 
@@ -165,6 +167,7 @@ async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -
     let Unauthenticated { mut received, status } = failed;
     let mut response = respond::status(&received.head, status);
     request_log::log_early_response(&received, response.status().as_u16());
+
     if let Some(record) = server.audit.open(&mut received, None) {
         record.rejected(&mut response).await;
     }
@@ -190,7 +193,8 @@ async fn process(
         stages.run("impersonation", work).await?
     };
 
-    // Before authorization, which may be expensive or call a webhook. The permit lasts until the response begins.
+    // Before authorization, which may be expensive or call a webhook. The permit lasts until the response
+    // begins.
     let Ok(_permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
         return Ok(flow_control::too_many_requests());
     };

@@ -1,5 +1,5 @@
-//! A request between its arrival and its response. Whatever the outcome of its stages, it gets a response here, and
-//! metrics, logs, traces and accounts learn of it.
+//! A request between its arrival and its response. Whatever the outcome of its stages, it gets a response
+//! here, and metrics, logs, traces and accounts learn of it.
 
 use super::accounting::Accounting;
 use super::guard::Outcome;
@@ -24,8 +24,8 @@ pub(super) struct OpenRequest {
     pub(super) deadline: Option<Instant>,
     pub(super) usage: Arc<RequestUsage>,
     pub(super) warnings: Arc<Warnings>,
-    /// `None` until the user is known, and if the request is not audited. If the client disconnects, dropping it
-    /// emits the last event.
+    /// `None` until the user is known, and if the request is not audited. If the client disconnects, dropping
+    /// it emits the last event.
     pub(super) record: Option<Box<AuditRecord>>,
     traced: TracedRequest,
     pub(super) trace: RequestTrace,
@@ -54,7 +54,8 @@ impl OpenRequest {
         self.trace.authenticated(&self.head.headers, user);
     }
 
-    /// Ends a request whose authentication has failed. As in kube-apiserver, the metrics of requests leave it out.
+    /// Ends a request whose authentication has failed. As in kube-apiserver, the metrics of requests leave it
+    /// out.
     pub(super) fn unauthenticated(mut self, server: &Server, response: Response) -> Response {
         self.end_traces(server, &response);
         self.accounting.responded(response)
@@ -92,6 +93,7 @@ impl OpenRequest {
         if server.config.feature_gates.is_enabled(Gate::APIResponseCompression) {
             response = respond::compressed(&self.head.headers, response);
         }
+
         // After compression, which is a part of the work.
         let is_long_running = self.deadline.is_none();
         response = response.map(|body| respond::scheduled(&server.cpu, &self.usage, is_long_running, body));

@@ -1,5 +1,5 @@
-//! One log line for each request, from `--v=3` on. It is written when the response has ended, and has the names of
-//! kube-apiserver's fields.
+//! One log line for each request, from `--v=3` on. It is written when the response has ended, and has the
+//! names of kube-apiserver's fields.
 //!
 //! Upstream: httplog.WithLogging
 
@@ -37,6 +37,7 @@ impl RequestLine {
         if LevelFilter::current() < LevelFilter::DEBUG {
             return None;
         }
+
         Some(Box::new(RequestLine {
             code: None,
             sent: None,
@@ -60,9 +61,11 @@ pub(super) fn log_early_response(received: &Received, code: u16) {
 impl Drop for RequestLine {
     fn drop(&mut self) {
         // A request that fails authentication has its early line already.
-        if self.measured.is_logged.swap(true, Ordering::Relaxed) {
+        let was_logged = self.measured.is_logged.swap(true, Ordering::Relaxed);
+        if was_logged {
             return;
         }
+
         let agent = self.head.headers.get(USER_AGENT).map(|agent| String::from_utf8_lossy(agent.as_bytes()));
         let flow = self.usage.flow.get();
 
@@ -89,12 +92,13 @@ impl Drop for RequestLine {
 ///
 /// Upstream: metrics.NormalizedVerb
 fn verb<'a>(head: &'a Parts, info: &RequestInfo) -> &'a str {
+    if matches!(info.subresource.as_str(), "attach" | "exec" | "log" | "portforward" | "proxy") {
+        return "CONNECT";
+    }
+
     let content_type = head.headers.get(http::header::CONTENT_TYPE);
     let is_apply = content_type.is_some_and(|sent| sent == "application/apply-patch+yaml");
     match info.verb.as_str() {
-        _ if matches!(info.subresource.as_str(), "attach" | "exec" | "log" | "portforward" | "proxy") => {
-            "CONNECT"
-        }
         "list" => "LIST",
         "watch" => "WATCH",
         "patch" if is_apply => "APPLY",
@@ -102,7 +106,8 @@ fn verb<'a>(head: &'a Parts, info: &RequestInfo) -> &'a str {
     }
 }
 
-/// Path and query. The query of a subresource is left out: that of exec has a command line, which may be secret.
+/// Path and query. The query of a subresource is left out: that of exec has a command line, which may be
+/// secret.
 fn uri(head: &Parts, info: &RequestInfo) -> String {
     let mut uri = info.path_for_logs().to_owned();
     if let Some(query) = head.uri.query()

@@ -8,8 +8,8 @@ use pintle_transport::{Response, response};
 /// Paths that are served until the end.
 const EXEMPT: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
 
-/// Response with which a request is rejected; `None` if the server still accepts it. Clients send it again, to another
-/// server if there is a load balancer.
+/// Response with which a request is rejected; `None` if the server still accepts it. Clients send it again,
+/// to another server if there is a load balancer.
 ///
 /// Upstream: filters.WithRetryAfter
 pub(super) fn rejection(server: &Server, received: &Received) -> Option<Response> {
@@ -17,7 +17,9 @@ pub(super) fn rejection(server: &Server, received: &Received) -> Option<Response
     if !is_closed || EXEMPT.iter().any(|exempt| received.info.path.starts_with(exempt)) {
         return None;
     }
+
     received.client.goaway.cancel();
+
     let mut response = response::text(429, "The apiserver is shutting down, please try again later.\n");
     let headers = response.headers_mut();
     headers.insert(header::RETRY_AFTER, HeaderValue::from_static("5"));

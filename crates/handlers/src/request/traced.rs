@@ -1,5 +1,5 @@
-//! Start and end of the trace of a request. A request is traced if its client asks for that and may read traces, or as
-//! a sample while somebody looks at the recent requests. Nothing here changes a response.
+//! Start and end of the trace of a request. A request is traced if its client asks for that and may read
+//! traces, or as a sample while somebody looks at the recent requests. Nothing here changes a response.
 
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
@@ -145,6 +145,7 @@ impl Running {
     fn report_flow(&self) {
         let Some(flow) = self.usage.flow.get() else { return };
         let tracer = self.stages.tracer();
+
         let mut step = if self.server.flow_control.has_levels() {
             let mut step = tracer.report("flow control", format_args!("FlowSchema {}", flow.schema));
             step.note(Sensitivity::None, format_args!("priority level: {}", flow.level));
@@ -178,9 +179,11 @@ impl Running {
 
         let mut step = tracer.report("response", response.status());
         let code = response.status().as_u16();
-        if let Some(status) = response.extensions().get::<Status>().filter(|_| code >= 400) {
-            // Other errors may quote the query, and so may the admission of exec. A 403 for impersonation may quote an
-            // extra, and has a step of its own, like one for authorization.
+        if code >= 400
+            && let Some(status) = response.extensions().get::<Status>()
+        {
+            // Other errors may quote the query, and so may the admission of exec. A 403 for impersonation may
+            // quote an extra, and has a step of its own, like one for authorization.
             let quotes_nothing =
                 !has_object && !self.has_subresource && matches!(code, 404 | 410 | 429 | 504);
             if quotes_nothing {

@@ -67,8 +67,9 @@ fn wait_deadline(server: &Server, received: &Received) -> Instant {
     arrived + wait_limit(time_limit, received.deadline.map(|deadline| deadline - arrived))
 }
 
-/// A request waits for a quarter of its time limit. A write has an earlier deadline, which in kube-apiserver begins
-/// only after the wait. Its wait ends long before that: clients repeat a request after 429, but not after 504.
+/// A request waits for a quarter of its time limit. A write has an earlier deadline, which in kube-apiserver
+/// begins only after the wait. Its wait ends long before that: clients repeat a request after 429, but not
+/// after 504.
 ///
 /// Upstream: filters.getRequestWaitContext
 fn wait_limit(time_limit: Duration, until_deadline: Option<Duration>) -> Duration {
@@ -81,7 +82,8 @@ fn positive_duration(text: &str) -> Option<Duration> {
     u64::try_from(nanos).ok().filter(|nanos| *nanos > 0).map(Duration::from_nanos)
 }
 
-/// Completes a rejection, adds the UIDs of FlowSchema and level, and counts a streamed response until its end.
+/// Completes a rejection, adds the UIDs of FlowSchema and level, and counts a streamed response until its
+/// end.
 pub(super) fn finish(
     server: &Server,
     head: &Parts,
@@ -94,7 +96,8 @@ pub(super) fn finish(
         rejection::complete(server, head, usage.schema(), *rejection, &mut response);
     }
 
-    let (Some(schema), Some(flow)) = (usage.schema(), usage.flow.get()) else { return response };
+    let Some(schema) = usage.schema() else { return response };
+    let Some(flow) = usage.flow.get() else { return response };
     add_uids(schema, &mut response);
 
     let is_streamed = response.body().size_hint().exact().is_none();
@@ -109,7 +112,8 @@ fn add_uids(schema: &Schema, response: &mut Response) {
     for (name, uid) in [(SCHEMA_UID, &schema.uid), (LEVEL_UID, &schema.level_uid)] {
         let uid = HeaderValue::from_maybe_shared(uid.clone()).unwrap_or(HeaderValue::from_static(""));
         // That of an extension API server comes second.
-        if let Some(of_extension) = headers.insert(&name, uid) {
+        let of_extension = headers.insert(&name, uid);
+        if let Some(of_extension) = of_extension {
             headers.append(name, of_extension);
         }
     }

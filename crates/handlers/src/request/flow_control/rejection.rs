@@ -29,11 +29,9 @@ pub(super) fn complete(
     let seconds = schema.map_or(1, |schema| schema.reject(rejection));
     response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
 
-    // A handler that is refused memory responds with a Status, and is counted like any other.
-    let is_plain = response
-        .headers()
-        .get(header::CONTENT_TYPE)
-        .is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
+    // A handler that gets no memory responds with a Status, and is counted like any other.
+    let content_type = response.headers().get(header::CONTENT_TYPE);
+    let is_plain = content_type.is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
     if is_plain {
         let metrics = endpoint_metrics(server, head);
         metrics.total(429, None).increment(1);
@@ -44,17 +42,20 @@ pub(super) fn complete(
 /// Metrics of the endpoint that would have served a request. Unknown resources count like the paths that are
 /// none, so that clients can't create series.
 fn endpoint_metrics(server: &Server, head: &Parts) -> Arc<EndpointMetrics> {
-    let metrics = &server.metrics.requests;
-    let of_resource = request_info(head).and_then(|info| {
-        let served = server.served();
-        let (resource, version) = served.resource(&info.group, &info.version, &info.resource)?;
-        let mut endpoint = ResourceEndpoint::new(Arc::clone(resource), version);
-        if !info.subresource.is_empty() {
-            endpoint = endpoint.with_subresource(&info.subresource)?;
-        }
-        Some(endpoint.metrics(metrics, labels(head, &info)))
-    });
-    of_resource.unwrap_or_else(|| metrics.path("", VerbLabel::of_method(&head.method)))
+    resource_metrics(server, head)
+        .unwrap_or_else(|| server.metrics.requests.path("", VerbLabel::of_method(&head.method)))
+}
+
+fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics>> {
+    let info = request_info(head)?;
+    let served = server.served();
+    let (resource, version) = served.resource(&info.group, &info.version, &info.resource)?;
+
+    let mut endpoint = ResourceEndpoint::new(Arc::clone(resource), version);
+    if !info.subresource.is_empty() {
+        endpoint = endpoint.with_subresource(&info.subresource)?;
+    }
+    Some(endpoint.metrics(&server.metrics.requests, labels(head, &info)))
 }
 
 /// Upstream: metrics.RecordDroppedRequest
