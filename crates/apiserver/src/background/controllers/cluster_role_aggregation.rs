@@ -25,6 +25,7 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: NAME };
     let lister = Lister::built_in(&server, GROUP, "clusterroles");
     let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
+
     // Any change can affect every aggregated role, so there is only one key.
     let queue = Queue::new("ClusterRoleAggregator");
     tokio::join!(
@@ -47,7 +48,8 @@ async fn sync(client: ControllerClient<'_>, endpoint: &ResourceEndpoint, roles: 
 
         // kube-controller-manager omits an empty list, so rules that others have written then stay.
         let is_omitted = rules.is_empty() && !ControllerClient::has_updated(role);
-        let field = (!is_omitted).then(|| ("rules", rules.iter().map(PolicyRule::to_value).collect()));
+        let field =
+            if is_omitted { None } else { Some(("rules", rules.iter().map(PolicyRule::to_value).collect())) };
         if let Err(status) = client.apply(endpoint, NAME, role, field).await {
             outcome = Err(status);
         }
@@ -60,11 +62,17 @@ fn rules(role: &Value, all: &[Arc<Value>]) -> Vec<PolicyRule> {
     let selectors = role.at(&["aggregationRule", "clusterRoleSelectors"]).and_then(Value::as_list);
     let mut seen_roles = HashSet::from([role.name()]);
     let mut rules: Vec<PolicyRule> = Vec::new();
+
     for selector in selectors.into_iter().flatten() {
         // Validation rejects invalid selectors.
         let Ok(selector) = LabelSelector::from_document(selector) else { continue };
         for other in all {
-            if selector.matches_object(&**other) && seen_roles.insert(other.name()) {
+            if !selector.matches_object(&**other) {
+                continue;
+            }
+
+            let is_new = seen_roles.insert(other.name());
+            if is_new {
                 rules.extend(PolicyRule::of_role(other));
             }
         }
@@ -89,11 +97,13 @@ mod tests {
             );
             read(&format!("{{metadata: {{name: {name}, labels: {{to: {label}}}}}, rules: {rules}}}"))
         };
+
         let view = read(
             "{metadata: {name: view, labels: {to: view}}, rules: [{verbs: [put], nonResourceURLs: [/old]}], aggregationRule: {clusterRoleSelectors: [{matchLabels: {to: view}}]}}",
         );
         let all =
             [role("a", "view", "/a"), role("b", "edit", "/b"), role("c", "view", "/c"), Arc::clone(&view)];
+
         let paths: Vec<_> =
             rules(&view, &all).iter().map(|rule| rule.non_resource_urls[0].to_string()).collect();
         assert_eq!(paths, ["/x", "/a", "/c"]);

@@ -12,18 +12,20 @@ use pintle_x509::{Certificate, pem};
 use std::sync::Arc;
 use std::time::Duration;
 
+/// In seconds.
 const HOUR: i64 = 60 * 60;
-/// Interval between two looks at the CertificateSigningRequests.
+/// Interval between two scans of the CertificateSigningRequests.
 const CLEANER_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
-/// Objects that expire.
+/// A controller that deletes the expired objects of one resource.
 struct Rule {
     /// Name of the controller.
     name: &'static str,
     group: &'static str,
     plural: &'static str,
-    /// The only namespace in which they do.
+    /// The only namespace in which objects expire; `None` for all.
     namespace: Option<&'static str>,
+    /// `propagationPolicy` of the deletions.
     propagation: Option<&'static str>,
     /// When an object expires, in seconds since 1970.
     expiry: fn(&Value) -> Option<i64>,
@@ -36,7 +38,7 @@ const RULES: [Rule; 2] = [
         plural: "jobs",
         namespace: None,
         propagation: Some("Foreground"),
-        expiry: job,
+        expiry: job_expiry,
     },
     Rule {
         name: "token-cleaner",
@@ -44,7 +46,7 @@ const RULES: [Rule; 2] = [
         plural: "secrets",
         namespace: Some("kube-system"),
         propagation: None,
-        expiry: bootstrap_token,
+        expiry: bootstrap_token_expiry,
     },
 ];
 
@@ -53,7 +55,7 @@ pub(super) async fn run(server: Arc<Server>) {
     tokio::join!(rules, clean_signing_requests(&server));
 }
 
-/// Looks at all requests once an hour, so a client can still read one that has just expired.
+/// Scans all requests once an hour, so a client can still read one that has just expired.
 ///
 /// Upstream: cleaner.CSRCleanerController
 async fn clean_signing_requests(server: &Arc<Server>) {
@@ -61,104 +63,124 @@ async fn clean_signing_requests(server: &Arc<Server>) {
     let Some(requests) = &Lister::find(server, "certificates.k8s.io", "certificatesigningrequests") else {
         return;
     };
-    let clean = |()| async move {
-        let listed = requests.list(None, Freshness::Any).await?;
-        let entries: Vec<Arc<Entry>> = listed.iter().cloned().collect();
-
-        let mut outcome = Ok(Some(CLEANER_INTERVAL));
-        for entry in entries {
-            let request = match requests.decode(&entry) {
-                Ok(request) => request,
-                Err(status) => {
-                    outcome = Err(status);
-                    continue;
-                }
-            };
-            let is_expired = signing_request(&request).is_some_and(|end| end < server.sources.unix_seconds());
-            if is_expired && let Err(status) = client.delete(&requests.endpoint, &request, None).await {
-                outcome = Err(status);
-            }
-            tokio::task::coop::consume_budget().await;
-        }
-        outcome
-    };
 
     let queue = Queue::new(client.name);
     queue.add(());
-    queue.run(clean).await;
+    queue.run(|()| delete_expired_requests(client, requests)).await;
+}
+
+/// A request that can't be decoded or deleted does not hold up the others.
+async fn delete_expired_requests(client: ControllerClient<'_>, requests: &Lister) -> Synced {
+    let listed = requests.list(None, Freshness::Any).await?;
+    let entries: Vec<Arc<Entry>> = listed.iter().cloned().collect();
+
+    let mut outcome = Ok(Some(CLEANER_INTERVAL));
+    for entry in entries {
+        let request = match requests.decode(&entry) {
+            Ok(request) => request,
+            Err(status) => {
+                outcome = Err(status);
+                continue;
+            }
+        };
+
+        let is_expired =
+            signing_request_expiry(&request).is_some_and(|end| end < client.server.sources.unix_seconds());
+        if is_expired && let Err(status) = client.delete(&requests.endpoint, &request, None).await {
+            outcome = Err(status);
+        }
+
+        tokio::task::coop::consume_budget().await;
+    }
+    outcome
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
     let client = ControllerClient { server, name: rule.name };
     let Some(lister) = Lister::find(server, rule.group, rule.plural) else { return };
+
     let is_wanted = |entry: &Entry| rule.namespace.is_none_or(|only| only == entry.namespace());
     lister.sync_each(rule.name, is_wanted, |key| sync(client, rule, &lister, key)).await;
 }
 
 async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
-    let object = lister
-        .get(&key.namespace, &key.name, Freshness::Any)
-        .await?
-        .filter(|object| object.deletion_timestamp().is_none());
-    let Some((expiry, object)) = object.as_ref().and_then(rule.expiry).zip(object) else { return Ok(None) };
-    match u64::try_from(expiry - client.server.sources.unix_seconds()) {
-        Ok(left @ 1..) => Ok(Some(Duration::from_secs(left))),
-        // The resourceVersion is a precondition, so an object whose time was extended stays.
-        Ok(0) | Err(_) => client.delete(&lister.endpoint, &object, rule.propagation).await.map(|()| None),
+    let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await? else { return Ok(None) };
+    if object.deletion_timestamp().is_some() {
+        return Ok(None);
     }
+    let Some(expiry) = (rule.expiry)(&object) else { return Ok(None) };
+
+    let seconds_left = expiry - client.server.sources.unix_seconds();
+    if seconds_left > 0 {
+        return Ok(Some(Duration::from_secs(seconds_left.unsigned_abs())));
+    }
+
+    // The resourceVersion is a precondition, so an object whose time was extended stays.
+    client.delete(&lister.endpoint, &object, rule.propagation).await?;
+    Ok(None)
 }
 
-fn seconds(time: &str) -> Option<i64> {
+fn unix_seconds(time: &str) -> Option<i64> {
     Time::parse(time).ok().map(Time::unix)
 }
 
 /// Upstream: ttlafterfinished.timeLeft
-fn job(job: &Value) -> Option<i64> {
+fn job_expiry(job: &Value) -> Option<i64> {
     let is_final = |condition: &&Value| {
         matches!(condition.text_at(&["type"]), "Complete" | "Failed")
             && condition.text_at(&["status"]) == "True"
     };
     let finished = job.items_at(&["status", "conditions"]).iter().find(is_final)?;
-    Some(
-        seconds(finished.text_at(&["lastTransitionTime"]))?
-            + job["spec"]["ttlSecondsAfterFinished"].as_int()?,
-    )
+
+    let finished_at = unix_seconds(finished.text_at(&["lastTransitionTime"]))?;
+    let ttl = job["spec"]["ttlSecondsAfterFinished"].as_int()?;
+    Some(finished_at + ttl)
 }
 
 /// An hour after it was issued, denied or has failed; else a day after its creation or approval. At the
 /// latest when its certificate expires.
 ///
 /// Upstream: cleaner.CSRCleanerController.handle
-fn signing_request(request: &Value) -> Option<i64> {
-    let is_issued = !request.text_at(&["status", "certificate"]).is_empty();
-    let after = |condition: &Value| {
-        let kept = match condition.text_at(&["type"]) {
-            "Approved" if !is_issued => 24 * HOUR,
-            "Approved" | "Denied" | "Failed" => HOUR,
-            _ => return None,
-        };
-        let end = seconds(condition.text_at(&["lastUpdateTime"])).map(|updated| updated + kept);
-        let is_approval = condition.text_at(&["type"]) == "Approved";
-        let not_after = if is_approval { certificate_expiry(request) } else { None };
-        end.into_iter().chain(not_after).min()
-    };
+fn signing_request_expiry(request: &Value) -> Option<i64> {
     match request.items_at(&["status", "conditions"]) {
-        [] => Some(seconds(request.meta_text("creationTimestamp"))? + 24 * HOUR),
-        conditions => conditions.iter().filter_map(after).min(),
+        [] => {
+            let created_at = unix_seconds(request.meta_text("creationTimestamp"))?;
+            Some(created_at + 24 * HOUR)
+        }
+        conditions => conditions.iter().filter_map(|condition| expiry_by_condition(request, condition)).min(),
     }
+}
+
+fn expiry_by_condition(request: &Value, condition: &Value) -> Option<i64> {
+    let is_issued = !request.text_at(&["status", "certificate"]).is_empty();
+    let condition_type = condition.text_at(&["type"]);
+    let retention = match condition_type {
+        "Approved" if !is_issued => 24 * HOUR,
+        "Approved" | "Denied" | "Failed" => HOUR,
+        _ => return None,
+    };
+
+    let retention_end =
+        unix_seconds(condition.text_at(&["lastUpdateTime"])).map(|updated| updated + retention);
+    let not_after = if condition_type == "Approved" { certificate_expiry(request) } else { None };
+    retention_end.into_iter().chain(not_after).min()
 }
 
 fn certificate_expiry(request: &Value) -> Option<i64> {
     let text = base64::decode(request.text_at(&["status", "certificate"]).as_bytes()).ok()?;
     let (block, _) = pem::decode(&text)?;
-    Some(Certificate::parse_all(&block.bytes).ok()?.first()?.not_after)
+    let certificates = Certificate::parse_all(&block.bytes).ok()?;
+    Some(certificates.first()?.not_after)
 }
 
 /// A token with an invalid expiration has expired. Upstream: bootstrap.TokenCleaner
-fn bootstrap_token(secret: &Value) -> Option<i64> {
+fn bootstrap_token_expiry(secret: &Value) -> Option<i64> {
     let expiration = base64::decode(secret.text_at(&["data", "expiration"]).as_bytes()).ok()?;
-    let expires = secret.text_at(&["type"]) == "bootstrap.kubernetes.io/token" && !expiration.is_empty();
-    expires.then(|| seconds(&String::from_utf8_lossy(&expiration)).unwrap_or_default())
+    if secret.text_at(&["type"]) != "bootstrap.kubernetes.io/token" || expiration.is_empty() {
+        return None;
+    }
+
+    Some(unix_seconds(&String::from_utf8_lossy(&expiration)).unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -175,7 +197,7 @@ mod tests {
         let conditions = "[{type: Approved, lastUpdateTime: '2020-01-01T00:00:00Z'}]";
         let text = format!("{{status: {{certificate: '{certificate}', conditions: {conditions}}}}}");
         let request = pintle_schema::yaml::parse(text.as_bytes()).unwrap().value;
-        assert_eq!(signing_request(&request), seconds("2000-01-01T00:00:00Z"));
+        assert_eq!(signing_request_expiry(&request), unix_seconds("2000-01-01T00:00:00Z"));
     }
 
     #[test]
@@ -190,11 +212,8 @@ mod tests {
         ] {
             let text =
                 format!("{{metadata: {{creationTimestamp: '1970-01-01T00:00:01Z'}}, status: {{{status}}}}}");
-            assert_eq!(
-                signing_request(&pintle_schema::yaml::parse(text.as_bytes()).unwrap().value),
-                Some(expected),
-                "{status}"
-            );
+            let request = pintle_schema::yaml::parse(text.as_bytes()).unwrap().value;
+            assert_eq!(signing_request_expiry(&request), Some(expected), "{status}");
         }
     }
 }

@@ -30,6 +30,12 @@ pub(super) fn watched(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<Exten
     all
 }
 
+/// The informer of one resource.
+struct RunningInformer {
+    resource: ExtensionClient,
+    abort: AbortHandle,
+}
+
 /// Runs an informer for each [`watched`] resource. `handle` gets `None` when one is stopped. Never returns.
 pub(super) async fn watch_all(
     client: ControllerClient<'_>,
@@ -38,23 +44,29 @@ pub(super) async fn watch_all(
 ) {
     let handle = &handle;
     let mut informers = FuturesUnordered::new();
-    let mut running: Vec<(ExtensionClient, AbortHandle)> = Vec::new();
+    let mut running: Vec<RunningInformer> = Vec::new();
+
     loop {
         let wanted = watched(client, verbs);
-        for (gone, informer) in
-            running.extract_if(.., |(known, _)| !wanted.iter().any(|it| it.is_same(known)))
-        {
-            informer.abort();
-            handle(&gone, None);
+
+        let is_removed = |informer: &mut RunningInformer| {
+            !wanted.iter().any(|resource| resource.is_same(&informer.resource))
+        };
+        for removed in running.extract_if(.., is_removed) {
+            removed.abort.abort();
+            handle(&removed.resource, None);
         }
+
         for resource in wanted {
-            if !running.iter().any(|(known, _)| known.is_same(&resource)) {
-                let own = resource.clone();
-                let (informer, abort) =
-                    abortable(async move { own.run_informer(|event| handle(&own, Some(event))).await });
-                informers.push(informer);
-                running.push((resource, abort));
+            if running.iter().any(|informer| informer.resource.is_same(&resource)) {
+                continue;
             }
+
+            let owned = resource.clone();
+            let (informer, abort) =
+                abortable(async move { owned.run_informer(|event| handle(&owned, Some(event))).await });
+            informers.push(informer);
+            running.push(RunningInformer { resource, abort });
         }
 
         tokio::select! {
@@ -91,6 +103,7 @@ pub(super) async fn count(
         if !extension.resource.is_namespaced() || !hard.contains_key(&name) {
             continue;
         }
+
         match extension.list(namespace).await {
             Ok(list) => {
                 used.insert(name, quota::count(list.items.len() as i64));

@@ -33,6 +33,14 @@ pub(super) struct Key {
     pub(super) name: Str,
 }
 
+/// Result of [`Lister::lookup`].
+pub(super) struct Lookup {
+    /// `None` if the object does not exist.
+    pub(super) entry: Option<Arc<Entry>>,
+    /// Revision at which that was true.
+    pub(super) revision: ClusterRevision,
+}
+
 impl Lister {
     /// `None` if the resource is not stored.
     pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Lister> {
@@ -42,9 +50,9 @@ impl Lister {
             return Some(Lister::built_in(server, &storage.kind.group, &resource.names.plural));
         }
 
-        let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
+        let version_index = resource.versions.iter().position(|version| version.kind == storage.kind)?;
         Some(Lister {
-            endpoint: ResourceEndpoint::new(Arc::clone(resource), at),
+            endpoint: ResourceEndpoint::new(Arc::clone(resource), version_index),
             prefix: storage.prefix.clone(),
             view: server.cache.resource(&storage.prefix),
         })
@@ -70,6 +78,7 @@ impl Lister {
         let served = server.served();
         let resources =
             served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
+
         let by_prefix: BTreeMap<Str, Lister> = resources
             .filter_map(|(resource, _)| Lister::of(server, resource))
             .map(|lister| (lister.prefix.clone(), lister))
@@ -103,17 +112,16 @@ impl Lister {
         }
     }
 
-    /// The entry of an object, and the revision at which it was looked for. `namespace` is ignored if the resource is
-    /// cluster-scoped.
-    pub(super) async fn entry(
+    /// Reads the entry of an object without decoding it. `namespace` is ignored if the resource is cluster-scoped.
+    pub(super) async fn lookup(
         &self,
         namespace: &str,
         name: &str,
         freshness: Freshness,
-    ) -> Result<(Option<Arc<Entry>>, ClusterRevision), Status> {
+    ) -> Result<Lookup, Status> {
         let key = self.view.key(self.endpoint.is_namespaced().then_some(namespace), name);
         let found = self.view.get(&key, freshness).await.map_err(cache_status)?;
-        Ok((found.entry, ClusterRevision::new(self.view.cluster(), found.revision)))
+        Ok(Lookup { entry: found.entry, revision: ClusterRevision::new(self.view.cluster(), found.revision) })
     }
 
     pub(super) async fn get(
@@ -122,7 +130,8 @@ impl Lister {
         name: &str,
         freshness: Freshness,
     ) -> Result<Option<Value>, Status> {
-        self.entry(namespace, name, freshness).await?.0.map(|entry| self.decode(&entry)).transpose()
+        let lookup = self.lookup(namespace, name, freshness).await?;
+        lookup.entry.map(|entry| self.decode(&entry)).transpose()
     }
 
     pub(super) async fn list(
@@ -130,7 +139,8 @@ impl Lister {
         namespace: Option<&str>,
         freshness: Freshness,
     ) -> Result<Snapshot, Status> {
-        self.view.list(ListRequest::new(self.view.range(namespace), freshness)).await.map_err(cache_status)
+        let request = ListRequest::new(self.view.range(namespace), freshness);
+        self.view.list(request).await.map_err(cache_status)
     }
 
     /// The object of an entry. Of one that is stored in an earlier version, only the metadata is reliable.
@@ -182,13 +192,15 @@ impl Lister {
     ) {
         let namespaces = &Lister::built_in(server, "", "namespaces");
         let queue = Queue::new(queue_name);
+
         let sync = &sync;
         let sync_active = |namespace: Str| async move {
-            match namespaces.entry("", &namespace, Freshness::Any).await? {
-                (Some(entry), _) if !entry.is_terminating() => sync(namespace).await,
+            match namespaces.lookup("", &namespace, Freshness::Any).await?.entry {
+                Some(entry) if !entry.is_terminating() => sync(namespace).await,
                 _ => Ok(None),
             }
         };
+
         tokio::join!(
             namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
             self.watch_events(|event| {
@@ -210,7 +222,6 @@ pub(super) async fn wait_for_resources(server: &Server, revision: ClusterRevisio
     server.aggregation.synced_revision().wait_for(&api_services.view, revision).await
 }
 
-/// Removes a finalizer from an object.
 pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {
     let kept: Vec<Str> = object.finalizers().filter(|other| *other != finalizer).map(Str::from).collect();
     object.set_finalizers(kept.iter().map(Str::as_str));
@@ -219,24 +230,32 @@ pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {
 /// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
 /// watch begins with all objects.
 pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Delivery)) {
-    let (mut changes, mut watches, mut watched) =
-        (server.served_changes(), FuturesUnordered::new(), BTreeSet::new());
+    let handle = &handle;
+    let mut changes = server.served_changes();
+    let mut watches = FuturesUnordered::new();
+    let mut watched = BTreeSet::new();
+
     loop {
         for lister in Lister::all(server) {
-            if lister.view.is_cached() && watched.insert(lister.prefix.clone()) {
-                let handle = &handle;
-                watches.push(async move {
-                    let resource = &lister.endpoint.resource;
-                    let is_served =
-                        || server.served().preferred(&resource.group, &resource.names.plural).is_some();
-                    Informer::run_once(&lister.view, is_served, |delivery| handle(&lister, delivery)).await;
-                    lister.prefix
-                });
+            if !lister.view.is_cached() || watched.contains(&lister.prefix) {
+                continue;
             }
+
+            watched.insert(lister.prefix.clone());
+            watches.push(async move {
+                let resource = &lister.endpoint.resource;
+                let is_served =
+                    || server.served().preferred(&resource.group, &resource.names.plural).is_some();
+                Informer::run_once(&lister.view, is_served, |delivery| handle(&lister, delivery)).await;
+                lister.prefix
+            });
         }
+
         tokio::select! {
             _ = changes.changed() => {}
-            Some(ended) = watches.next() => drop(watched.remove(&ended)),
+            Some(ended) = watches.next() => {
+                watched.remove(&ended);
+            }
         }
     }
 }

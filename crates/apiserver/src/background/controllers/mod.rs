@@ -1,7 +1,7 @@
 //! Controllers for a cluster without a controller manager. One API server runs them, and only while no
 //! kube-controller-manager renews its Lease.
 //!
-//! Each has the same parts: watches add keys to a [`queue`], and a function brings the objects of a key into order.
+//! Each has the same parts: watches add keys to a [`queue`], and a sync function reconciles the objects of a key.
 
 pub(super) mod cluster_role_aggregation;
 mod expiry;
@@ -32,41 +32,49 @@ const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
 /// Runs until the shutdown is announced.
 pub(super) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
-    leader::lead(&server, LEASE, || give_way(&server), std::future::pending()).await;
+    leader::lead(&server, LEASE, || run_without_controller_manager(&server), std::future::pending()).await;
 }
 
 /// Runs the controllers whenever there is no controller manager.
-async fn give_way(server: &Arc<Server>) {
-    let (leases, mut observed) =
-        (CachedResource::new(&server.cache, "coordination.k8s.io", "leases"), Observation::default());
-    let (mut running, mut was_there) = (JoinSet::new(), None);
+async fn run_without_controller_manager(server: &Arc<Server>) {
+    let leases = CachedResource::new(&server.cache, "coordination.k8s.io", "leases");
+    let mut observed = Observation::default();
+    let mut running = JoinSet::new();
+    let mut was_held = None;
+
     loop {
         match leases.get(leader::NAMESPACE, CONTROLLER_MANAGER_LEASE, Freshness::Any).await {
             Ok(lease) => {
-                let is_there = lease.is_some_and(|lease| observed.is_held(&lease));
-                if was_there.replace(is_there) != Some(is_there) {
-                    running = if is_there { JoinSet::new() } else { all(server).into_iter().collect() };
-                    match is_there {
-                        true => tracing::info!(
+                let is_held = lease.is_some_and(|lease| observed.is_held(&lease));
+                if was_held != Some(is_held) {
+                    was_held = Some(is_held);
+                    // Dropping the previous set aborts its tasks.
+                    if is_held {
+                        running = JoinSet::new();
+                        tracing::info!(
                             "kube-controller-manager holds its Lease; the built-in controllers are stopped"
-                        ),
-                        false => tracing::info!("the built-in controllers are running"),
+                        );
+                    } else {
+                        running = controllers(server).into_iter().collect();
+                        tracing::info!("the built-in controllers are running");
                     }
                 }
             }
             Err(status) => tracing::debug!(%status, "Lease of kube-controller-manager not read"),
         }
+
         if let Some(Err(error)) = running.try_join_next() {
             tracing::error!(%error, "a controller has failed; starting all again");
-            was_there = None;
+            was_held = None;
         }
+
         tokio::time::sleep(leader::POLL_INTERVAL).await;
     }
 }
 
-fn all(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
+fn controllers(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
     let shared = || Arc::clone(server);
-    let mut all = vec![
+    let mut controllers = vec![
         garbage_collector::run(shared()).boxed(),
         namespace_deletion::run(shared()).boxed(),
         quota_status::run(shared()).boxed(),
@@ -76,12 +84,15 @@ fn all(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
         protection::run(shared()).boxed(),
         type_checking::run(shared()).boxed(),
     ];
+
     // With their own flags, these two run on every server.
-    all.extend((!server.config.default_service_accounts).then(|| service_accounts::run(shared()).boxed()));
-    all.extend(
-        (!server.config.aggregated_cluster_roles).then(|| cluster_role_aggregation::run(shared()).boxed()),
-    );
-    all
+    if !server.config.default_service_accounts {
+        controllers.push(service_accounts::run(shared()).boxed());
+    }
+    if !server.config.aggregated_cluster_roles {
+        controllers.push(cluster_role_aggregation::run(shared()).boxed());
+    }
+    controllers
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use super::lister::{Key, Lister, remove_finalizer};
 use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// Interval at which the users of a deleted object are looked for again.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Protected objects.
+/// A controller that protects the objects of one resource.
 struct Rule {
     /// Name of the controller.
     name: &'static str,
@@ -67,59 +67,70 @@ async fn run_rule(server: &Arc<Server>, rule: &Rule) {
 
 async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
     let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await? else { return Ok(None) };
-    let is_protected = object.finalizers().any(|own| own == rule.finalizer);
+    let is_protected = object.finalizers().any(|finalizer| finalizer == rule.finalizer);
     let is_deleted = object.deletion_timestamp().is_some();
+
     if !is_protected && !is_deleted {
         let mut protected = object.clone();
         protected.set_finalizers(object.finalizers().chain([rule.finalizer]));
-        return client.update_if(&lister.endpoint, protected, Vec::new()).await.map(|_| None);
+        client.update_if(&lister.endpoint, protected, Vec::new()).await?;
+    } else if is_protected && is_deleted {
+        let namespace = lister.endpoint.is_namespaced().then_some(key.namespace.as_str());
+        if is_in_use(client.server, rule, namespace, &object).await? {
+            return Ok(Some(INTERVAL));
+        }
+        client.change(&lister.endpoint, &object, |object| remove_finalizer(object, rule.finalizer)).await?;
     }
-    if !is_protected || !is_deleted {
-        return Ok(None);
-    }
+    Ok(None)
+}
 
+/// Looks for users of `object` in `namespace`, or in all if that is `None`.
+async fn is_in_use(
+    server: &Server,
+    rule: &Rule,
+    namespace: Option<&str>,
+    object: &Value,
+) -> Result<bool, Status> {
     for plural in rule.users {
-        let users = Lister::built_in(client.server, "", plural);
-        for entry in users
-            .list(lister.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
-            .await?
-            .iter()
-        {
-            if (rule.uses)(&users.decode(entry)?, &object) {
-                return Ok(Some(INTERVAL));
+        let users = Lister::built_in(server, "", plural);
+        let entries = users.list(namespace, Freshness::Latest).await?;
+
+        for entry in entries.iter() {
+            if (rule.uses)(&users.decode(entry)?, object) {
+                return Ok(true);
             }
             tokio::task::coop::consume_budget().await;
         }
     }
-    client.change(&lister.endpoint, &object, |object| remove_finalizer(object, rule.finalizer)).await?;
-    Ok(None)
+    Ok(false)
 }
 
 /// A pod without a node does not count: no kubelet starts it with a deleted claim.
 fn uses_claim(pod: &Value, claim: &Value) -> bool {
+    if pod.text_at(&["spec", "nodeName"]).is_empty() {
+        return false;
+    }
+
     let is_shut_down = pod.deletion_grace_period_seconds() == Some(0);
-    let is_pod = |owner: &Value| owner.text_at(&["uid"]) == pod.uid();
-    let is_owner = claim
-        .owner_references()
-        .iter()
-        .any(|owner| is_pod(owner) && owner["controller"] == Value::Bool(true));
-    let names_claim = |volume: &Value| match volume.get("ephemeral") {
-        Some(_) => {
-            is_owner
-                && !is_shut_down
-                && format!("{}-{}", pod.name(), volume.text_at(&["name"])) == claim.name()
+    let is_controlling_pod =
+        |owner: &Value| owner.text_at(&["uid"]) == pod.uid() && owner["controller"] == Value::Bool(true);
+    let is_owner = claim.owner_references().iter().any(is_controlling_pod);
+
+    let names_claim = |volume: &Value| {
+        if volume.get("ephemeral").is_none() {
+            return volume.text_at(&["persistentVolumeClaim", "claimName"]) == claim.name();
         }
-        None => volume.text_at(&["persistentVolumeClaim", "claimName"]) == claim.name(),
+        is_owner && !is_shut_down && format!("{}-{}", pod.name(), volume.text_at(&["name"])) == claim.name()
     };
-    !pod.text_at(&["spec", "nodeName"]).is_empty()
-        && pod.items_at(&["spec", "volumes"]).iter().any(names_claim)
+    pod.items_at(&["spec", "volumes"]).iter().any(names_claim)
 }
 
 /// The phase alone does not decide: without a controller manager, a volume stays Bound after its claim is gone.
 fn uses_volume(claim: &Value, volume: &Value) -> bool {
-    let named = |key: &str| volume.text_at(&["spec", "claimRef", key]);
+    let claim_ref = |key: &str| volume.text_at(&["spec", "claimRef", key]);
     volume.text_at(&["status", "phase"]) == "Bound"
-        && (named("namespace"), named("name")) == (claim.namespace(), claim.name())
+        && claim_ref("namespace") == claim.namespace()
+        && claim_ref("name") == claim.name()
 }
 
 fn uses_class(user: &Value, class: &Value) -> bool {

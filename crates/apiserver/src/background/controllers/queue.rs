@@ -33,10 +33,28 @@ pub(super) struct Queue<K> {
 }
 
 struct State<K> {
-    /// When each waiting key is due. Only those that are due at once count in the depth of the queue.
-    waiting: BTreeMap<K, (Instant, Option<WaitingItem>)>,
+    waiting: BTreeMap<K, Waiting>,
+    /// The keys of `waiting`, by the time at which they are due.
     in_order: BTreeSet<(Instant, K)>,
     working: BTreeSet<K>,
+}
+
+struct Waiting {
+    due: Instant,
+    /// Only a key that is due at once counts in the depth of the queue.
+    item: Option<WaitingItem>,
+}
+
+/// Result of [`Queue::take`].
+enum Next<K> {
+    Due(K, WaitingItem),
+    NothingBefore(Instant),
+}
+
+/// State of a key whose last sync has failed.
+struct Retries {
+    backoff: Backoff,
+    outage: Outage,
 }
 
 impl<K: Clone + Ord + Debug> Queue<K> {
@@ -51,73 +69,94 @@ impl<K: Clone + Ord + Debug> Queue<K> {
 
     /// Adds a key, unless it is due earlier already.
     pub(super) fn add_after(&self, key: K, delay: Duration) {
-        let (due, mut state) = (Instant::now() + delay.min(DELAY_MAX), self.state.lock());
-        match state.waiting.get(&key).map(|(before, _)| *before) {
-            Some(before) if before <= due => return,
-            Some(before) => drop(state.in_order.remove(&(before, key.clone()))),
-            None => {}
+        let due = Instant::now() + delay.min(DELAY_MAX);
+        let mut state = self.state.lock();
+
+        if let Some(previous_due) = state.waiting.get(&key).map(|waiting| waiting.due) {
+            if previous_due <= due {
+                return;
+            }
+            state.in_order.remove(&(previous_due, key.clone()));
         }
-        state.waiting.insert(key.clone(), (due, delay.is_zero().then(|| self.metrics.add())));
+
+        let item = if delay.is_zero() { Some(self.metrics.add()) } else { None };
+        state.waiting.insert(key.clone(), Waiting { due, item });
         state.in_order.insert((due, key));
         self.added.notify_one();
     }
 
     /// Calls `sync` for each key that is due, and again with a backoff if it fails. Never returns.
     pub(super) async fn run<F: Future<Output = Synced>>(&self, sync: impl Fn(K) -> F) {
-        let (mut working, mut backoffs) = (FuturesUnordered::new(), BTreeMap::new());
+        let mut working = FuturesUnordered::new();
+        let mut failing = BTreeMap::new();
+
         loop {
-            let mut next = None;
-            while working.len() < WORKERS && next.is_none() {
+            let mut next_due = None;
+            while working.len() < WORKERS && next_due.is_none() {
                 match self.take() {
-                    Ok((key, item)) => {
+                    Next::Due(key, item) => {
                         let work = item.run(sync(key.clone()));
                         working.push(async move { (key, work.await) });
                     }
-                    Err(due) => next = Some(due),
+                    Next::NothingBefore(due) => next_due = Some(due),
                 }
             }
+
             let (key, outcome) = tokio::select! {
                 Some(done) = working.next() => done,
                 () = self.added.notified() => continue,
-                () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => continue,
+                () = sleep_until(next_due.unwrap_or_else(Instant::now)), if next_due.is_some() => continue,
             };
-            self.state.lock().working.remove(&key);
-            let (mut backoff, mut outage) = backoffs.remove(&key).unwrap_or((BACKOFF, Outage::default()));
-            match outcome {
-                Ok(again) => again.into_iter().for_each(|delay| self.add_after(key.clone(), delay)),
-                Err(status) => {
-                    let wait = backoff.next_delay();
-                    // Conflicts and short outages are normal. One warning says that the failure lasts.
-                    if wait == BACKOFF_MAX && outage.begin() {
-                        tracing::warn!(controller = self.name, ?key, %status, "controller keeps failing; trying again");
-                    }
-                    tracing::debug!(controller = self.name, ?key, %status, "controller failed; trying again");
-                    self.metrics.retry();
-                    backoffs.insert(key.clone(), (backoff, outage));
-                    self.add_after(key, wait);
-                }
-            }
+            self.finish(key, outcome, &mut failing);
+
             // Work that only reads the watch cache never waits, and requests share this thread.
             tokio::task::coop::consume_budget().await;
         }
     }
 
-    /// The first key that is due; else the time at which to look again.
-    fn take(&self) -> Result<(K, WaitingItem), Instant> {
-        let (now, mut state) = (Instant::now(), self.state.lock());
-        let first = state
-            .in_order
-            .iter()
-            .find(|(_, key)| !state.working.contains(key))
-            .cloned()
-            .ok_or(now + DELAY_MAX)?;
-        if first.0 > now {
-            return Err(first.0);
+    /// Takes the first key that is due and that no worker has.
+    fn take(&self) -> Next<K> {
+        let now = Instant::now();
+        let mut state = self.state.lock();
+
+        let first = state.in_order.iter().find(|(_, key)| !state.working.contains(key));
+        let Some(first) = first.cloned() else { return Next::NothingBefore(now + DELAY_MAX) };
+        let (due, _) = first;
+        if due > now {
+            return Next::NothingBefore(due);
         }
+
         state.in_order.remove(&first);
-        state.working.insert(first.1.clone());
-        let item = state.waiting.remove(&first.1).and_then(|(_, item)| item);
-        Ok((first.1, item.unwrap_or_else(|| self.metrics.add())))
+        let (_, key) = first;
+        state.working.insert(key.clone());
+
+        let item = state.waiting.remove(&key).and_then(|waiting| waiting.item);
+        Next::Due(key, item.unwrap_or_else(|| self.metrics.add()))
+    }
+
+    /// Releases a key after its sync, and adds it again if `outcome` calls for that.
+    fn finish(&self, key: K, outcome: Synced, failing: &mut BTreeMap<K, Retries>) {
+        self.state.lock().working.remove(&key);
+        let retries = failing.remove(&key);
+
+        match outcome {
+            Ok(None) => {}
+            Ok(Some(delay)) => self.add_after(key, delay),
+            Err(status) => {
+                let mut retries = retries.unwrap_or(Retries { backoff: BACKOFF, outage: Outage::default() });
+                let delay = retries.backoff.next_delay();
+
+                // Conflicts and short outages are normal. One warning says that the failure lasts.
+                if delay == BACKOFF_MAX && retries.outage.begin() {
+                    tracing::warn!(controller = self.name, ?key, %status, "controller keeps failing; trying again");
+                }
+                tracing::debug!(controller = self.name, ?key, %status, "controller failed; trying again");
+
+                self.metrics.retry();
+                failing.insert(key.clone(), retries);
+                self.add_after(key, delay);
+            }
+        }
     }
 }
 
@@ -127,23 +166,28 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn keys_are_merged_retried_and_never_worked_on_twice_at_once() {
-        let (queue, calls, begun) = (Queue::new("test"), Mutex::new(Vec::new()), Instant::now());
-        ["a", "a", "failing"].into_iter().for_each(|key| queue.add(key));
+        let queue = &Queue::new("test");
+        let calls = &Mutex::new(Vec::new());
+        let started = Instant::now();
+
+        for key in ["a", "a", "failing"] {
+            queue.add(key);
+        }
         queue.add_after("late", Duration::from_millis(500));
         queue.add_after("late", Duration::from_millis(900));
-        let sync = |key: &'static str| {
-            let (queue, calls) = (&queue, &calls);
-            async move {
-                let earlier = calls.lock().iter().filter(|(other, _)| *other == key).count();
-                calls.lock().push((key, begun.elapsed().as_millis()));
-                if (key, earlier) == ("a", 0) {
-                    queue.add(key);
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                }
-                if key == "failing" && earlier < 2 { Err(Status::internal("no")) } else { Ok(None) }
+
+        let sync = |key: &'static str| async move {
+            let earlier_calls = calls.lock().iter().filter(|(other, _)| *other == key).count();
+            calls.lock().push((key, started.elapsed().as_millis()));
+
+            if key == "a" && earlier_calls == 0 {
+                queue.add(key);
+                tokio::time::sleep(Duration::from_millis(100)).await;
             }
+            if key == "failing" && earlier_calls < 2 { Err(Status::internal("no")) } else { Ok(None) }
         };
         tokio::time::timeout(Duration::from_secs(1), queue.run(sync)).await.unwrap_err();
+
         assert_eq!(
             *calls.lock(),
             [("a", 0), ("failing", 0), ("failing", 10), ("failing", 30), ("a", 100), ("late", 500)]

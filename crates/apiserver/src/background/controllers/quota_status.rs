@@ -3,7 +3,7 @@
 //! Upstream: resourcequota.Controller
 
 use super::extensions;
-use super::lister::{Key, Lister, watch_all};
+use super::lister::{Key, Lister, Lookup, watch_all};
 use super::queue::{Queue, Synced};
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{Amounts, quantities};
@@ -11,7 +11,7 @@ use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_storage::{ClusterRevision, Compare};
-use pintle_watchcache::{Delivery, EventKind, Freshness};
+use pintle_watchcache::{Delivery, EventKind, Freshness, WatchEvent};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(300);
 /// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd allows 128.
 const FIRST_COUNTS_MAX: usize = 100;
 
-struct Counter<'a> {
+struct QuotaController<'a> {
     client: ControllerClient<'a>,
     quotas: Lister,
     queue: Queue<Key>,
@@ -49,40 +49,34 @@ struct Source {
 }
 
 pub(super) async fn run(server: Arc<Server>) {
-    let counter = Counter {
+    let controller = QuotaController {
         client: ControllerClient { server: &server, name: "resourcequota-controller" },
         quotas: Lister::built_in(&server, "", "resourcequotas"),
         queue: Queue::new("resourcequota_primary"),
         known: Mutex::default(),
     };
+
     tokio::join!(
-        watch_all(&server, |lister, delivery| counter.observe(lister, delivery)),
-        extensions::watch_counts(counter.client, |namespace| counter.recount(namespace)),
-        counter.queue.run(|key| counter.sync(key))
+        watch_all(&server, |lister, delivery| controller.observe(lister, delivery)),
+        extensions::watch_counts(controller.client, |namespace| controller.recount(namespace)),
+        controller.queue.run(|key| controller.sync(key))
     );
 }
 
-impl Counter<'_> {
+impl QuotaController<'_> {
     fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let mut known = self.known.lock();
         let Delivery::Event(event) = delivery else {
             // A resource is new, or deletes were missed.
-            return known.values().flatten().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+            self.enqueue(known.values().flatten());
+            return;
         };
+
         let namespace = event.entry.namespace();
         if lister.prefix == self.quotas.prefix {
-            let (key, in_namespace) = (lister.key(&event.entry), known.entry(namespace.into()).or_default());
-            if event.kind == EventKind::Deleted {
-                in_namespace.remove(&key);
-                known.retain(|_, quotas| !quotas.is_empty());
-            } else if in_namespace.insert(key.clone())
-                || lister
-                    .decode(&event.entry)
-                    .map_or(true, |quota| quota["spec"]["hard"] != quota["status"]["hard"])
-            {
-                self.queue.add(key);
-            }
+            self.observe_quota(&mut known, event);
         }
+
         let Some(quotas) = known.get(namespace) else { return };
         let can_lower = match event.kind {
             EventKind::Added => false,
@@ -95,7 +89,31 @@ impl Counter<'_> {
         // The quotas of such an object are charged before it is stored. A count in between takes that back.
         let may_be_uncounted = event.kind == EventKind::Added && self.is_separate(lister);
         if can_lower || may_be_uncounted {
-            quotas.iter().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+            self.enqueue(quotas);
+        }
+    }
+
+    /// Keeps `known` up to date. A quota is counted at once if it is new, or if its limits have changed.
+    fn observe_quota(&self, known: &mut HashMap<Str, BTreeSet<Key>>, event: &WatchEvent) {
+        let key = self.quotas.key(&event.entry);
+        let in_namespace = known.entry(key.namespace.clone()).or_default();
+
+        if event.kind == EventKind::Deleted {
+            in_namespace.remove(&key);
+            known.retain(|_, quotas| !quotas.is_empty());
+            return;
+        }
+
+        let is_new = in_namespace.insert(key.clone());
+        let has_current_limits = |quota: Value| quota["spec"]["hard"] == quota["status"]["hard"];
+        if is_new || !self.quotas.decode(&event.entry).is_ok_and(has_current_limits) {
+            self.queue.add(key);
+        }
+    }
+
+    fn enqueue<'k>(&self, quotas: impl IntoIterator<Item = &'k Key>) {
+        for key in quotas {
+            self.queue.add_after(key.clone(), BATCH_DELAY);
         }
     }
 
@@ -107,20 +125,18 @@ impl Counter<'_> {
     /// Counts the quotas of a namespace again, or those of all namespaces.
     fn recount(&self, namespace: Option<&str>) {
         let known = self.known.lock();
-        let add = |key: &Key| self.queue.add_after(key.clone(), BATCH_DELAY);
         match namespace {
-            Some(namespace) => known.get(namespace).into_iter().flatten().for_each(add),
-            None => known.values().flatten().for_each(add),
+            Some(namespace) => self.enqueue(known.get(namespace).into_iter().flatten()),
+            None => self.enqueue(known.values().flatten()),
         }
     }
 
     /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is not stored.
     async fn sync(&self, key: Key) -> Synced {
         let server = self.client.server;
-        let (Some(entry), revision) = self.quotas.entry(&key.namespace, &key.name, Freshness::Any).await?
-        else {
-            return Ok(None);
-        };
+        let Lookup { entry, revision } =
+            self.quotas.lookup(&key.namespace, &key.name, Freshness::Any).await?;
+        let Some(entry) = entry else { return Ok(None) };
         if !server.crds.is_loaded() {
             return Ok(Some(BATCH_DELAY));
         }
@@ -155,10 +171,11 @@ impl Counter<'_> {
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
 
-        match failures.pop() {
-            Some((_, status)) => Err(status),
-            None => counted.map(|()| Some(INTERVAL)),
+        if let Some((_, status)) = failures.pop() {
+            return Err(status);
         }
+        counted?;
+        Ok(Some(INTERVAL))
     }
 
     /// Selects the resources whose objects count toward the limits `hard` of a quota.
@@ -168,11 +185,12 @@ impl Counter<'_> {
         let mut first_counts = 0;
 
         for lister in Lister::namespaced(self.client.server) {
-            let Some(mut evaluator) =
-                Evaluator::of(&lister.endpoint.group_resource(), self.client.server.config.feature_gates)
+            let resource = lister.endpoint.group_resource();
+            let Some(mut evaluator) = Evaluator::of(&resource, self.client.server.config.feature_gates)
             else {
                 continue;
             };
+
             if let Some(extended) = evaluator.extended_resources() {
                 self.add_device_classes(extended, revision).await?;
             }
@@ -193,7 +211,9 @@ impl Counter<'_> {
             }
 
             let is_first_count = !new_names.is_empty();
-            first_counts += usize::from(is_first_count);
+            if is_first_count {
+                first_counts += 1;
+            }
             plan.sources.push(Source { lister, evaluator, is_first_count });
         }
         Ok(plan)
@@ -239,9 +259,11 @@ impl Counter<'_> {
         let Some(classes) = Lister::find(self.client.server, "resource.k8s.io", "deviceclasses") else {
             return Ok(());
         };
+
         // Every count reads them, so it does not wait for their cluster if that is another one.
         let freshness =
             revision.in_cluster(classes.view.cluster()).map_or(Freshness::Any, Freshness::NotOlderThan);
+
         for entry in classes.list(None, freshness).await?.iter() {
             extended.add_class(&classes.decode(entry)?);
         }
@@ -257,6 +279,7 @@ impl Counter<'_> {
     ) -> Result<(), Status> {
         let server = self.client.server;
         let pods = Lister::built_in(server, "", "pods");
+
         for claim in claims {
             let Some(name) = ExtendedResources::pod_of(claim) else { continue };
             if let Some(pod) = pods.get(claim.namespace(), name, pods.view.freshness_after(revision)).await? {

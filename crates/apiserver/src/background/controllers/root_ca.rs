@@ -29,21 +29,24 @@ pub(super) async fn run(server: Arc<Server>) {
 /// The certificates with which Pods verify the API server, in PEM.
 pub(super) async fn bundle(server: &Server) -> Result<String, Status> {
     let config = &server.config;
-    let path =
-        config.controllers.as_ref().and_then(|own| own.root_ca.as_ref()).unwrap_or(&config.tls.certificate);
+    let root_ca = config.controllers.as_ref().and_then(|controllers| controllers.root_ca.as_ref());
+    let path = root_ca.unwrap_or(&config.tls.certificate);
     let unusable = |reason: String| Status::internal(format!("{}: {reason}", path.display()));
+
     let text = tokio::fs::read(path).await.map_err(|error| unusable(error.to_string()))?;
     // The file may also have a private key.
-    Ok(CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?.to_pem())
+    let certificates = CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?;
+    Ok(certificates.to_pem())
 }
 
 async fn sync(client: ControllerClient<'_>, config_maps: &Lister, namespace: Str) -> Synced {
     let data = Value::from([("ca.crt", bundle(client.server).await?.into())]);
     let fill = |config_map: &mut Value| {
-        for (path, value) in [(DESCRIPTION_PATH, DESCRIPTION.into()), (&["data"][..], data.clone())] {
-            if let Some(slot) = config_map.entry_at(path) {
-                *slot = value;
-            }
+        if let Some(slot) = config_map.entry_at(DESCRIPTION_PATH) {
+            *slot = DESCRIPTION.into();
+        }
+        if let Some(slot) = config_map.entry_at(&["data"]) {
+            *slot = data.clone();
         }
     };
 

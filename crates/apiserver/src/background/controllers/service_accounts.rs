@@ -19,14 +19,13 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
 
     let client = ControllerClient { server: &server, name: "service-account-controller" };
     let accounts = Lister::built_in(&server, "", "serviceaccounts");
-    accounts
-        .sync_in_namespaces(&server, "serviceaccount", NAME, |namespace| sync(client, &accounts, namespace))
-        .await;
+    let ensure = |namespace| sync(client, &accounts, namespace);
+    accounts.sync_in_namespaces(&server, "serviceaccount", NAME, ensure).await;
 }
 
 async fn sync(client: ControllerClient<'_>, accounts: &Lister, namespace: Str) -> Synced {
-    let (account, _) = accounts.entry(&namespace, NAME, Freshness::Any).await?;
-    if account.is_some() {
+    let account = accounts.lookup(&namespace, NAME, Freshness::Any).await?;
+    if account.entry.is_some() {
         return Ok(None);
     }
 

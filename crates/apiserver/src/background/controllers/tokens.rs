@@ -42,9 +42,10 @@ struct TokensController<'a> {
 pub(super) async fn run(server: Arc<Server>) {
     let Some(issuer) = &server.authentication.token_issuer else { return };
     if issuer.external_signer().is_some() {
-        return tracing::warn!(
+        tracing::warn!(
             "legacy token Secrets are not filled, because the external signer limits the lifetime of tokens"
         );
+        return;
     }
 
     let controller = TokensController {
@@ -55,6 +56,7 @@ pub(super) async fn run(server: Arc<Server>) {
         queue: Queue::new("serviceaccount_tokens_secret"),
         known: Mutex::default(),
     };
+
     tokio::join!(
         controller.secrets.watch_events(|event| controller.observe_secret(event)),
         controller.accounts.watch_events(|event| controller.observe_account(event)),
@@ -65,7 +67,11 @@ pub(super) async fn run(server: Arc<Server>) {
 impl Token {
     /// `None` for a Secret of another type.
     fn of(secret: &Value) -> Option<Token> {
-        (secret.text_at(&["type"]) == TYPE).then(|| Token {
+        if secret.text_at(&["type"]) != TYPE {
+            return None;
+        }
+
+        Some(Token {
             namespace: secret.namespace().into(),
             name: secret.name().into(),
             account: secret.text_at(ACCOUNT_NAME).into(),
@@ -85,7 +91,8 @@ impl TokensController<'_> {
         }
 
         // Nobody can read a Secret that can't be decoded, so it needs no token.
-        if let Some(token) = self.secrets.decode(&event.entry).ok().as_ref().and_then(Token::of) {
+        let Ok(secret) = self.secrets.decode(&event.entry) else { return };
+        if let Some(token) = Token::of(&secret) {
             self.known.lock().insert(key, token.clone());
             self.queue.add(token);
         }
@@ -94,6 +101,7 @@ impl TokensController<'_> {
     fn observe_account(&self, event: &WatchEvent) {
         let namespace = event.entry.namespace();
         let known = self.known.lock();
+
         let following = known.range((Str::from(namespace), Str::new())..).map(|(_, token)| token);
         for token in following.take_while(|token| token.namespace == namespace) {
             if token.account == event.entry.name() {
@@ -155,8 +163,9 @@ impl TokensController<'_> {
             missing.push(("namespace", encode(secret.namespace())));
         }
         if current("token").is_empty() {
-            let token = self.issuer.sign_legacy(account, secret);
-            missing.push(("token", encode(&token.map_err(|_| Status::internal("token signing failed"))?)));
+            let signed = self.issuer.sign_legacy(account, secret);
+            let token = signed.map_err(|_| Status::internal("token signing failed"))?;
+            missing.push(("token", encode(&token)));
         }
         if missing.is_empty() {
             return Ok(());
@@ -168,6 +177,7 @@ impl TokensController<'_> {
                 *slot = value.into();
             }
         }
+
         if let Some(slot) = filled.entry_at(ACCOUNT_UID) {
             *slot = account.uid().into();
         }

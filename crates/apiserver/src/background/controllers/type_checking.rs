@@ -22,6 +22,7 @@ pub(super) async fn run(server: Arc<Server>) {
 async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Synced {
     let is_new = |policy: &Value| policy["status"]["observedGeneration"].as_int() < Some(policy.generation());
     let Some(policy) = policies.get("", &name, Freshness::Any).await?.filter(is_new) else { return Ok(None) };
+
     let served = client.server.served();
     let checked = tokio::task::spawn_blocking(move || (type_warnings(&policy, &served), policy)).await;
     let (warnings, policy) = checked.map_err(|error| Status::internal(error.to_string()))?;
@@ -30,6 +31,7 @@ async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Syn
     if !warnings.is_empty() || ControllerClient::has_updated(&policy) {
         checking.insert("expressionWarnings", warnings.into_iter().collect::<Value>());
     }
+
     let status =
         Value::from([("observedGeneration", policy.generation().into()), ("typeChecking", checking.into())]);
     client.apply(&policies.subresource("status"), NAME, &policy, Some(("status", status))).await?;

@@ -17,12 +17,15 @@ pub(super) async fn invalid_namespace(
     reference: &Value,
 ) {
     let namespace = dependent.namespace();
-    let [api_version, owner_kind, name, uid] =
-        ["apiVersion", "kind", "name", "uid"].map(|field| reference.text_at(&[field]));
+    let api_version = reference.text_at(&["apiVersion"]);
+    let owner_kind = reference.text_at(&["kind"]);
+    let name = reference.text_at(&["name"]);
+    let uid = reference.text_at(&["uid"]);
     let message = format!(
         "ownerRef [{api_version}/{owner_kind}, namespace: {namespace}, name: {name}, uid: {uid}] does not \
          exist in namespace \"{namespace}\""
     );
+
     let involved = Value::from([
         ("kind", kind.kind.clone().into()),
         ("namespace", namespace.into()),
@@ -38,8 +41,10 @@ pub(super) async fn invalid_namespace(
         event_name = sources.uuid();
     }
 
+    let event_namespace = if namespace.is_empty() { "default" } else { namespace };
+    let head = named(event_namespace, &event_name);
+
     let mut event = Map::new();
-    let head = named(if namespace.is_empty() { "default" } else { namespace }, &event_name);
     event.insert("metadata", head["metadata"].clone());
     event.insert("involvedObject", involved);
     event.insert("reason", "OwnerRefInvalidNamespace");

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_watchcache::Freshness;
-use resource::{Found, ResourceClient};
+use resource::{FoundObject, ResourceClient};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(super) const ORPHAN: &str = "orphan";
 /// Verbs of the resources whose objects are collected. Upstream: garbagecollector.GetDeletableResources
 const VERBS: &[&str] = &["delete", "list", "watch"];
 /// Wait for the watches to catch up.
-const CATCH_UP: Duration = Duration::from_millis(10);
+const CATCH_UP_DELAY: Duration = Duration::from_millis(10);
 /// Interval at which an owner is looked up whose deletion no watch may see.
 const UNWATCHED_INTERVAL: Duration = Duration::from_secs(30);
 /// Dependents that are orphaned at the same time.
@@ -50,12 +50,12 @@ pub(super) async fn run(server: Arc<Server>) {
         graph: Mutex::default(),
         monitors: Mutex::default(),
     };
-    tokio::join!(
-        watch_all(&server, |lister, delivery| collector.observe(lister, delivery)),
-        extensions::watch_all(collector.client, VERBS, |client, event| collector
-            .observe_extension(client, event)),
-        collector.queue.run(|key| collector.sync(key))
-    );
+
+    let watch_stored = watch_all(&server, |lister, delivery| collector.observe(lister, delivery));
+    let watch_extensions = extensions::watch_all(collector.client, VERBS, |client, event| {
+        collector.observe_extension(client, event);
+    });
+    tokio::join!(watch_stored, watch_extensions, collector.queue.run(|key| collector.sync(key)));
 }
 
 impl Collector<'_> {
@@ -64,23 +64,24 @@ impl Collector<'_> {
         let Some(found) = resource.get(&key.namespace, &key.name, Freshness::Any).await? else {
             return Ok(None);
         };
+
         let object = &found.object;
         if object.deletion_timestamp().is_none() {
             return self.collect(&resource, &key, &found).await;
         }
 
         let Some(finalizer) = awaited_finalizer(object) else { return Ok(None) };
-        let is_blocked = || {
-            finalizer == FOREGROUND && self.graph.lock().dependents(object.uid()).any(|(_, blocks)| blocks)
-        };
+        let is_blocked = || finalizer == FOREGROUND && self.graph.lock().has_blocking_dependent(object.uid());
         if is_blocked() {
             return Ok(None);
         }
-        if !self.has_seen(&[found.changed]).await? {
-            return Ok(Some(CATCH_UP));
+
+        if !self.has_seen(&[found.changed_at]).await? {
+            return Ok(Some(CATCH_UP_DELAY));
         }
+
         // Other storage clusters, and resources that are not served yet, may add dependents.
-        self.wait_until_seen(found.changed).await?;
+        self.wait_until_seen(found.changed_at).await?;
         if is_blocked() {
             return Ok(None);
         }
@@ -93,7 +94,7 @@ impl Collector<'_> {
     }
 
     /// Deletes an object unless one of its owners is alive. Upstream: GarbageCollector.attemptToDeleteItem
-    async fn collect(&self, resource: &ResourceClient<'_>, key: &Key, found: &Found) -> Synced {
+    async fn collect(&self, resource: &ResourceClient<'_>, key: &Key, found: &FoundObject) -> Synced {
         let object = &found.object;
         let states = self.owner_states(resource, key, object).await?;
         if states.is_empty() || states.contains(&OwnerState::Unresolvable) {
@@ -106,21 +107,24 @@ impl Collector<'_> {
                 lost.push(reference.text_at(&["uid"]));
             }
         }
+
         if lost.len() < states.len() {
             if !lost.is_empty() {
                 resource.change(object, |object| remove_owners(object, &lost)).await?;
             }
-            return Ok(states.contains(&OwnerState::AliveUnwatched).then_some(UNWATCHED_INTERVAL));
+            let has_unwatched_owner = states.contains(&OwnerState::AliveUnwatched);
+            return Ok(has_unwatched_owner.then_some(UNWATCHED_INTERVAL));
         }
 
-        let mut propagation = match own_finalizer(object) {
+        let mut propagation = match collector_finalizer(object) {
             Some(ORPHAN) => "Orphan",
             Some(_) => "Foreground",
             None => "Background",
         };
+
         if states.contains(&OwnerState::WaitsForDependents) {
             // Not by returning: deletes of other dependents would raise the revision that it has to see.
-            self.wait_until_seen(found.read).await?;
+            self.wait_until_seen(found.read_at).await?;
             if self.graph.lock().has_waiting_dependent(object.uid()) {
                 // In a cycle, each object would wait for the next one.
                 resource.change(object, unblock_owners).await?;
@@ -129,7 +133,9 @@ impl Collector<'_> {
                 propagation = "Foreground";
             }
         }
-        delete(resource, object, propagation).await.map(|()| None)
+
+        delete(resource, object, propagation).await?;
+        Ok(None)
     }
 
     /// The state of each owner. Records an Event for those that are in another namespace.
@@ -144,6 +150,7 @@ impl Collector<'_> {
         let namespace = object.namespace();
         let mut states = Vec::new();
         let mut invalid = Vec::new();
+
         for reference in object.owner_references() {
             if self.graph.lock().was_deleted(reference, namespace) {
                 states.push(OwnerState::Absent);
@@ -159,7 +166,8 @@ impl Collector<'_> {
             states.push(state);
         }
 
-        if !invalid.is_empty() && self.graph.lock().begin_report(key) {
+        let must_report = !invalid.is_empty() && self.graph.lock().begin_report(key);
+        if must_report {
             for reference in invalid {
                 event::invalid_namespace(self.client, &resource.kind(), object, reference).await;
             }
@@ -175,8 +183,7 @@ impl Collector<'_> {
             return Err(Status::internal(format!("{object} can't be decrypted, and may be a dependent")));
         }
 
-        let mut dependents: Vec<Key> =
-            self.graph.lock().dependents(owner.uid()).map(|(key, _)| key.clone()).collect();
+        let mut dependents: Vec<Key> = self.graph.lock().dependents(owner.uid()).cloned().collect();
         dependents.extend(self.list_extension_dependents(owner).await?);
         dependents.sort();
         dependents.dedup();
@@ -203,34 +210,37 @@ async fn delete(resource: &ResourceClient<'_>, object: &Value, propagation: &str
         Err(status) if status.code == 409 => status,
         outcome => return outcome,
     };
+
     let Some(found) = resource.get(object.namespace(), object.name(), Freshness::Latest).await? else {
         return Ok(());
     };
 
-    let mut now = found.object;
-    if now.uid() != object.uid() || now.owner_references() != object.owner_references() {
+    let mut latest = found.object;
+    if latest.uid() != object.uid() || latest.owner_references() != object.owner_references() {
         return Err(conflict);
     }
     // Another delete would replace the policy that a client has chosen meanwhile.
-    if awaited_finalizer(&now).is_some() {
+    if awaited_finalizer(&latest).is_some() {
         return Ok(());
     }
     // The policy was chosen for a cached object, which may lack the finalizer `orphan`.
-    if own_finalizer(&now) != own_finalizer(object) {
+    if collector_finalizer(&latest) != collector_finalizer(object) {
         return Err(conflict);
     }
-    now.remove_meta("resourceVersion");
-    resource.delete(&now, propagation).await
+
+    latest.remove_meta("resourceVersion");
+    resource.delete(&latest, propagation).await
 }
 
 /// The finalizer of the garbage collector that an object has.
-fn own_finalizer(object: &Value) -> Option<&'static str> {
+fn collector_finalizer(object: &Value) -> Option<&'static str> {
     [ORPHAN, FOREGROUND].into_iter().find(|own| object.finalizers().any(|finalizer| finalizer == *own))
 }
 
 /// The finalizer of the garbage collector that a terminating object waits for.
 fn awaited_finalizer(object: &Value) -> Option<&'static str> {
-    object.deletion_timestamp().and_then(|_| own_finalizer(object))
+    object.deletion_timestamp()?;
+    collector_finalizer(object)
 }
 
 fn is_blocking(reference: &Value) -> bool {
@@ -238,13 +248,13 @@ fn is_blocking(reference: &Value) -> bool {
 }
 
 fn remove_owners(object: &mut Value, uids: &[&str]) {
-    let kept =
-        object.owner_references().iter().filter(|reference| !uids.contains(&reference.text_at(&["uid"])));
-    let kept: Value = kept.cloned().collect();
+    let is_kept = |reference: &&Value| !uids.contains(&reference.text_at(&["uid"]));
+    let kept: Value = object.owner_references().iter().filter(is_kept).cloned().collect();
+
     if kept.is_empty() {
-        drop(object.remove_meta("ownerReferences"))
+        object.remove_meta("ownerReferences");
     } else {
-        object.set_meta("ownerReferences", kept)
+        object.set_meta("ownerReferences", kept);
     }
 }
 
@@ -257,6 +267,7 @@ fn unblock_owners(object: &mut Value) {
         }
         reference
     };
+
     let references: Value = object.owner_references().iter().cloned().map(unblocked).collect();
     object.set_meta("ownerReferences", references);
 }

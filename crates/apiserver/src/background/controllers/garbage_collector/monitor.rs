@@ -4,7 +4,7 @@
 
 use super::super::extensions;
 use super::super::lister::{Key, Lister, wait_for_resources};
-use super::{CATCH_UP, Collector, VERBS};
+use super::{CATCH_UP_DELAY, Collector, VERBS};
 use pintle_config::cache_status;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::{ExtensionClient, ExtensionEvent};
@@ -39,8 +39,10 @@ impl Collector<'_> {
             Delivery::InitialEventsEnd(revision) => {
                 let mut monitors = self.monitors.lock();
                 monitors.seen.insert(lister.prefix.clone(), *revision);
+
                 // Owners may have been deleted since the last watch ended.
-                if monitors.interrupted.remove(&lister.prefix) { self.graph.lock().all() } else { Vec::new() }
+                let was_interrupted = monitors.interrupted.remove(&lister.prefix);
+                if was_interrupted { self.graph.lock().all() } else { Vec::new() }
             }
             Delivery::Ended(_) => {
                 let mut monitors = self.monitors.lock();
@@ -49,7 +51,10 @@ impl Collector<'_> {
                 self.graph.lock().forget(&lister.endpoint.group_resource())
             }
         };
-        affected.into_iter().for_each(|key| self.queue.add(key));
+
+        for key in affected {
+            self.queue.add(key);
+        }
     }
 
     /// Returns the objects to check.
@@ -57,8 +62,8 @@ impl Collector<'_> {
         let entry = &event.entry;
         let is_undecryptable = |entry: &Arc<Entry>| entry.value().is_err();
         if is_undecryptable(entry) || event.previous.as_ref().is_some_and(is_undecryptable) {
-            let stays_so = is_undecryptable(entry) && event.kind != EventKind::Deleted;
-            self.graph.lock().set_undecryptable(lister.key(entry), stays_so);
+            let stays_undecryptable = is_undecryptable(entry) && event.kind != EventKind::Deleted;
+            self.graph.lock().set_undecryptable(lister.key(entry), stays_undecryptable);
         }
 
         if event.kind == EventKind::Deleted {
@@ -70,6 +75,7 @@ impl Collector<'_> {
         if !is_relevant(entry) && !event.previous.as_ref().is_some_and(is_relevant) {
             return Vec::new();
         }
+
         match lister.metadata(entry) {
             Ok(object) => self.graph.lock().update(&lister.key(entry), &object),
             // Its check fails in the same way, and says so.
@@ -103,7 +109,10 @@ impl Collector<'_> {
                 self.graph.lock().forget(&resource)
             }
         };
-        affected.into_iter().for_each(|key| self.queue.add(key));
+
+        for key in affected {
+            self.queue.add(key);
+        }
     }
 
     /// The dependents of an owner that extension servers have now. No revision tells whether their watches
@@ -125,8 +134,13 @@ impl Collector<'_> {
                 // A server that is down only holds up the owners whose dependents the graph has.
                 Err(_) => continue,
             };
+
             for object in &list.items {
-                if object.owner_references().iter().any(|it| it.text_at(&["uid"]) == owner.uid()) {
+                if object
+                    .owner_references()
+                    .iter()
+                    .any(|reference| reference.text_at(&["uid"]) == owner.uid())
+                {
                     dependents.push(extension_key(&resource, object));
                 }
             }
@@ -151,7 +165,7 @@ impl Collector<'_> {
         }
 
         while !self.has_seen(&revisions).await? {
-            tokio::time::sleep(CATCH_UP).await;
+            tokio::time::sleep(CATCH_UP_DELAY).await;
         }
         Ok(())
     }
@@ -187,10 +201,11 @@ impl Collector<'_> {
     /// An extension server that is down must not stop the collector, so a failed list counts too.
     fn has_tried_extensions(&self) -> bool {
         let Some(api_services) = self.client.server.aggregation.api_services() else { return false };
+
         let is_tried =
             |client: &ExtensionClient| self.monitors.lock().tried.contains(&client.group_resource());
-        api_services.extensions().all(|extension| extension.availability().is_some())
-            && extensions::watched(self.client, VERBS).iter().all(is_tried)
+        let are_all_checked = api_services.extensions().all(|extension| extension.availability().is_some());
+        are_all_checked && extensions::watched(self.client, VERBS).iter().all(is_tried)
     }
 }
 

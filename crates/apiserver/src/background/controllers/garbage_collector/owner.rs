@@ -38,14 +38,16 @@ pub(super) async fn state(
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
     let api_services = client.server.aggregation.api_services().ok_or_else(unknown)?;
 
-    match api_services.extension(&kind.group, &kind.version) {
-        Some(extension) => {
-            let mut all = ExtensionClient::all(extension, &client.extension_user()).into_iter();
-            let found = all.find(|it| is_kind(&kind, it.resource.kind()) && it.resource.has_verb("get"));
-            of_extension(&found.ok_or_else(unknown)?, reference, namespace).await
-        }
-        None => of_stored(&lister_of(client.server, &kind).ok_or_else(unknown)?, reference, namespace).await,
-    }
+    let Some(extension) = api_services.extension(&kind.group, &kind.version) else {
+        let lister = lister_of(client.server, &kind).ok_or_else(unknown)?;
+        return state_in_storage(&lister, reference, namespace).await;
+    };
+
+    let serves_owner =
+        |client: &ExtensionClient| is_kind(&kind, client.resource.kind()) && client.resource.has_verb("get");
+    let clients = ExtensionClient::all(extension, &client.extension_user());
+    let owner_client = clients.into_iter().find(serves_owner).ok_or_else(unknown)?;
+    state_on_extension(&owner_client, reference, namespace).await
 }
 
 /// Whether the object that a reference names is stored in another namespace than that of the dependent.
@@ -86,7 +88,7 @@ fn lister_of(server: &Server, kind: &GroupVersionKind) -> Option<Lister> {
     Lister::of(server, resource)
 }
 
-async fn of_stored(lister: &Lister, reference: &Value, namespace: &str) -> Result<OwnerState, Status> {
+async fn state_in_storage(lister: &Lister, reference: &Value, namespace: &str) -> Result<OwnerState, Status> {
     if lister.endpoint.is_namespaced() && namespace.is_empty() {
         return Ok(OwnerState::Unresolvable);
     }
@@ -97,12 +99,14 @@ async fn of_stored(lister: &Lister, reference: &Value, namespace: &str) -> Resul
     let mut state = OwnerState::Absent;
     for freshness in [Freshness::Any, Freshness::Latest] {
         state = OwnerState::Absent;
-        let (entry, _) = lister.entry(namespace, reference.text_at(&["name"]), freshness).await?;
-        let Some(entry) = entry else { continue };
+        let lookup = lister.lookup(namespace, reference.text_at(&["name"]), freshness).await?;
+        let Some(entry) = lookup.entry else { continue };
+
         // An object whose UID can't be read may be the owner, and then fails to decode.
         if entry.uid() != uid && lister.decode(&entry)?.uid() != uid {
             continue;
         }
+
         if !entry.is_terminating() || !waits_for_dependents(&lister.decode(&entry)?) {
             return Ok(if lister.view.is_cached() { OwnerState::Alive } else { OwnerState::AliveUnwatched });
         }
@@ -111,7 +115,7 @@ async fn of_stored(lister: &Lister, reference: &Value, namespace: &str) -> Resul
     Ok(state)
 }
 
-async fn of_extension(
+async fn state_on_extension(
     client: &ExtensionClient,
     reference: &Value,
     namespace: &str,

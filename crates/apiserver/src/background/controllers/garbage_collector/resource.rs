@@ -20,20 +20,22 @@ enum Source {
     Extension(ExtensionClient),
 }
 
-/// An object, and revisions of storage for it.
-pub(super) struct Found {
+/// An object, with the revisions that the graph must have seen before its dependents are known.
+pub(super) struct FoundObject {
     pub(super) object: Value,
-    /// Not before its last change.
-    pub(super) changed: ClusterRevision,
-    /// Not before it was read.
-    pub(super) read: ClusterRevision,
+    /// Revision of its last change, or a later one.
+    pub(super) changed_at: ClusterRevision,
+    /// Revision at which it was read, or a later one.
+    pub(super) read_at: ClusterRevision,
 }
 
 impl<'a> ResourceClient<'a> {
     /// `None` if the resource of the key is not served.
     pub(super) fn find(client: ControllerClient<'a>, key: &Key) -> Option<ResourceClient<'a>> {
-        let is_of_key =
-            |it: &ExtensionClient| key.group == it.extension.group && key.plural == it.resource.plural();
+        let is_of_key = |candidate: &ExtensionClient| {
+            key.group == candidate.extension.group && key.plural == candidate.resource.plural()
+        };
+
         let source = match Lister::find(client.server, &key.group, &key.plural) {
             Some(lister) => Source::Stored(lister),
             None => Source::Extension(extensions::watched(client, VERBS).into_iter().find(is_of_key)?),
@@ -54,21 +56,22 @@ impl<'a> ResourceClient<'a> {
         namespace: &str,
         name: &str,
         freshness: Freshness,
-    ) -> Result<Option<Found>, Status> {
+    ) -> Result<Option<FoundObject>, Status> {
         match &self.source {
             Source::Stored(lister) => {
-                let (Some(entry), read) = lister.entry(namespace, name, freshness).await? else {
-                    return Ok(None);
-                };
-                let changed = ClusterRevision::new(lister.view.cluster(), entry.mod_revision());
-                Ok(Some(Found { object: lister.decode(&entry)?, changed, read }))
+                let lookup = lister.lookup(namespace, name, freshness).await?;
+                let Some(entry) = lookup.entry else { return Ok(None) };
+
+                let changed_at = ClusterRevision::new(lister.view.cluster(), entry.mod_revision());
+                Ok(Some(FoundObject { object: lister.decode(&entry)?, changed_at, read_at: lookup.revision }))
             }
             Source::Extension(extension) => {
                 let Some(object) = extension.get(namespace, name).await? else { return Ok(None) };
+
                 // Its resourceVersion says nothing about our storage, so any consistent read gives the revision.
                 let namespaces = Lister::built_in(self.client.server, "", "namespaces");
-                let (_, read) = namespaces.entry("", "default", Freshness::Latest).await?;
-                Ok(Some(Found { object, changed: read, read }))
+                let revision = namespaces.lookup("", "default", Freshness::Latest).await?.revision;
+                Ok(Some(FoundObject { object, changed_at: revision, read_at: revision }))
             }
         }
     }
@@ -88,6 +91,7 @@ impl<'a> ResourceClient<'a> {
         if changed == *object {
             return Ok(());
         }
+
         // The UID and resourceVersion are preconditions.
         let fields = ["finalizers", "ownerReferences", "resourceVersion", "uid"];
         let metadata = Value::from(fields.map(|field| (field, changed["metadata"][field].clone())));

@@ -1,4 +1,4 @@
-//! What keeps a namespace, as its five conditions say it.
+//! The five conditions of a terminating namespace, which report what blocks its deletion.
 //!
 //! Upstream: deletion.namespaceConditionUpdater
 
@@ -7,6 +7,58 @@ use pintle_catalog::custom::set_condition;
 use pintle_meta::time::Time;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use std::collections::BTreeMap;
+
+/// A condition that is `True` while there are problems.
+struct Condition {
+    type_name: &'static str,
+    ok_reason: &'static str,
+    ok_message: &'static str,
+    problem_reason: &'static str,
+}
+
+const DISCOVERY_FAILURE: Condition = Condition {
+    type_name: "NamespaceDeletionDiscoveryFailure",
+    ok_reason: "ResourcesDiscovered",
+    ok_message: "All resources successfully discovered",
+    problem_reason: "DiscoveryFailed",
+};
+/// Never true: the served versions need no parsing.
+const PARSING_FAILURE: Condition = Condition {
+    type_name: "NamespaceDeletionGroupVersionParsingFailure",
+    ok_reason: "ParsedGroupVersions",
+    ok_message: "All legacy kube types successfully parsed",
+    problem_reason: "",
+};
+const CONTENT_FAILURE: Condition = Condition {
+    type_name: "NamespaceDeletionContentFailure",
+    ok_reason: "ContentDeleted",
+    ok_message: "All content successfully deleted, may be waiting on finalization",
+    problem_reason: "ContentDeletionFailed",
+};
+const CONTENT_REMAINING: Condition = Condition {
+    type_name: "NamespaceContentRemaining",
+    ok_reason: "ContentRemoved",
+    ok_message: "All content successfully removed",
+    problem_reason: "SomeResourcesRemain",
+};
+const FINALIZERS_REMAINING: Condition = Condition {
+    type_name: "NamespaceFinalizersRemaining",
+    ok_reason: "ContentHasNoFinalizers",
+    ok_message: "All content-preserving finalizers finished",
+    problem_reason: "SomeFinalizersRemain",
+};
+
+impl Condition {
+    /// If there are `problems`, the message lists them after `summary`.
+    fn set(&self, namespace: &mut Value, summary: &str, problems: &[String], now: &str) {
+        if problems.is_empty() {
+            set_condition(namespace, self.type_name, ("False", self.ok_reason, self.ok_message), now);
+        } else {
+            let message = format!("{summary}: {}", problems.join(", "));
+            set_condition(namespace, self.type_name, ("True", self.problem_reason, &message), now);
+        }
+    }
+}
 
 /// Outcome of one pass over the content.
 #[derive(Debug, Default)]
@@ -36,8 +88,12 @@ impl Progress {
         let remaining = match content.remaining {
             Ok(remaining) if remaining.is_empty() => return,
             Ok(remaining) => remaining,
-            Err(status) => return self.errors.push(status.message),
+            Err(status) => {
+                self.errors.push(status.message);
+                return;
+            }
         };
+
         let GroupResource { group, resource } = content.resource;
         self.resources.insert(format!("{resource}.{group}"), remaining.len());
 
@@ -46,6 +102,7 @@ impl Progress {
             *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
             is_expected = true;
         }
+
         if !is_expected {
             self.errors.push(format!(
                 "unexpected items still remain in namespace: {} for gvr: {group}/{}, Resource={resource}",
@@ -59,7 +116,7 @@ impl Progress {
         Progress { waits_for_pods: true, resources: BTreeMap::new(), finalizers: BTreeMap::new(), ..self }
     }
 
-    pub(super) fn undiscovered(&mut self, group: &str, version: &str) {
+    pub(super) fn add_undiscovered(&mut self, group: &str, version: &str) {
         let problem = format!("{group}/{version}: stale GroupVersion discovery: {group}/{version}");
         if let Err(at) = self.undiscovered.binary_search(&problem) {
             self.undiscovered.insert(at, problem);
@@ -81,59 +138,31 @@ impl Progress {
         Ok(self.waits_for_pods || self.has_remaining() || !self.undiscovered.is_empty())
     }
 
+    /// Sets all five conditions in the status of `namespace`.
     pub(super) fn report(&self, namespace: &mut Value, now: &str) {
-        let counted = |counts: &BTreeMap<String, usize>, verb: &str| -> Vec<String> {
-            counts.iter().map(|(name, count)| format!("{name} {verb} {count} resource instances")).collect()
-        };
-        let mut errors = self.errors.clone();
-        errors.sort();
-        let discovery = format!(
+        let summary = format!(
             "Discovery failed for some groups, {} failing: unable to retrieve the complete list of server APIs",
             self.undiscovered.len()
         );
-        let deletion = format!("Failed to delete all resource types, {} remaining", errors.len());
-        let mut set = |kind: &str, good: (&str, &str), (reason, start): (&str, &str), problems: &[String]| {
-            match problems.is_empty() {
-                true => set_condition(namespace, kind, ("False", good.0, good.1), now),
-                false => set_condition(
-                    namespace,
-                    kind,
-                    ("True", reason, &format!("{start}: {}", problems.join(", "))),
-                    now,
-                ),
-            }
-        };
-        set(
-            "NamespaceDeletionDiscoveryFailure",
-            ("ResourcesDiscovered", "All resources successfully discovered"),
-            ("DiscoveryFailed", &discovery),
-            &self.undiscovered,
-        );
-        set(
-            "NamespaceDeletionGroupVersionParsingFailure",
-            ("ParsedGroupVersions", "All legacy kube types successfully parsed"),
-            ("", ""),
-            &[],
-        );
-        set(
-            "NamespaceDeletionContentFailure",
-            ("ContentDeleted", "All content successfully deleted, may be waiting on finalization"),
-            ("ContentDeletionFailed", &deletion),
-            &errors,
-        );
-        set(
-            "NamespaceContentRemaining",
-            ("ContentRemoved", "All content successfully removed"),
-            ("SomeResourcesRemain", "Some resources are remaining"),
-            &counted(&self.resources, "has"),
-        );
-        set(
-            "NamespaceFinalizersRemaining",
-            ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
-            ("SomeFinalizersRemain", "Some content in the namespace has finalizers remaining"),
-            &counted(&self.finalizers, "in"),
-        );
+        DISCOVERY_FAILURE.set(namespace, &summary, &self.undiscovered, now);
+        PARSING_FAILURE.set(namespace, "", &[], now);
+
+        let mut errors = self.errors.clone();
+        errors.sort();
+        let summary = format!("Failed to delete all resource types, {} remaining", errors.len());
+        CONTENT_FAILURE.set(namespace, &summary, &errors, now);
+
+        let resources = describe_counts(&self.resources, "has");
+        CONTENT_REMAINING.set(namespace, "Some resources are remaining", &resources, now);
+
+        let finalizers = describe_counts(&self.finalizers, "in");
+        let summary = "Some content in the namespace has finalizers remaining";
+        FINALIZERS_REMAINING.set(namespace, summary, &finalizers, now);
     }
+}
+
+fn describe_counts(counts: &BTreeMap<String, usize>, verb: &str) -> Vec<String> {
+    counts.iter().map(|(name, count)| format!("{name} {verb} {count} resource instances")).collect()
 }
 
 /// Longest time that the pods which have not ended may take, in seconds.

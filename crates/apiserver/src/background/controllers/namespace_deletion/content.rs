@@ -12,7 +12,7 @@ use pintle_storage::ClusterRevision;
 use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
 
-/// It also removes the finalizers of the garbage collector.
+/// A delete with this policy also removes the finalizers of the garbage collector.
 const PROPAGATION: Option<&str> = Some("Background");
 
 /// Outcome of the deletion of the objects of one resource.
@@ -49,7 +49,7 @@ async fn delete_collection(
     }
 
     // Later objects may belong to a new namespace with the same name. If not, they remain for the next pass.
-    let last_own = match revision.in_cluster(lister.view.cluster()) {
+    let last_revision = match revision.in_cluster(lister.view.cluster()) {
         Some(revision) => revision,
         None => {
             check_not_removed(client.server, namespace).await?;
@@ -57,26 +57,28 @@ async fn delete_collection(
         }
     };
     let entries: Vec<Arc<Entry>> =
-        listed.iter().filter(|entry| entry.create_revision() <= last_own).cloned().collect();
+        listed.iter().filter(|entry| entry.create_revision() <= last_revision).cloned().collect();
+
     let endpoint = lister.preferred(client.server);
     for entry in entries {
         if entry.is_terminating() && waits_for_others(&lister.metadata(&entry)?) {
             continue;
         }
+
         let mut object = named(namespace.name(), entry.name());
         object.set_meta("uid", entry.uid());
         client.delete_in_collection(&endpoint, &object, PROPAGATION).await?;
     }
 
-    let left = lister.list(Some(namespace.name()), Freshness::Latest).await?;
-    left.iter().map(|entry| lister.metadata(entry)).collect()
+    let remaining = lister.list(Some(namespace.name()), Freshness::Latest).await?;
+    remaining.iter().map(|entry| lister.metadata(entry)).collect()
 }
 
 /// Checks that the namespace still exists. Then no object that was listed before belongs to a later one.
 async fn check_not_removed(server: &Server, namespace: &Value) -> Result<(), Status> {
     let namespaces = Lister::built_in(server, "", "namespaces");
-    let now = namespaces.get("", namespace.name(), Freshness::Latest).await?;
-    if now.is_some_and(|now| now.uid() == namespace.uid()) {
+    let current = namespaces.get("", namespace.name(), Freshness::Latest).await?;
+    if current.is_some_and(|current| current.uid() == namespace.uid()) {
         return Ok(());
     }
     Err(Status::not_found(&namespaces.endpoint.group_resource(), namespace.name()))
@@ -104,13 +106,18 @@ async fn delete_extension_collection(
     namespace: &str,
 ) -> Result<Vec<Value>, Status> {
     let options = ControllerClient::delete_options(&Value::Null, PROPAGATION);
-    let is_deleted = client.resource.has_verb("deletecollection")
-        && if_supported(client.delete(namespace, None, &options).await)?.is_some();
+    let mut is_deleted = false;
+    if client.resource.has_verb("deletecollection") {
+        let outcome = client.delete(namespace, None, &options).await;
+        is_deleted = if_supported(outcome)?.is_some();
+    }
+
     if !is_deleted {
         for object in list(client, namespace).await? {
             if_supported(client.delete(namespace, Some(object.name()), &options).await)?;
         }
     }
+
     list(client, namespace).await
 }
 
@@ -118,7 +125,9 @@ async fn list(client: &ExtensionClient, namespace: &str) -> Result<Vec<Value>, S
     if !client.resource.has_verb("list") {
         return Ok(Vec::new());
     }
-    Ok(if_supported(client.list(namespace).await)?.unwrap_or_default().items)
+
+    let list = if_supported(client.list(namespace).await)?;
+    Ok(list.unwrap_or_default().items)
 }
 
 /// `None` if the server has no such path or method.

@@ -6,7 +6,7 @@ mod conditions;
 mod content;
 
 use super::extensions;
-use super::lister::{Lister, wait_for_resources, watch_all};
+use super::lister::{Lister, Lookup, wait_for_resources, watch_all};
 use super::queue::{Queue, Synced};
 use conditions::Progress;
 use parking_lot::Mutex;
@@ -36,7 +36,7 @@ struct Deleter<'a> {
     namespaces: Lister,
     queue: Queue<Str>,
     /// Terminating namespaces whose grace period is over.
-    begun: Mutex<HashSet<Str>>,
+    in_progress: Mutex<HashSet<Str>>,
 }
 
 pub(super) async fn run(server: Arc<Server>) {
@@ -44,8 +44,9 @@ pub(super) async fn run(server: Arc<Server>) {
         client: ControllerClient { server: &server, name: "namespace-controller" },
         namespaces: Lister::built_in(&server, "", "namespaces"),
         queue: Queue::new("namespace"),
-        begun: Mutex::default(),
+        in_progress: Mutex::default(),
     };
+
     tokio::join!(
         watch_all(&server, |lister, delivery| deleter.observe(lister, delivery)),
         deleter.queue.run(|name| deleter.sync(name))
@@ -56,30 +57,28 @@ impl Deleter<'_> {
     fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let Delivery::Event(event) = delivery else { return };
         let entry = &event.entry;
+
         if lister.prefix != self.namespaces.prefix {
-            if self.begun.lock().contains(entry.namespace()) {
+            if self.in_progress.lock().contains(entry.namespace()) {
                 self.queue.add_after(entry.namespace().into(), BATCH_DELAY);
             }
         } else if event.kind != EventKind::Deleted && entry.is_terminating() {
             self.queue.add_after(entry.name().into(), GRACE_PERIOD);
         } else {
-            self.begun.lock().remove(entry.name());
+            self.in_progress.lock().remove(entry.name());
         }
     }
 
     async fn sync(&self, name: Str) -> Synced {
-        let (entry, revision) = self.namespaces.entry("", &name, Freshness::Latest).await?;
+        let Lookup { entry, revision } = self.namespaces.lookup("", &name, Freshness::Latest).await?;
         let namespace = entry.map(|entry| self.namespaces.decode(&entry)).transpose()?;
-        // The content of a namespace without finalizers stays, and is there again when it is recreated.
-        let Some(namespace) = namespace.filter(|namespace| {
-            namespace.deletion_timestamp().is_some()
-                && !namespace.items_at(&["spec", "finalizers"]).is_empty()
-        }) else {
-            self.begun.lock().remove(&name);
+        let Some(namespace) = namespace.filter(awaits_finalization) else {
+            self.in_progress.lock().remove(&name);
             return Ok(None);
         };
+
         wait_for_resources(self.client.server, revision).await?;
-        self.begun.lock().insert(name.clone());
+        self.in_progress.lock().insert(name.clone());
 
         let progress = self.delete_content(&namespace, revision).await?;
         let now = self.client.server.sources.timestamp();
@@ -89,6 +88,7 @@ impl Deleter<'_> {
         if let Err(status) = self.client.change(&status, &namespace, report).await {
             tracing::debug!(namespace = %name, %status, "conditions of a terminating namespace not written");
         }
+
         if progress.must_wait()? {
             return Ok(Some(INTERVAL));
         }
@@ -123,6 +123,7 @@ impl Deleter<'_> {
         for lister in listers {
             progress.add(content::delete_stored(self.client, &lister, namespace, revision).await);
         }
+
         for client in extensions::with_verbs(self.client, &["delete"]) {
             if !client.resource.is_namespaced() {
                 continue;
@@ -131,7 +132,7 @@ impl Deleter<'_> {
                 progress.add(content::delete_on_extension(&client, name).await);
             } else {
                 // It may have gone down during this pass, for example with its Service in this namespace.
-                progress.undiscovered(&client.extension.group, &client.extension.version);
+                progress.add_undiscovered(&client.extension.group, &client.extension.version);
             }
         }
         Ok(progress)
@@ -150,11 +151,16 @@ impl Deleter<'_> {
                 .resources()
                 .is_some_and(|resources| extension.is_available() || !resources.iter().any(is_content));
             if !is_known {
-                progress.undiscovered(&extension.group, &extension.version);
+                progress.add_undiscovered(&extension.group, &extension.version);
             }
         }
         Ok(())
     }
+}
+
+/// The content of a namespace without finalizers stays, and is there again when the namespace is recreated.
+fn awaits_finalization(namespace: &Value) -> bool {
+    namespace.deletion_timestamp().is_some() && !namespace.items_at(&["spec", "finalizers"]).is_empty()
 }
 
 /// Removes the finalizer of this controller, and sorts the others.
