@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Interval at which the directories are read.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reports the manifests that the start has loaded. Returns the loop that reloads them; `None` if no plugin
 /// has a directory.
@@ -26,11 +26,15 @@ pub(super) fn start(server: Arc<Server>) -> Option<impl Future<Output = ()>> {
 
 async fn run(server: Arc<Server>) {
     loop {
-        tokio::time::sleep(READ_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
 
         let shared = Arc::clone(&server);
         match tokio::task::spawn_blocking(move || shared.admission.reload_manifests()).await {
-            Ok(loads) => loads.into_iter().for_each(|load| report(&server, load)),
+            Ok(loads) => {
+                for load in loads {
+                    report(&server, load);
+                }
+            }
             Err(error) => tracing::error!(%error, "admission manifest reload panicked"),
         }
     }
@@ -62,6 +66,7 @@ fn export_hash(server: &Server, server_id: &str, plugin: &'static str, hash: &st
     ];
     gauge!(METRIC, &labels).set(1);
 
-    let has = |key: &Key, value: &str| key.labels().any(|label| label.value() == value);
-    server.metrics.exporter.retain(|key| key.name() != METRIC || !has(key, plugin) || has(key, hash));
+    let has_label = |key: &Key, value: &str| key.labels().any(|label| label.value() == value);
+    let is_stale = |key: &Key| key.name() == METRIC && has_label(key, plugin) && !has_label(key, hash);
+    server.metrics.exporter.retain(|key| !is_stale(key));
 }

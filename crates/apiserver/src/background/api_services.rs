@@ -20,10 +20,11 @@ use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
 const LEASE: &str = "pintle-api-services";
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(1);
-/// Intervals between the checks of a server that is unavailable, and of one that is available.
-const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Interval between the checks of a server that is available.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval between the checks of a server that is unavailable.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Shortest interval between two checks, however often the Service changes.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Interval at which OpenAPI documents are fetched.
@@ -32,15 +33,17 @@ const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60);
 /// Runs until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
+
     let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
-    // Tells of each change of the APIServices, and of each check.
-    let news = Sender::new(());
+    // Signals each change of the APIServices, and each check.
+    let updates = Sender::new(());
     let changed = Notify::new();
+
     tokio::join!(
         Informer::run(api_services.view(), |_| changed.notify_one()),
-        sync_after_changes(&server, &api_services, &changed, &news),
-        check_all(&server, &news),
-        report(&server, &api_services, news.subscribe()),
+        sync_after_changes(&server, &api_services, &changed, &updates),
+        check_all(&server, &updates),
+        report(&server, &api_services, updates.subscribe()),
     );
 }
 
@@ -48,7 +51,7 @@ async fn sync_after_changes(
     server: &Server,
     api_services: &CachedResource,
     changed: &Notify,
-    news: &Sender<()>,
+    updates: &Sender<()>,
 ) {
     let mut outage = Outage::default();
     loop {
@@ -57,11 +60,11 @@ async fn sync_after_changes(
             tracing::warn!(%status, "APIService sync failed; retrying");
         }
         if outcome.is_err() {
-            sleep(RETRY).await;
+            sleep(RETRY_DELAY).await;
             continue;
         }
 
-        news.send_replace(());
+        updates.send_replace(());
         changed.notified().await;
         // Thousands of CRDs may be created at once, each with an APIService.
         sleep(CHECK_INTERVAL_MIN).await;
@@ -71,29 +74,48 @@ async fn sync_after_changes(
 async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Status> {
     let entries = api_services.list("", Freshness::Any).await?;
     let objects = entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?;
+
     server.aggregation.sync(&objects);
     server.aggregation.synced_revision().set(entries.revision());
     Ok(())
 }
 
+/// The check loop of one extension.
+struct RunningCheck {
+    extension: Arc<Extension>,
+    abort: AbortHandle,
+}
+
 /// Keeps one loop of checks for each extension.
-async fn check_all(server: &Server, news: &Sender<()>) {
-    let (mut changes, mut loops) = (news.subscribe(), FuturesUnordered::new());
-    let mut running: Vec<(Arc<Extension>, AbortHandle)> = Vec::new();
+async fn check_all(server: &Server, updates: &Sender<()>) {
+    let mut changes = updates.subscribe();
+    let mut loops = FuturesUnordered::new();
+    let mut running: Vec<RunningCheck> = Vec::new();
+
     loop {
         let extensions = server.aggregation.extensions();
-        let gone = running
-            .extract_if(.., |(known, _)| !extensions.iter().any(|extension| Arc::ptr_eq(extension, known)));
-        if gone.map(|(_, handle)| handle.abort()).count() > 0 {
+
+        let is_removed = |check: &mut RunningCheck| {
+            !extensions.iter().any(|extension| Arc::ptr_eq(extension, &check.extension))
+        };
+        let mut any_removed = false;
+        for removed in running.extract_if(.., is_removed) {
+            removed.abort.abort();
+            any_removed = true;
+        }
+        if any_removed {
             publish_documents(server);
         }
+
         for extension in extensions {
-            if !running.iter().any(|(known, _)| Arc::ptr_eq(&extension, known)) {
-                let (checks, handle) = abortable(check(server, Arc::clone(&extension), news));
+            let is_running = running.iter().any(|check| Arc::ptr_eq(&extension, &check.extension));
+            if !is_running {
+                let (checks, abort) = abortable(check(server, Arc::clone(&extension), updates));
                 loops.push(checks);
-                running.push((extension, handle));
+                running.push(RunningCheck { extension, abort });
             }
         }
+
         tokio::select! {
             _ = changes.changed() => {}
             Some(_) = loops.next() => {}
@@ -102,29 +124,38 @@ async fn check_all(server: &Server, news: &Sender<()>) {
 }
 
 /// Checks one extension at intervals and after each change of its Service, and fetches its documents.
-async fn check(server: &Server, extension: Arc<Extension>, news: &Sender<()>) {
+async fn check(server: &Server, extension: Arc<Extension>, updates: &Sender<()>) {
     let mut last: Option<Availability> = None;
     let mut fetched: Option<Instant> = None;
+
     loop {
-        let moved = server.aggregation.services().next_change(&extension.service).await;
-        let now = extension.check(Duration::ZERO).await;
-        if last.as_ref().is_none_or(|last| last.reason != now.reason) {
-            tracing::info!(api_service = %extension.name, reason = now.reason, detail = now.message, "availability changed");
+        let service_changed = server.aggregation.services().next_change(&extension.service).await;
+        let availability = extension.check(Duration::ZERO).await;
+        let is_available = availability.is_available();
+
+        let reason = availability.reason;
+        if last.as_ref().is_none_or(|last| last.reason != reason) {
+            tracing::info!(api_service = %extension.name, reason, detail = availability.message, "availability changed");
         }
-        if !now.is_available() && last.as_ref().is_none_or(Availability::is_available) {
-            counter!("aggregator_unavailable_apiservice_total", "name" => extension.name.to_string(), "reason" => now.reason).increment(1);
+        if !is_available && last.as_ref().is_none_or(Availability::is_available) {
+            let name = extension.name.to_string();
+            counter!("aggregator_unavailable_apiservice_total", "name" => name, "reason" => reason)
+                .increment(1);
             fetched = None;
         }
-        news.send_replace(());
-        if now.is_available() && fetched.is_none_or(|fetched| fetched.elapsed() >= DOCUMENTS_INTERVAL) {
+        last = Some(availability);
+        updates.send_replace(());
+
+        if is_available && fetched.is_none_or(|fetched| fetched.elapsed() >= DOCUMENTS_INTERVAL) {
             fetched = Some(Instant::now());
-            if extension.refresh_documents().await {
+            let documents_changed = extension.refresh_documents().await;
+            if documents_changed {
                 publish_documents(server);
             }
         }
-        let interval = if now.is_available() { CHECK_INTERVALS.1 } else { CHECK_INTERVALS.0 };
-        last = Some(now);
-        if timeout(interval, moved).await.is_ok() {
+
+        let interval = if is_available { CHECK_INTERVAL } else { RECHECK_INTERVAL };
+        if timeout(interval, service_changed).await.is_ok() {
             extension.close_idle_connections();
             sleep(CHECK_INTERVAL_MIN).await;
         }
@@ -136,39 +167,53 @@ fn publish_documents(server: &Server) {
     let documents = extensions
         .iter()
         .map(|extension| (format!("apis/{}/{}", extension.group, extension.version), extension.documents()));
+
     server.change_served(|served| {
-        served.with_documents(served.documents().with_extensions(documents.collect(), server.sources.now()))
+        let merged = served.documents().with_extensions(documents.collect(), server.sources.now());
+        served.with_documents(merged)
     });
 }
 
 /// Writes the conditions while this server is the leader. There is no election while there are no extensions.
-async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Receiver<()>) {
-    let at_start = api_services.view().last_change();
-    let until = |has_extensions: bool| {
-        let mut news = news.clone();
-        async move {
-            while server.aggregation.extensions().is_empty() == has_extensions && news.changed().await.is_ok()
-            {
-            }
-        }
-    };
-    let write_all = || async {
-        let mut news = news.clone();
-        let mut outage = Outage::default();
-        loop {
-            // The next check writes them again.
-            let outcome = write_conditions(server, api_services, at_start).await;
-            if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
-                tracing::warn!(%status, "update of the condition Available of an APIService failed; retrying");
-            }
-            if news.changed().await.is_err() {
-                return;
-            }
-        }
-    };
+async fn report(server: &Arc<Server>, api_services: &CachedResource, updates: Receiver<()>) {
+    let start_revision = api_services.view().last_change();
+    let write_all = || keep_conditions_written(server, api_services, updates.clone(), start_revision);
+    let has_extensions = || !server.aggregation.extensions().is_empty();
+
     while !server.stopping.announced.is_cancelled() {
-        if server.stopping.announced.run_until_cancelled(until(true)).await.is_some() {
-            leader::lead(server, LEASE, write_all, until(false)).await;
+        let first_added = wait_until(updates.clone(), has_extensions);
+        if server.stopping.announced.run_until_cancelled(first_added).await.is_some() {
+            let last_removed = wait_until(updates.clone(), || !has_extensions());
+            leader::lead(server, LEASE, write_all, last_removed).await;
+        }
+    }
+}
+
+/// Tests `condition` now and after each update. Also returns if there can be no more updates.
+async fn wait_until(mut updates: Receiver<()>, condition: impl Fn() -> bool) {
+    while !condition() {
+        if updates.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Writes the conditions after each update. So the next check retries a failed write.
+async fn keep_conditions_written(
+    server: &Arc<Server>,
+    api_services: &CachedResource,
+    mut updates: Receiver<()>,
+    start_revision: Revision,
+) {
+    let mut outage = Outage::default();
+    loop {
+        let outcome = write_conditions(server, api_services, start_revision).await;
+        if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
+            tracing::warn!(%status, "update of the condition Available of an APIService failed; retrying");
+        }
+
+        if updates.changed().await.is_err() {
+            return;
         }
     }
 }
@@ -177,11 +222,11 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
 async fn write_conditions(
     server: &Arc<Server>,
     api_services: &CachedResource,
-    at_start: Revision,
+    start_revision: Revision,
 ) -> Result<(), Status> {
     let mut outcome = Ok(());
     for extension in server.aggregation.extensions() {
-        if let Err(status) = write_condition(server, api_services, &extension, at_start).await
+        if let Err(status) = write_condition(server, api_services, &extension, start_revision).await
             && !matches!(status.code, 404 | 409)
         {
             outcome = Err(status);
@@ -190,30 +235,36 @@ async fn write_conditions(
     outcome
 }
 
-/// `at_start` is the revision up to which objects were stored before this server started.
+/// `start_revision` is the revision up to which objects were stored before this server started.
 async fn write_condition(
     server: &Arc<Server>,
     api_services: &CachedResource,
     extension: &Extension,
-    at_start: Revision,
+    start_revision: Revision,
 ) -> Result<(), Status> {
-    let stored =
-        api_services.get("", &extension.name, Freshness::Any).await?.filter(|stored| extension.is_of(stored));
-    let endpoint = server
-        .served()
-        .preferred(API_REGISTRATION_GROUP, "apiservices")
-        .and_then(|endpoint| endpoint.with_subresource("status"));
-    let (Some(stored), Some(found), Some(endpoint)) = (stored, extension.availability(), endpoint) else {
+    let stored = api_services.get("", &extension.name, Freshness::Any).await?;
+    let Some(stored) = stored.filter(|stored| extension.is_of(stored)) else { return Ok(()) };
+    let Some(availability) = extension.availability() else { return Ok(()) };
+    let endpoint = server.served().preferred(API_REGISTRATION_GROUP, "apiservices");
+    let Some(endpoint) = endpoint.and_then(|endpoint| endpoint.with_subresource("status")) else {
         return Ok(());
     };
+
     // Releases without aggregation stored no condition, and an upgrade leaves stored objects as they are. Clients treat
     // a missing condition as unavailable, so it is first written when the check passes or the object is edited.
-    let is_older = stored.resource_version().parse().is_ok_and(|revision: u64| revision <= at_start.get());
-    if is_older && !found.is_available() && stored.items_at(&["status", "conditions"]).is_empty() {
+    let is_older =
+        stored.resource_version().parse().is_ok_and(|revision: u64| revision <= start_revision.get());
+    if is_older && !availability.is_available() && stored.items_at(&["status", "conditions"]).is_empty() {
         return Ok(());
     }
+
     let mut changed = Value::clone(&stored);
     let now = server.sources.timestamp();
-    set_condition(&mut changed, "Available", (found.status(), found.reason, &found.message), &now);
-    if changed == *stored { Ok(()) } else { loopback::update(server, &endpoint, changed).await.map(drop) }
+    let condition = (availability.status(), availability.reason, availability.message.as_str());
+    set_condition(&mut changed, "Available", condition, &now);
+
+    if changed != *stored {
+        loopback::update(server, &endpoint, changed).await?;
+    }
+    Ok(())
 }

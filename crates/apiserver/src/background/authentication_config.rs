@@ -5,7 +5,7 @@ use pintle_config::{ConfigReloads, Sources};
 use std::time::Duration;
 
 /// Interval at which the file is read.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads the file until the server stops. An error is logged once; the old issuers stay.
 pub(crate) async fn run(
@@ -13,22 +13,23 @@ pub(crate) async fn run(
     authenticators: JwtAuthenticators,
     reloads: ConfigReloads,
 ) {
-    let mut failure = None;
+    let mut last_error = None;
     loop {
-        tokio::time::sleep(READ_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
+
         match file.reload(&authenticators).await {
             Ok(false) => {}
             Ok(true) => {
                 tracing::info!("authentication config reloaded");
                 reloads.record(true, Sources.since_epoch());
-                failure = None;
+                last_error = None;
             }
             Err(error) => {
-                if failure.as_ref() != Some(&error) {
+                if last_error.as_ref() != Some(&error) {
                     reloads.record(false, Sources.since_epoch());
                     tracing::error!(%error, "authentication config reload failed; keeping the previous issuers");
                 }
-                failure = Some(error);
+                last_error = Some(error);
             }
         }
     }

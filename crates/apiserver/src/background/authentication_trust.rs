@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 /// Keys with CA bundles.
 const BUNDLES: [&str; 2] = ["client-ca-file", "requestheader-client-ca-file"];
 /// A certificate is removed this many seconds after it has expired.
-const EXPIRY_SLACK: i64 = 5 * 60;
+const EXPIRY_SLACK_SECONDS: i64 = 5 * 60;
 
 /// Attempts if other API servers write at the same time.
 const ATTEMPTS: usize = 5;
@@ -39,6 +39,7 @@ pub(super) async fn run(server: &Arc<Server>) {
 
     loop {
         sleep(POLL_INTERVAL).await;
+
         // The update reports what is unreadable.
         let mut bundles = Vec::new();
         for path in &files {
@@ -64,6 +65,7 @@ pub(super) async fn update(server: &Arc<Server>) {
             break;
         }
     }
+
     if let Err(status) = outcome {
         tracing::warn!(%status, "ConfigMap extension-apiserver-authentication was not updated; retrying later");
     }
@@ -71,16 +73,22 @@ pub(super) async fn update(server: &Arc<Server>) {
 
 async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("", "configmaps") else { return Ok(()) };
+
     let wanted = settings::authentication(&server.config);
     let Some(mut found) = loopback::get_stored(server, &endpoint, &wanted).await? else {
         return loopback::create(server, &endpoint, wanted).await.map(drop);
     };
-    let data = |object: &Value| object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();
-    let (old, now) = (data(&found), server.sources.unix_seconds());
-    let combined = combine(&old, &data(&wanted), now);
+
+    let data_of = |object: &Value| object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();
+    let old = data_of(&found);
+    let combined = combine(&old, &data_of(&wanted), server.sources.unix_seconds());
     let is_same =
         combined.len() == old.len() && combined.iter().all(|(key, value)| old.get(key) == Some(value));
-    if !is_same && let Some(slot) = found.entry_at(&["data"]) {
+    if is_same {
+        return Ok(());
+    }
+
+    if let Some(slot) = found.entry_at(&["data"]) {
         *slot = Value::Map(combined);
         loopback::update(server, &endpoint, found).await?;
         tracing::info!("ConfigMap extension-apiserver-authentication updated");
@@ -88,15 +96,22 @@ async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
     Ok(())
 }
 
-/// Data of both, without expired certificates. Keys of neither purpose stay.
+/// Union of `old` and `wanted`, without expired certificates. Unknown keys stay.
 ///
 /// Upstream: clusterauthenticationtrust.combinedClusterAuthenticationInfo
 fn combine(old: &Map, wanted: &Map, now: i64) -> Map {
     let mut data = old.clone();
     let keys = wanted.keys().chain(old.keys().filter(|key| BUNDLES.contains(&key.as_str())));
+
     for key in keys {
-        let texts = [old, wanted].map(|map| map.get(key).and_then(Value::as_str).unwrap_or_default());
-        let text = if BUNDLES.contains(&key.as_str()) { bundle(texts, now) } else { names(texts) };
+        let old_text = old.get(key).and_then(Value::as_str).unwrap_or_default();
+        let wanted_text = wanted.get(key).and_then(Value::as_str).unwrap_or_default();
+        let text = if BUNDLES.contains(&key.as_str()) {
+            merge_bundles(old_text, wanted_text, now)
+        } else {
+            merge_names(old_text, wanted_text)
+        };
+
         if text.is_empty() {
             data.remove(key);
         } else {
@@ -106,18 +121,21 @@ fn combine(old: &Map, wanted: &Map, now: i64) -> Map {
     data
 }
 
-/// Certificates of both bundles. The text of the first one stays if it has all of them, and no private key.
-fn bundle([old, wanted]: [&str; 2], now: i64) -> String {
-    let has = certificates(old);
-    let wants = certificates(wanted);
+/// Certificates of both bundles. The text of `old` stays if it has all of them, and no private key.
+fn merge_bundles(old: &str, wanted: &str, now: i64) -> String {
+    let old_certificates = certificates(old);
+    let wanted_certificates = certificates(wanted);
+
     let mut all: Vec<&[u8]> = Vec::new();
-    for certificate in has.iter().chain(&wants) {
-        if certificate.not_after > now - EXPIRY_SLACK && !all.contains(&certificate.der.as_slice()) {
+    for certificate in old_certificates.iter().chain(&wanted_certificates) {
+        let is_expired = certificate.not_after <= now - EXPIRY_SLACK_SECONDS;
+        if !is_expired && !all.contains(&certificate.der.as_slice()) {
             all.push(&certificate.der);
         }
     }
 
-    let is_complete = all.iter().copied().eq(has.iter().map(|certificate| certificate.der.as_slice()));
+    let old_ders = old_certificates.iter().map(|certificate| certificate.der.as_slice());
+    let is_complete = all.iter().copied().eq(old_ders);
     if is_complete && !old.contains("PRIVATE KEY") {
         return old.to_owned();
     }
@@ -131,18 +149,21 @@ fn certificates(text: &str) -> Vec<Certificate> {
 }
 
 /// JSON list of the names of both lists.
-fn names([old, wanted]: [&str; 2]) -> String {
+fn merge_names(old: &str, wanted: &str) -> String {
     let read = |text: &str| match parse(text.as_bytes()) {
         Ok(Value::List(names)) => names.iter().cloned().collect(),
         _ => Vec::new(),
     };
+
     let mut all: Vec<Value> = read(old);
     for name in read(wanted) {
         if !all.contains(&name) {
             all.push(name);
         }
     }
-    String::from_utf8_lossy(&to_json(&all.into_iter().collect())).into_owned()
+
+    let json = to_json(&all.into_iter().collect());
+    String::from_utf8_lossy(&json).into_owned()
 }
 
 #[cfg(test)]
@@ -155,7 +176,9 @@ mod tests {
 
     fn authority(last_year: i32) -> String {
         let mut params = CertificateParams::default();
-        (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(last_year, 1, 1));
+        params.not_before = date_time_ymd(2020, 1, 1);
+        params.not_after = date_time_ymd(last_year, 1, 1);
+
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
         pem::encode(pem::CERTIFICATE, certificate.der())
     }
@@ -166,7 +189,9 @@ mod tests {
 
     #[test]
     fn certificates_and_names_are_added() {
-        let (first, second, expired) = (authority(2030), authority(2030), authority(2025));
+        let first = authority(2030);
+        let second = authority(2030);
+        let expired = authority(2025);
         let old = map([
             ("client-ca-file", &format!("{expired}{first}")),
             ("requestheader-allowed-names", r#"["a"]"#),
@@ -177,7 +202,9 @@ mod tests {
             ("requestheader-client-ca-file", &first),
             ("requestheader-allowed-names", r#"["b","a"]"#),
         ]);
+
         let combined = combine(&old, &wanted, NOW);
+
         let text = |key: &str| combined.get(key).and_then(Value::as_str).unwrap();
         assert_eq!(text("client-ca-file"), format!("{first}{second}"));
         assert_eq!(text("requestheader-client-ca-file"), first);
@@ -191,6 +218,7 @@ mod tests {
         let key = KeyPair::generate().unwrap().serialize_pem();
         let old = map([("client-ca-file", &format!("{authority}{key}"))]);
         let wanted = map([("client-ca-file", &authority)]);
+
         assert_eq!(combine(&old, &wanted, NOW), wanted);
     }
 
@@ -199,6 +227,7 @@ mod tests {
         let authority = authority(2030);
         // Written by another program, with other line breaks.
         let old = map([("client-ca-file", &authority.replace('\n', "\r\n"))]);
+
         assert_eq!(combine(&old, &map([("client-ca-file", &authority)]), NOW), old);
         assert_eq!(combine(&old, &Map::new(), NOW), old);
     }

@@ -7,23 +7,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Interval at which the file is read.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads the file until the server stops. An invalid file is logged once; the old authorizers stay.
 pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factory: AuthorizerFactory) {
     let reloads = ConfigReloads::new("authorization", &server.config.membership.server_id());
     let factory = Arc::new(factory);
-    let mut failure = None;
+    let mut last_error = None;
+
     loop {
-        tokio::time::sleep(READ_EVERY).await;
-        let creates = Arc::clone(&factory);
+        tokio::time::sleep(POLL_INTERVAL).await;
+
+        let shared_factory = Arc::clone(&factory);
         let reading = tokio::task::spawn_blocking(move || {
-            let reloaded = file.reload(&creates);
+            let reloaded = file.reload(&shared_factory);
             (file, reloaded)
         });
         let reloaded = match reading.await {
-            Ok((same, reloaded)) => {
-                file = same;
+            Ok((returned_file, reloaded)) => {
+                file = returned_file;
                 reloaded
             }
             Err(error) => {
@@ -31,20 +33,21 @@ pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factor
                 return;
             }
         };
+
         match reloaded {
             Ok(None) => {}
             Ok(Some(authorizers)) => {
                 tracing::info!(authorizers = authorizers.len(), "authorization config reloaded");
                 reloads.record(true, server.sources.since_epoch());
                 server.authorization.replace(ControllerAuthorizer::before(authorizers));
-                failure = None;
+                last_error = None;
             }
             Err(error) => {
-                if failure.as_ref() != Some(&error) {
+                if last_error.as_ref() != Some(&error) {
                     reloads.record(false, server.sources.since_epoch());
                     tracing::error!(%error, "authorization config reload failed; keeping the previous authorizers");
                 }
-                failure = Some(error);
+                last_error = Some(error);
             }
         }
     }

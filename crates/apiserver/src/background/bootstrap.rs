@@ -25,15 +25,15 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from
 const PARALLEL_CREATES: usize = 32;
 
 /// Wait after a failure to copy a role or binding.
-const PRIME_RETRY: Duration = Duration::from_secs(1);
+const PRIME_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Resources whose bootstrap objects are recreated after a deletion.
 const RECREATED: [&str; 5] =
     ["namespaces", flow_control::LEVELS, flow_control::SCHEMAS, "servicecidrs", "services"];
 /// Interval at which they are checked.
-const RECREATED_EVERY: Duration = Duration::from_secs(60);
+const RECREATE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Bootstrap object.
+/// Object that every cluster has from its first start.
 pub(super) struct BootstrapObject {
     /// API group of its resource.
     pub(super) group: Str,
@@ -85,13 +85,17 @@ pub(super) fn run(
     server: Arc<Server>,
     flow_controller: Option<Arc<ConfigController>>,
 ) -> impl Future<Output = ()> {
-    let wanted = all(&server);
+    let wanted = wanted_objects(&server);
+
     let hooks = wanted.iter().flat_map(BootstrapObject::start_hooks).chain(&OTHER_HOOKS);
-    hooks.for_each(|hook| server.start_hooks.add(*hook));
-    make_all(server, wanted, flow_controller)
+    for hook in hooks {
+        server.start_hooks.add(*hook);
+    }
+
+    ensure_all(server, wanted, flow_controller)
 }
 
-async fn make_all(
+async fn ensure_all(
     server: Arc<Server>,
     wanted: Vec<BootstrapObject>,
     flow_controller: Option<Arc<ConfigController>>,
@@ -99,19 +103,22 @@ async fn make_all(
     let queue = WorkQueue::new("bootstrap_objects");
     loopback::without_webhooks(start(&server, &wanted, &queue, flow_controller.as_deref())).await;
     tracing::debug!("all bootstrap objects exist");
+
     tokio::join!(recreate(&server, &wanted, &queue), authentication_trust::run(&server));
 }
 
 async fn recreate(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
     loop {
-        tokio::time::sleep(RECREATED_EVERY).await;
+        tokio::time::sleep(RECREATE_INTERVAL).await;
+
         for wanted in wanted.iter().filter(|wanted| RECREATED.contains(&wanted.resource.as_str())) {
             // A webhook that is down for one object must not hold up the others.
-            if let Err(status) = queue.run(make(server, wanted)).await {
+            if let Err(status) = queue.run(ensure(server, wanted)).await {
                 let name = wanted.object.name();
                 tracing::warn!(resource = %wanted.resource, name, %status, "bootstrap object creation failed; retrying");
             }
         }
+
         remove_obsolete_flow_control(server, wanted).await;
         service_ranges::extend(server).await;
     }
@@ -139,35 +146,46 @@ async fn start(
     for predecessor in &PREDECESSORS {
         while let Err(status) = prime(server, predecessor, wanted).await {
             tracing::warn!(name = predecessor.name, %status, "copy of a default role or binding failed; retrying");
-            tokio::time::sleep(PRIME_RETRY).await;
+            tokio::time::sleep(PRIME_RETRY_DELAY).await;
         }
     }
 
     api_services::sync_stored(server, wanted).await;
 
-    // An object only depends on those of earlier resources.
-    let mut remaining = wanted;
-    for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
-        let create = |object| make_with_retries(server, object, queue);
-        queue.run(stream::iter(objects).for_each_concurrent(PARALLEL_CREATES, create)).await;
+    create_in_order(server, wanted, queue).await;
 
-        remaining = &remaining[objects.len()..];
-        for hooks in objects.iter().map(BootstrapObject::start_hooks) {
-            if remaining.iter().all(|later| later.start_hooks() != hooks) {
-                hooks.iter().for_each(|hook| server.start_hooks.pass(*hook));
-            }
-        }
-    }
     remove_obsolete_flow_control(server, wanted).await;
     if let Some(controller) = flow_controller {
         controller.sync_at_start().await;
     }
     authentication_trust::update(server).await;
     service_ranges::extend(server).await;
+
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.
-    repair::look(server).await;
+    repair::run_once(server).await;
+
     server.start_hooks.pass(StartHook::ServiceIpRepair);
     server.start_hooks.pass(StartHook::BootstrapObjects);
+}
+
+/// Creates the objects resource by resource, since an object only depends on those of earlier resources. A start hook
+/// passes when its last object exists.
+async fn create_in_order(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
+    let mut remaining = wanted;
+    for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
+        let create = |object| ensure_with_retries(server, object, queue);
+        queue.run(stream::iter(objects).for_each_concurrent(PARALLEL_CREATES, create)).await;
+
+        remaining = &remaining[objects.len()..];
+        for hooks in objects.iter().map(BootstrapObject::start_hooks) {
+            if remaining.iter().any(|later| later.start_hooks() == hooks) {
+                continue;
+            }
+            for hook in hooks {
+                server.start_hooks.pass(*hook);
+            }
+        }
+    }
 }
 
 /// Creates a missing role or binding from the one that it was split from, if that exists.
@@ -181,6 +199,7 @@ async fn prime(
         default.resource == predecessor.resource && default.object.name() == predecessor.successor
     };
     let Some(default) = wanted.iter().find(is_successor) else { return Ok(()) };
+
     if loopback::get_stored(server, &endpoint, &default.object).await?.is_some() {
         return Ok(());
     }
@@ -190,6 +209,7 @@ async fn prime(
     let Some(copy) = existing.and_then(|existing| successor(&existing, &default.object)) else {
         return Ok(());
     };
+
     match loopback::create(server, &endpoint, copy).await {
         Err(status) if status.code != 409 => Err(status),
         Ok(_) | Err(_) => Ok(()),
@@ -197,23 +217,29 @@ async fn prime(
 }
 
 /// Creates one object. Retries until it exists or is rejected.
-async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue: &WorkQueue) {
+async fn ensure_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue: &WorkQueue) {
     let mut backoff = BACKOFF;
     let mut outage = Outage::default();
-    while let Err(status) = make(server, wanted).await {
-        let (resource, name) = (&wanted.resource, wanted.object.name());
+
+    while let Err(status) = ensure(server, wanted).await {
+        let resource = &wanted.resource;
+        let name = wanted.object.name();
+
         // Another API server creates the object at the same time.
         let raced = status.code == 409;
         if !is_temporary(&status) && !raced {
             tracing::error!(%resource, name, %status, "bootstrap object rejected; skipping it");
             return;
         }
+
         // One warning per object is enough: `storage_health` logs the outage, too.
-        if raced || !outage.begin() {
-            tracing::debug!(%resource, name, %status, "bootstrap object creation failed; retrying");
-        } else {
+        let is_first_failure = !raced && outage.begin();
+        if is_first_failure {
             tracing::warn!(%resource, name, %status, "bootstrap object creation failed; retrying");
+        } else {
+            tracing::debug!(%resource, name, %status, "bootstrap object creation failed; retrying");
         }
+
         queue.retry();
         tokio::time::sleep(backoff.next_delay()).await;
     }
@@ -223,12 +249,16 @@ fn is_temporary(status: &Status) -> bool {
     status.code >= 500 || status.code == 429
 }
 
-fn all(server: &Server) -> Vec<BootstrapObject> {
-    let mut wanted: Vec<BootstrapObject> =
-        pintle_catalog::feature_gates::bootstrap(server.config.feature_gates)
-            .into_iter()
-            .map(|made| BootstrapObject { group: made.group, resource: made.resource, object: made.object })
-            .collect();
+fn wanted_objects(server: &Server) -> Vec<BootstrapObject> {
+    let defaults = pintle_catalog::feature_gates::bootstrap(server.config.feature_gates);
+    let mut wanted: Vec<BootstrapObject> = defaults
+        .into_iter()
+        .map(|default| BootstrapObject {
+            group: default.group,
+            resource: default.resource,
+            object: default.object,
+        })
+        .collect();
 
     // Without its authorizer, the default policy would only widen what users pass in the escalation check.
     if !server.config.authorization.modes.contains(&AuthorizationMode::Rbac) {
@@ -245,7 +275,7 @@ fn all(server: &Server) -> Vec<BootstrapObject> {
 
 /// Creates one object if it does not exist. If a create does not store the status, a second write adds it. If the
 /// server stops between the two, the next start adds the status.
-async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Status> {
+async fn ensure(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Status> {
     let served = server.served();
     let Some(endpoint) = served.preferred(&wanted.group, &wanted.resource) else {
         return Ok(());
@@ -254,39 +284,60 @@ async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Stat
         return ensurer::ensure(server, &endpoint, &wanted.object).await;
     }
 
-    let has_status = |object: &Value| object.get("status").is_some_and(|status| !status.is_empty());
-    let found = match loopback::get_cached(server, &endpoint, &wanted.object).await? {
-        Some(found) => Some(found),
-        None => match loopback::create(server, &endpoint, wanted.object.clone()).await {
-            Ok(created) => Some(created),
-            Err(status) if status.code == 409 => {
-                loopback::get_stored(server, &endpoint, &wanted.object).await?
-            }
-            Err(status) => return Err(status),
-        },
-    };
-    if wanted.group == RBAC {
-        let Some(found) = found else { return Ok(()) };
-        return make_current(server, &endpoint, &found, &wanted.object).await;
-    }
     // An object that was deleted in the meantime is created by the next check.
-    let Some(mut object) = found.filter(|found| !has_status(found)) else { return Ok(()) };
-    let Some(status) = wanted.object.get("status").filter(|status| !status.is_empty()) else { return Ok(()) };
-    let Some(endpoint) = endpoint.with_subresource("status") else { return Ok(()) };
-    if let Some(slot) = object.entry_at(&["status"]) {
-        *slot = status.clone();
+    let Some(found) = get_or_create(server, &endpoint, &wanted.object).await? else { return Ok(()) };
+
+    if wanted.group == RBAC {
+        return reconcile_rbac(server, &endpoint, &found, &wanted.object).await;
     }
-    loopback::update(server, &endpoint, object).await.map(drop)
+    add_missing_status(server, endpoint, found, &wanted.object).await
+}
+
+/// `None` if another client has created the object at the same time, and it is already deleted.
+async fn get_or_create(
+    server: &Arc<Server>,
+    endpoint: &ResourceEndpoint,
+    wanted: &Value,
+) -> Result<Option<Value>, Status> {
+    if let Some(found) = loopback::get_cached(server, endpoint, wanted).await? {
+        return Ok(Some(found));
+    }
+
+    match loopback::create(server, endpoint, wanted.clone()).await {
+        Ok(created) => Ok(Some(created)),
+        Err(status) if status.code == 409 => loopback::get_stored(server, endpoint, wanted).await,
+        Err(status) => Err(status),
+    }
+}
+
+async fn add_missing_status(
+    server: &Arc<Server>,
+    endpoint: ResourceEndpoint,
+    mut found: Value,
+    wanted: &Value,
+) -> Result<(), Status> {
+    let has_status = |object: &Value| object.get("status").is_some_and(|status| !status.is_empty());
+    if has_status(&found) || !has_status(wanted) {
+        return Ok(());
+    }
+    let Some(status_endpoint) = endpoint.with_subresource("status") else { return Ok(()) };
+
+    if let Some(slot) = found.entry_at(&["status"]) {
+        *slot = wanted["status"].clone();
+    }
+    loopback::update(server, &status_endpoint, found).await.map(drop)
 }
 
 /// Adds to an existing role or binding what this version expects.
-async fn make_current(
+async fn reconcile_rbac(
     server: &Arc<Server>,
     endpoint: &ResourceEndpoint,
     found: &Value,
     expected: &Value,
 ) -> Result<(), Status> {
-    let (resource, name) = (endpoint.group_resource(), found.name());
+    let resource = endpoint.group_resource();
+    let name = found.name();
+
     match reconcile(found, expected) {
         Reconciliation::None => Ok(()),
         Reconciliation::Update(object) => {

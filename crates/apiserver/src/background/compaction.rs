@@ -35,6 +35,7 @@ async fn run_for(server: &Server, cluster: ClusterIndex) {
     let interval = server.config.compaction_interval;
     let storage = &**server.storage.get(cluster);
     let compacted = |revision| server.cache.cluster(cluster).set_compacted(revision);
+
     let compacting = async {
         if !interval.is_zero() {
             compact_every(storage, cluster, interval, compacted).await;
@@ -52,6 +53,7 @@ async fn compact_every(
     let mut compactor = Compactor::default();
     loop {
         tokio::time::sleep(interval).await;
+
         match compactor.compact_if_due(storage).await {
             Ok(Some(revision)) => {
                 tracing::debug!(%cluster, %revision, "storage history compacted");
@@ -78,6 +80,7 @@ async fn compact_every(
 async fn poll_compacted(storage: &dyn Storage, compacted: impl Fn(Revision)) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
+
         match storage.range(RangeRequest::new(KeyRange::Key(COMPACT_REV_KEY))).await {
             Ok(response) => {
                 let value = response.kvs.first().and_then(|kv| kv.bytes().ok());
@@ -103,19 +106,21 @@ impl Compactor {
     async fn compact_if_due(&mut self, storage: &dyn Storage) -> Result<Option<Revision>> {
         let is_unchanged = Compare::new(COMPACT_REV_KEY, Relation::Equal, Target::Version(self.key_version));
         let increment = Op::put(COMPACT_REV_KEY, self.revision_at_check.to_string());
-        let response = storage
-            .txn(Txn::new().when(is_unchanged).then(increment).otherwise(Op::get(COMPACT_REV_KEY)))
-            .await?;
+        let txn = Txn::new().when(is_unchanged).then(increment).otherwise(Op::get(COMPACT_REV_KEY));
+        let response = storage.txn(txn).await?;
+
         let oldest = std::mem::replace(&mut self.revision_at_check, response.revision);
         if !response.succeeded {
             self.key_version = version(response.responses);
             return Ok(None);
         }
         self.key_version += 1;
+
         // First check of the cluster: the revision of one interval ago is unknown.
         if oldest == Revision::ZERO {
             return Ok(None);
         }
+
         match storage.compact(oldest).await {
             Ok(_) => Ok(Some(oldest)),
             // Compacted by another client, such as an operator.
@@ -167,9 +172,8 @@ mod tests {
     /// Version and value of the shared key.
     async fn key_version(storage: &Memory) -> (u64, String) {
         let found = storage.range(RangeRequest::new(KeyRange::Key(COMPACT_REV_KEY))).await.unwrap();
-        found.kvs.first().map_or((0, String::new()), |kv| {
-            (kv.version, String::from_utf8(kv.bytes().unwrap().to_vec()).unwrap())
-        })
+        let Some(kv) = found.kvs.first() else { return (0, String::new()) };
+        (kv.version, String::from_utf8(kv.bytes().unwrap().to_vec()).unwrap())
     }
 
     #[tokio::test(start_paused = true)]
@@ -178,10 +182,12 @@ mod tests {
         let _first = start_server(&storage);
         tokio::time::sleep(INTERVAL / 3).await;
         let _second = start_server(&storage);
+
         let mut written = Vec::new();
         for interval in 1..=6 {
             written.push(write(&storage).await);
             tokio::time::sleep(INTERVAL).await;
+
             // The second server checks between two compactions of the first, always finds a new version, and never
             // compacts.
             assert_eq!(key_version(&storage).await.0, interval);
@@ -199,11 +205,14 @@ mod tests {
         tokio::time::sleep(INTERVAL / 3).await;
         let _second = start_server(&storage);
         let revision = write(&storage).await;
+
         tokio::time::sleep(INTERVAL).await;
         assert_eq!(key_version(&storage).await.0, 1);
+
         drop(first);
         tokio::time::sleep(INTERVAL * 3).await;
         assert!(key_version(&storage).await.0 >= 2);
+
         write(&storage).await;
         tokio::time::sleep(INTERVAL * 2).await;
         assert!(!can_be_read(&storage, revision).await);
@@ -216,6 +225,7 @@ mod tests {
         for _ in 0..10 {
             write(&main).await;
         }
+
         let clusters = StorageClusters::from(Arc::clone(&main)).with_override(second.clone(), &["leases"]);
         let halt = CancellationToken::new();
         let mut server = test_server(clusters, &TaskTracker::new(), halt.clone());
@@ -224,6 +234,7 @@ mod tests {
 
         let old = write(&second).await;
         tokio::time::timeout(INTERVAL * 5 / 2, run(Arc::clone(&server))).await.unwrap_err();
+
         assert_eq!(key_version(&main).await, (2, "12".to_owned()));
         assert_eq!(key_version(&second).await, (2, "3".to_owned()));
         assert!(!can_be_read(&second, old).await);
@@ -244,20 +255,24 @@ mod tests {
     async fn compaction_is_shared_through_the_key() {
         let storage = Memory::new();
         let mut ours = Compactor::default();
+
         // The first check of a cluster writes 0: nothing was compacted.
         assert_eq!(ours.compact_if_due(&storage).await.unwrap(), None);
         assert_eq!(key_version(&storage).await, (1, "0".to_owned()));
+
         let at_first_check = ours.revision_at_check;
         write(&storage).await;
         // Another server compacts in the meantime, so this one does not.
         storage.txn(Txn::new().then(Op::put(COMPACT_REV_KEY, "2"))).await.unwrap();
         assert_eq!(ours.compact_if_due(&storage).await.unwrap(), None);
         assert!(can_be_read(&storage, at_first_check).await);
+
         // At the next check this server compacts, to the revision of the check before.
         let lost_at = ours.revision_at_check;
         write(&storage).await;
         assert_eq!(ours.compact_if_due(&storage).await.unwrap(), Some(lost_at));
         assert_eq!(key_version(&storage).await, (3, lost_at.to_string()));
+
         // A compaction by an operator beyond that revision is no error.
         let now = write(&storage).await;
         storage.compact(now).await.unwrap();

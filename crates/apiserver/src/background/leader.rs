@@ -3,6 +3,7 @@
 //!
 //! Upstream: leaderelection.LeaderElector
 
+use futures_util::future::select;
 use metrics::gauge;
 use pintle_config::micro_time;
 use pintle_handlers::{Server, loopback};
@@ -24,16 +25,28 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The last change of a Lease that this server has seen.
 #[derive(Debug, Default)]
-pub(super) struct Observation(Option<(String, Instant)>);
+pub(super) struct Observation {
+    last_change: Option<Change>,
+}
+
+#[derive(Debug)]
+struct Change {
+    resource_version: String,
+    seen_at: Instant,
+}
 
 impl Observation {
     /// Whether the Lease has a holder that renews it.
     pub(super) fn is_held(&mut self, lease: &Value) -> bool {
-        self.0.take_if(|(version, _)| version != lease.resource_version());
-        let (_, since) = self.0.get_or_insert_with(|| (lease.resource_version().to_owned(), Instant::now()));
-        let seconds =
-            lease["spec"]["leaseDurationSeconds"].as_int().and_then(|seconds| u64::try_from(seconds).ok());
-        !holder(lease).is_empty() && since.elapsed() < Duration::from_secs(seconds.unwrap_or_default())
+        let version = lease.resource_version();
+        self.last_change.take_if(|change| change.resource_version != version);
+        let change = self
+            .last_change
+            .get_or_insert_with(|| Change { resource_version: version.to_owned(), seen_at: Instant::now() });
+
+        let seconds = lease["spec"]["leaseDurationSeconds"].as_int().unwrap_or_default();
+        let duration = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
+        !holder(lease).is_empty() && change.seen_at.elapsed() < duration
     }
 }
 
@@ -51,24 +64,28 @@ pub(super) async fn lead<F: Future<Output = ()>>(
         Candidate { server, name, identity, observed: Observation::default(), is_holder: false };
     let is_leader = gauge!("leader_election_master_status", "name" => name);
     is_leader.set(0);
+
     let terms = async {
         loop {
-            let begun = Instant::now();
-            if candidate.claim().await {
+            let started = Instant::now();
+            let is_claimed = candidate.claim().await;
+            if is_claimed {
                 tracing::info!(lease = name, "this server is the leader");
                 is_leader.set(1);
                 tokio::select! {
                     () = work() => return,
-                    () = candidate.keep(begun) => tracing::warn!(lease = name, "this server has lost its Lease"),
+                    () = candidate.keep_renewing(started) => tracing::warn!(lease = name, "this server has lost its Lease"),
                 }
                 is_leader.set(0);
             }
             sleep(POLL_INTERVAL).await;
         }
     };
-    server.stopping.announced.run_until_cancelled(futures_util::future::select(pin!(terms), pin!(end))).await;
+    server.stopping.announced.run_until_cancelled(select(pin!(terms), pin!(end))).await;
+
     is_leader.set(0);
-    if !matches!(timeout(RELEASE_TIMEOUT, candidate.release()).await, Ok(Ok(()))) {
+    let released = timeout(RELEASE_TIMEOUT, candidate.release()).await;
+    if !matches!(released, Ok(Ok(()))) {
         tracing::info!(lease = name, "Lease not released; another server takes over when it has expired");
     }
 }
@@ -95,13 +112,14 @@ struct Candidate<'a> {
 
 impl Candidate<'_> {
     /// Renews the Lease, which was last written after `renewed`, for as long as that works.
-    async fn keep(&mut self, mut renewed: Instant) {
+    async fn keep_renewing(&mut self, mut renewed: Instant) {
         loop {
             sleep(RENEW_INTERVAL).await;
-            let begun = Instant::now();
+
+            let started = Instant::now();
             match timeout_at(renewed + RENEW_DEADLINE, self.claim()).await {
-                Ok(true) => renewed = begun,
-                Ok(false) if self.is_holder && begun < renewed + RENEW_DEADLINE => {}
+                Ok(true) => renewed = started,
+                Ok(false) if self.is_holder && started < renewed + RENEW_DEADLINE => {}
                 Ok(false) | Err(_) => return,
             }
         }
@@ -109,16 +127,20 @@ impl Candidate<'_> {
 
     /// Takes or renews the Lease. Returns whether that has worked.
     async fn claim(&mut self) -> bool {
-        let claimed = self.try_claim().await;
-        claimed
-            .inspect_err(|status| tracing::debug!(lease = self.name, %status, "Lease not claimed"))
-            .unwrap_or(false)
+        match self.try_claim().await {
+            Ok(is_claimed) => is_claimed,
+            Err(status) => {
+                tracing::debug!(lease = self.name, %status, "Lease not claimed");
+                false
+            }
+        }
     }
 
     async fn try_claim(&mut self) -> Result<bool, Status> {
         let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
             return Ok(false);
         };
+
         let named = loopback::named(NAMESPACE, self.name);
         let found = loopback::get_cached(self.server, &endpoint, &named).await?;
         let is_holder = found.as_ref().is_some_and(|lease| holder(lease) == self.identity);
@@ -126,33 +148,54 @@ impl Candidate<'_> {
             self.is_holder = false;
             return Ok(false);
         }
-        let (exists, now) = (found.is_some(), micro_time(self.server.sources.since_epoch()).to_value());
+
+        let exists = found.is_some();
         let mut lease = found.unwrap_or(named);
-        let transitions = lease["spec"]["leaseTransitions"]
-            .as_int()
-            .map_or(0, |count| (count + i64::from(!is_holder)).min(i32::MAX.into()));
-        let spec = Value::from([
-            ("holderIdentity", self.identity.as_str().into()),
-            ("leaseDurationSeconds", DURATION_SECONDS.into()),
-            ("acquireTime", if is_holder { lease["spec"]["acquireTime"].clone() } else { now.clone() }),
-            ("renewTime", now),
-            ("leaseTransitions", transitions.into()),
-        ]);
-        lease.as_map_mut().into_iter().for_each(|members| drop(members.insert("spec", spec.clone())));
-        match exists {
-            true => loopback::update(self.server, &endpoint, lease).await?,
-            false => loopback::create(self.server, &endpoint, lease).await?,
-        };
+        let spec = self.claimed_spec(&lease["spec"], is_holder);
+        if let Some(members) = lease.as_map_mut() {
+            members.insert("spec", spec);
+        }
+
+        if exists {
+            loopback::update(self.server, &endpoint, lease).await?;
+        } else {
+            loopback::create(self.server, &endpoint, lease).await?;
+        }
         self.is_holder = true;
         Ok(true)
     }
 
+    /// The `spec` that follows `old`, with this server as the holder.
+    fn claimed_spec(&self, old: &Value, is_renewal: bool) -> Value {
+        let now = micro_time(self.server.sources.since_epoch()).to_value();
+        let acquire_time = if is_renewal { old["acquireTime"].clone() } else { now.clone() };
+        let transitions = match old["leaseTransitions"].as_int() {
+            None => 0,
+            Some(count) if is_renewal => count,
+            Some(count) => count + 1,
+        };
+
+        Value::from([
+            ("holderIdentity", self.identity.as_str().into()),
+            ("leaseDurationSeconds", DURATION_SECONDS.into()),
+            ("acquireTime", acquire_time),
+            ("renewTime", now),
+            ("leaseTransitions", transitions.min(i32::MAX.into()).into()),
+        ])
+    }
+
     async fn release(&self) -> Result<(), Status> {
-        let endpoint = self.server.served().preferred("coordination.k8s.io", "leases");
-        let Some(endpoint) = endpoint.filter(|_| self.is_holder) else { return Ok(()) };
+        if !self.is_holder {
+            return Ok(());
+        }
+        let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
+            return Ok(());
+        };
+
         let current =
             loopback::get_stored(self.server, &endpoint, &loopback::named(NAMESPACE, self.name)).await?;
         let Some(mut lease) = current.filter(|lease| holder(lease) == self.identity) else { return Ok(()) };
+
         lease.take_at(&["spec", "holderIdentity"]);
         loopback::update(self.server, &endpoint, lease).await.map(drop)
     }

@@ -29,10 +29,12 @@ async fn label(server: &Arc<Server>, used: &UsedSecret) -> Result<(), Status> {
     let metadata =
         Value::from([("name", used.name.as_str().into()), ("namespace", used.namespace.as_str().into())]);
     let named = Value::from([("metadata", metadata)]);
+
     for attempt in 1.. {
         let stored = loopback::get_stored(server, &secrets, &named).await?;
         // A Secret that was deleted needs no label.
         let Some(labelled) = stored.and_then(|secret| used.labelled(&secret)) else { break };
+
         match loopback::update(server, &secrets, labelled).await {
             Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
             outcome => return outcome.map(drop),

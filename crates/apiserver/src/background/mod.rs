@@ -33,7 +33,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Starts all loops.
+/// Spawns the loops on `tasks`. They run until `stop` is cancelled.
 pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &CancellationToken) {
     let spawn = |work: BoxFuture<'static, ()>| {
         tasks.spawn(stop.clone().run_until_cancelled_owned(work));
@@ -54,6 +54,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(legacy_tokens::run(shared()).boxed());
     spawn(membership::expired_leases::run(shared()).boxed());
     membership::start(server);
+
     if let Some(reloading) = admission_manifests::start(shared()) {
         spawn(reloading.boxed());
     }

@@ -52,7 +52,7 @@ pub(super) fn successor(existing: &Value, default: &Value) -> Option<Value> {
 /// What has to be done with an existing object.
 #[derive(Debug, PartialEq)]
 pub(super) enum Reconciliation {
-    /// Nothing.
+    /// It has all that is expected, or is protected.
     None,
     /// Replace it by this object.
     Update(Value),
@@ -69,14 +69,17 @@ pub(super) fn reconcile(existing: &Value, expected: &Value) -> Reconciliation {
     if existing.get("roleRef") != expected.get("roleRef") {
         return Reconciliation::Recreate;
     }
+
     let mut object = existing.clone();
     for section in ["annotations", "labels"] {
         add_entries(&mut object, expected, section);
     }
+
     let rules = missing(&PolicyRule::of_role(existing), &PolicyRule::of_role(expected));
     append(&mut object, &["rules"], rules.iter().map(PolicyRule::to_value).collect());
     append(&mut object, &["subjects"], absent(existing, expected, &["subjects"]));
-    aggregation_rule(&mut object, existing, expected);
+    reconcile_aggregation_rule(&mut object, existing, expected);
+
     if object == *existing { Reconciliation::None } else { Reconciliation::Update(object) }
 }
 
@@ -92,10 +95,11 @@ fn add_entries(object: &mut Value, expected: &Value, section: &str) {
     }
 }
 
-fn aggregation_rule(object: &mut Value, existing: &Value, expected: &Value) {
+fn reconcile_aggregation_rule(object: &mut Value, existing: &Value, expected: &Value) {
     const SELECTORS: [&str; 2] = ["aggregationRule", "clusterRoleSelectors"];
-    if expected.get(SELECTORS[0]).is_none() {
-        object.take_at(&SELECTORS[..1]);
+
+    if expected.get("aggregationRule").is_none() {
+        object.take_at(&["aggregationRule"]);
     } else {
         append(object, &SELECTORS, absent(existing, expected, &SELECTORS));
     }
@@ -112,13 +116,15 @@ fn append(object: &mut Value, path: &[&str], items: Vec<Value>) {
     if items.is_empty() {
         return;
     }
-    if let Some(list) = object.entry_at(path) {
-        if list.as_list().is_none() {
-            *list = Value::List(List::new());
-        }
-        if let Some(list) = list.as_list_mut() {
-            items.into_iter().for_each(|item| list.push(item));
-        }
+
+    let Some(slot) = object.entry_at(path) else { return };
+    if slot.as_list().is_none() {
+        *slot = Value::List(List::new());
+    }
+
+    let Some(list) = slot.as_list_mut() else { return };
+    for item in items {
+        list.push(item);
     }
 }
 
@@ -140,6 +146,7 @@ mod tests {
         let existing = "{metadata: {labels: {a: mine}}, rules: [{verbs: [get, delete], apiGroups: [''], resources: [pods]}]}";
         let expected = "{metadata: {labels: {a: b, c: d}}, rules: [{verbs: [get, list], apiGroups: [''], resources: [pods]}]}";
         let updated = "{metadata: {labels: {a: mine, c: d}}, rules: [{verbs: [get, delete], apiGroups: [''], resources: [pods]}, {verbs: [list], apiGroups: [''], resources: [pods]}]}";
+
         assert_eq!(reconciled(existing, expected), Reconciliation::Update(read(updated)));
         assert_eq!(reconciled(updated, expected), Reconciliation::None);
     }
@@ -157,20 +164,21 @@ mod tests {
     fn bindings_get_missing_subjects_or_another_role() {
         let binding =
             |role: &str, subjects: &str| format!("{{roleRef: {{name: {role}}}, subjects: [{subjects}]}}");
-        let (old, new) = (binding("a", "{name: x}"), binding("a", "{name: y}"));
+        let old = binding("a", "{name: x}");
+        let new = binding("a", "{name: y}");
         let both = binding("a", "{name: x}, {name: y}");
+
         assert_eq!(reconciled(&old, &new), Reconciliation::Update(read(&both)));
         assert_eq!(reconciled(&old, &binding("b", "{name: x}")), Reconciliation::Recreate);
     }
 
     #[test]
     fn aggregation_rules_are_those_of_the_expected_role() {
-        let (a, b) = (
-            "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}]}}",
-            "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {c: d}}]}}",
-        );
+        let a = "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}]}}";
+        let b = "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {c: d}}]}}";
         let both =
             "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}, {matchLabels: {c: d}}]}}";
+
         assert_eq!(reconciled(a, b), Reconciliation::Update(read(both)));
         assert_eq!(reconciled(a, "{}"), Reconciliation::Update(read("{}")));
     }

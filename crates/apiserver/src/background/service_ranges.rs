@@ -15,21 +15,25 @@ pub(super) async fn extend(server: &Arc<Server>) {
 }
 
 async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
-    let ranges: Vec<Value> =
+    let configured: Vec<Value> =
         server.config.service_cidrs.iter().map(|range| range.to_string().into()).collect();
     let Some(endpoint) = server.served().preferred("networking.k8s.io", "servicecidrs") else {
         return Ok(());
     };
+
     let named = Value::from([("metadata", Value::from([("name", NAME.into())]))]);
     let Some(mut found) = loopback::get_cached(server, &endpoint, &named).await? else {
         return Ok(());
     };
-    let has = found.at(&["spec", "cidrs"]).and_then(Value::as_list).cloned().unwrap_or_default();
-    if ranges.len() < 2 || has.len() != 1 || has[0] != ranges[0] {
+
+    let stored = found.items_at(&["spec", "cidrs"]);
+    let lacks_second_family = configured.len() >= 2 && stored == &configured[..1];
+    if !lacks_second_family {
         return Ok(());
     }
+
     if let Some(slot) = found.entry_at(&["spec", "cidrs"]) {
-        *slot = ranges.into_iter().collect();
+        *slot = configured.into_iter().collect();
     }
     loopback::update(server, &endpoint, found).await?;
     tracing::info!("default ServiceCIDR updated to dual-stack");

@@ -16,28 +16,29 @@ const API_PORT: i64 = 443;
 /// Name of the ConfigMap with which extension API servers authenticate requests.
 pub(super) const AUTHENTICATION: &str = "extension-apiserver-authentication";
 
-/// All bootstrap objects of this module.
+/// The two ConfigMaps; with `--service-cluster-ip-range`, also the ServiceCIDR and the Service.
 pub(super) fn objects(config: &Config, now: SystemTime) -> Vec<BootstrapObject> {
     let seconds = now.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let now = Time::from_unix(i64::try_from(seconds).unwrap_or_default()).to_string();
+
     let mut wanted =
         vec![core("configmaps", authentication(config)), core("configmaps", token_tracking(&now))];
     if !config.service_cidrs.is_empty() {
-        wanted.push(of("networking.k8s.io", "servicecidrs", service_cidr(&config.service_cidrs, &now)));
+        wanted.push(in_group("networking.k8s.io", "servicecidrs", service_cidr(&config.service_cidrs, &now)));
         wanted.push(core("services", api_service(config)));
     }
     wanted
 }
 
 fn core(resource: &str, object: Value) -> BootstrapObject {
-    of("", resource, object)
+    in_group("", resource, object)
 }
 
-fn of(group: &str, resource: &str, object: Value) -> BootstrapObject {
+fn in_group(group: &str, resource: &str, object: Value) -> BootstrapObject {
     BootstrapObject { group: Str::from(group), resource: Str::from(resource), object }
 }
 
-fn named(namespace: &str, name: &str) -> Value {
+fn metadata(namespace: &str, name: &str) -> Value {
     Value::from([("name", name.into()), ("namespace", namespace.into())])
 }
 
@@ -45,38 +46,38 @@ fn named(namespace: &str, name: &str) -> Value {
 fn api_service(config: &Config) -> Value {
     let address = Value::from(config.service_cidrs[0].address(1).to_string());
     let family = if config.service_cidrs[0].network.is_ipv4() { "IPv4" } else { "IPv6" };
+    let node_port = config.membership.service_node_port;
+    let service_type = if node_port.is_some() { "NodePort" } else { "ClusterIP" };
+
     let mut port = Value::from([
         ("name", "https".into()),
         ("protocol", "TCP".into()),
         ("port", API_PORT.into()),
         ("targetPort", i64::from(config.advertised_port(config.bind_address.port())).into()),
     ]);
-    let node_port = config.membership.service_node_port;
-    if let (Some(number), Some(slot)) = (node_port, port.entry_at(&["nodePort"])) {
+    if let Some(slot) = port.entry_at(&["nodePort"])
+        && let Some(number) = node_port
+    {
         *slot = i64::from(number).into();
     }
-    let labels = Value::from([("component", "apiserver".into()), ("provider", "kubernetes".into())]);
-    let mut meta = named("default", "kubernetes");
+
+    let mut meta = metadata("default", "kubernetes");
     if let Some(slot) = meta.entry_at(&["labels"]) {
-        *slot = labels;
+        *slot = Value::from([("component", "apiserver".into()), ("provider", "kubernetes".into())]);
     }
+
     let list = |value: Value| [value].into_iter().collect::<Value>();
-    Value::from([
-        ("metadata", meta),
-        (
-            "spec",
-            Value::from([
-                ("ports", list(port)),
-                ("clusterIP", address.clone()),
-                ("clusterIPs", list(address)),
-                ("type", if node_port.is_some() { "NodePort" } else { "ClusterIP" }.into()),
-                ("sessionAffinity", "None".into()),
-                ("ipFamilies", list(family.into())),
-                ("ipFamilyPolicy", "SingleStack".into()),
-                ("internalTrafficPolicy", "Cluster".into()),
-            ]),
-        ),
-    ])
+    let spec = Value::from([
+        ("ports", list(port)),
+        ("clusterIP", address.clone()),
+        ("clusterIPs", list(address)),
+        ("type", service_type.into()),
+        ("sessionAffinity", "None".into()),
+        ("ipFamilies", list(family.into())),
+        ("ipFamilyPolicy", "SingleStack".into()),
+        ("internalTrafficPolicy", "Cluster".into()),
+    ]);
+    Value::from([("metadata", meta), ("spec", spec)])
 }
 
 fn service_cidr(ranges: &[Cidr], now: &str) -> Value {
@@ -88,6 +89,7 @@ fn service_cidr(ranges: &[Cidr], now: &str) -> Value {
         ("reason", "".into()),
         ("message", "Kubernetes default Service CIDR is ready".into()),
     ]);
+
     Value::from([
         ("metadata", Value::from([("name", "kubernetes".into())])),
         ("spec", Value::from([("cidrs", ranges)])),
@@ -98,15 +100,17 @@ fn service_cidr(ranges: &[Cidr], now: &str) -> Value {
 /// ConfigMap `kube-system/extension-apiserver-authentication`: CA bundles and header names with which extension API
 /// servers authenticate requests.
 pub(super) fn authentication(config: &Config) -> Value {
-    let mut data = Map::new();
-    let mut put = |key: &str, file: &Option<std::path::PathBuf>| {
-        if let Some(text) = file.as_deref().and_then(readable) {
-            data.insert(key, text);
-        }
-    };
-    put("client-ca-file", &config.tls.client_ca);
     let proxy = &config.authentication.front_proxy;
-    put("requestheader-client-ca-file", &proxy.client_ca);
+    let mut data = Map::new();
+
+    for (key, file) in
+        [("client-ca-file", &config.tls.client_ca), ("requestheader-client-ca-file", &proxy.client_ca)]
+    {
+        if let Some(bundle) = file.as_deref().and_then(read_bundle) {
+            data.insert(key, bundle);
+        }
+    }
+
     if proxy.client_ca.is_some() {
         for (key, names) in [
             ("requestheader-allowed-names", &proxy.allowed_names),
@@ -121,8 +125,11 @@ pub(super) fn authentication(config: &Config) -> Value {
             }
         }
     }
-    let mut object = Value::from([("metadata", named("kube-system", AUTHENTICATION))]);
-    if let Some(slot) = object.entry_at(&["data"]).filter(|_| !data.is_empty()) {
+
+    let mut object = Value::from([("metadata", metadata("kube-system", AUTHENTICATION))]);
+    if let Some(slot) = object.entry_at(&["data"])
+        && !data.is_empty()
+    {
         *slot = Value::Map(data);
     }
     object
@@ -130,10 +137,14 @@ pub(super) fn authentication(config: &Config) -> Value {
 
 /// Certificates of a CA bundle, without a private key that its file may have; `None` if it can't be read any
 /// more.
-fn readable(path: &Path) -> Option<String> {
-    let text = std::fs::read(path).map_err(|error| error.to_string());
-    match text.and_then(|text| CertificateFile::bundle(&text).map_err(|error| error.to_string())) {
-        Ok(file) => Some(file.to_pem()),
+fn read_bundle(path: &Path) -> Option<String> {
+    let read = || -> Result<String, Box<dyn std::error::Error>> {
+        let text = std::fs::read(path)?;
+        Ok(CertificateFile::bundle(&text)?.to_pem())
+    };
+
+    match read() {
+        Ok(bundle) => Some(bundle),
         Err(error) => {
             tracing::warn!(
                 path = %path.display(), %error,
@@ -148,7 +159,7 @@ fn readable(path: &Path) -> Option<String> {
 fn token_tracking(now: &str) -> Value {
     let date = now.split('T').next().unwrap_or_default();
     Value::from([
-        ("metadata", named("kube-system", "kube-apiserver-legacy-service-account-token-tracking")),
+        ("metadata", metadata("kube-system", "kube-apiserver-legacy-service-account-token-tracking")),
         ("data", Value::from([("since", date.into())])),
     ])
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Checks each storage cluster, and that the changes of roles arrive, at each interval.
 pub(super) async fn run(server: Arc<Server>) {
@@ -23,19 +23,21 @@ async fn check_watches(server: &Server) {
         if server.storage.for_prefix("roles").reports_progress() {
             server.rbac.check_freshness().await;
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
 async fn check_reads(server: &Server, cluster: ClusterIndex) {
-    let (healthy, ready) = (server.config.storage_health_timeout, server.config.storage_ready_timeout);
+    let health_timeout = server.config.storage_health_timeout;
+    let ready_timeout = server.config.storage_ready_timeout;
     let mut outage = Outage::default();
+
     loop {
-        let outcome = check(&**server.storage.get(cluster), healthy.max(ready)).await;
-        server.set_storage_health(
-            cluster,
-            StorageHealth { health: result(&outcome, healthy), readiness: result(&outcome, ready) },
-        );
+        let outcome = check(&**server.storage.get(cluster), health_timeout.max(ready_timeout)).await;
+        let health = verdict(&outcome, health_timeout);
+        let readiness = verdict(&outcome, ready_timeout);
+        server.set_storage_health(cluster, StorageHealth { health, readiness });
+
         match outage.record(&outcome) {
             Some(OutageChange::Began(error)) => {
                 tracing::warn!(
@@ -49,39 +51,39 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
             }
             None => {}
         }
-        tokio::time::sleep(EVERY).await;
+
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
-/// Result of a check with the timeout `most`, as text for operators.
+/// Result of a check with the timeout `timeout`, as text for operators.
 ///
 /// Upstream: factory.etcd3ProberMonitor.Probe
-fn result(outcome: &Result<Duration, HealthError>, most: Duration) -> Result<(), String> {
+fn verdict(outcome: &Result<Duration, HealthError>, timeout: Duration) -> Result<(), String> {
     match outcome {
-        Ok(took) if *took <= most => Ok(()),
-        Ok(_) | Err(HealthError::Late(_)) => {
+        Ok(took) if *took <= timeout => Ok(()),
+        Ok(_) | Err(HealthError::Timeout(_)) => {
             Err("error getting data from etcd: context deadline exceeded".to_owned())
         }
         Err(HealthError::Failed(error)) => Err(format!("error getting data from etcd: {error}")),
     }
 }
 
-/// Failed health check.
 #[derive(Debug, thiserror::Error)]
 enum HealthError {
     #[error("{0}")]
     Failed(#[from] Error),
     #[error("no response within {0:?}")]
-    Late(Duration),
+    Timeout(Duration),
 }
 
 /// Duration of a read that needs a quorum.
-async fn check(storage: &dyn Storage, most: Duration) -> Result<Duration, HealthError> {
-    let begun = Instant::now();
-    match tokio::time::timeout(most, storage.revision()).await {
-        Ok(outcome) => Ok(outcome.map(|_| begun.elapsed())?),
-        Err(_) => Err(HealthError::Late(most)),
-    }
+async fn check(storage: &dyn Storage, timeout: Duration) -> Result<Duration, HealthError> {
+    let started = Instant::now();
+    let response =
+        tokio::time::timeout(timeout, storage.revision()).await.map_err(|_| HealthError::Timeout(timeout))?;
+    response?;
+    Ok(started.elapsed())
 }
 
 #[cfg(test)]
@@ -92,10 +94,12 @@ mod tests {
     fn result_depends_on_the_timeout_of_the_check() {
         let second = Duration::from_secs(1);
         let late = Err("error getting data from etcd: context deadline exceeded".to_owned());
-        assert_eq!(result(&Ok(second), second), Ok(()));
-        assert_eq!(result(&Ok(2 * second), second), late);
-        assert_eq!(result(&Err(HealthError::Late(second)), second), late);
+
+        assert_eq!(verdict(&Ok(second), second), Ok(()));
+        assert_eq!(verdict(&Ok(2 * second), second), late);
+        assert_eq!(verdict(&Err(HealthError::Timeout(second)), second), late);
+
         let failed = Err("error getting data from etcd: etcdserver: no leader".to_owned());
-        assert_eq!(result(&Err(HealthError::Failed(Error::LeaderLost)), second), failed);
+        assert_eq!(verdict(&Err(HealthError::Failed(Error::LeaderLost)), second), failed);
     }
 }

@@ -52,12 +52,15 @@ async fn count_objects(server: &Server) -> Result<()> {
         if view.is_cached() {
             continue;
         }
-        let count = view.storage().range(RangeRequest::new(view.range(None)).count_only()).await?.count;
+
+        let request = RangeRequest::new(view.range(None)).count_only();
         #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-        let (name, count) = (resource.group_resource(), count as f64);
+        let count = view.storage().range(request).await?.count as f64;
+
+        let name = resource.group_resource();
         gauge!("apiserver_storage_objects", "resource" => name.to_string()).set(count);
-        let (group, resource) = (name.group.to_string(), name.resource.to_string());
-        gauge!("apiserver_resource_objects", "group" => group, "resource" => resource).set(count);
+        let labels = [("group", name.group.to_string()), ("resource", name.resource.to_string())];
+        gauge!("apiserver_resource_objects", &labels).set(count);
     }
     Ok(())
 }

@@ -16,57 +16,64 @@ const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 /// Its value for built-in versions.
 const ON_START: &str = "onstart";
 
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Group with versions that are off by default.
 struct Priorities {
     group: &'static str,
-    of_group: i64,
-    of_versions: &'static [(&'static str, i64)],
+    group_priority: i64,
+    version_priorities: &'static [(&'static str, i64)],
 }
 
 /// The catalog has only the APIServices of the versions that are on by default.
 const PRIORITIES: [Priorities; 9] = [
     Priorities {
         group: "certificates.k8s.io",
-        of_group: 17300,
-        of_versions: &[("v1beta1", 9), ("v1alpha1", 1)],
+        group_priority: 17300,
+        version_priorities: &[("v1beta1", 9), ("v1alpha1", 1)],
     },
-    Priorities { group: "networking.k8s.io", of_group: 17200, of_versions: &[("v1beta1", 9)] },
-    Priorities { group: "storage.k8s.io", of_group: 16800, of_versions: &[("v1beta1", 9)] },
+    Priorities { group: "networking.k8s.io", group_priority: 17200, version_priorities: &[("v1beta1", 9)] },
+    Priorities { group: "storage.k8s.io", group_priority: 16800, version_priorities: &[("v1beta1", 9)] },
     Priorities {
         group: "admissionregistration.k8s.io",
-        of_group: 16700,
-        of_versions: &[("v1beta1", 12), ("v1alpha1", 9)],
+        group_priority: 16700,
+        version_priorities: &[("v1beta1", 12), ("v1alpha1", 9)],
     },
-    Priorities { group: "scheduling.k8s.io", of_group: 16600, of_versions: &[("v1alpha2", 2)] },
+    Priorities { group: "scheduling.k8s.io", group_priority: 16600, version_priorities: &[("v1alpha2", 2)] },
     Priorities {
         group: "coordination.k8s.io",
-        of_group: 16500,
-        of_versions: &[("v1beta1", 13), ("v1alpha2", 12)],
+        group_priority: 16500,
+        version_priorities: &[("v1beta1", 13), ("v1alpha2", 12)],
     },
     Priorities {
         group: "resource.k8s.io",
-        of_group: 16200,
-        of_versions: &[("v1beta2", 15), ("v1beta1", 9), ("v1alpha3", 1)],
+        group_priority: 16200,
+        version_priorities: &[("v1beta2", 15), ("v1beta1", 9), ("v1alpha3", 1)],
     },
-    Priorities { group: "internal.apiserver.k8s.io", of_group: 16000, of_versions: &[("v1alpha1", 9)] },
-    Priorities { group: "storagemigration.k8s.io", of_group: 15800, of_versions: &[("v1beta1", 9)] },
+    Priorities {
+        group: "internal.apiserver.k8s.io",
+        group_priority: 16000,
+        version_priorities: &[("v1alpha1", 9)],
+    },
+    Priorities {
+        group: "storagemigration.k8s.io",
+        group_priority: 15800,
+        version_priorities: &[("v1beta1", 9)],
+    },
 ];
 
 /// APIServices of all alpha and beta versions.
 pub(super) fn of_prerelease_versions() -> Vec<BootstrapObject> {
     let mut all = Vec::new();
-    for Priorities { group, of_group, of_versions } in PRIORITIES {
-        for &(version, of_version) in of_versions {
+    for Priorities { group, group_priority, version_priorities } in PRIORITIES {
+        for &(version, version_priority) in version_priorities {
             let labels = Value::from([(MANAGED, ON_START.into())]);
             let metadata = Value::from([("name", format!("{version}.{group}").into()), ("labels", labels)]);
             let spec = Value::from([
                 ("group", group.into()),
                 ("version", version.into()),
-                ("groupPriorityMinimum", of_group.into()),
-                ("versionPriority", of_version.into()),
+                ("groupPriorityMinimum", group_priority.into()),
+                ("versionPriority", version_priority.into()),
             ]);
 
             let object = Value::from([("metadata", metadata), ("spec", spec)]);
@@ -92,7 +99,7 @@ pub(super) fn is_served(api_service: &Value, served: &ServedResources) -> bool {
 pub(super) async fn sync_stored(server: &Arc<Server>, wanted: &[BootstrapObject]) {
     while let Err(status) = sync_all(server, wanted).await {
         tracing::warn!(%status, "sync of the APIServices of built-in versions failed; retrying");
-        tokio::time::sleep(RETRY).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
@@ -118,6 +125,7 @@ async fn sync_all(server: &Arc<Server>, wanted: &[BootstrapObject]) -> Result<()
             Err(status) if is_temporary(&status) => return Err(status),
             Err(status) => tracing::error!(name, %status, "change of an APIService rejected; skipping it"),
         }
+
         // Requests share this thread, and each group of custom resources has an APIService.
         tokio::task::coop::consume_budget().await;
     }
@@ -129,6 +137,7 @@ async fn sync_all(server: &Arc<Server>, wanted: &[BootstrapObject]) -> Result<()
 async fn sync(server: &Arc<Server>, mut stored: Value, wanted: Option<&Value>) -> Result<(), Status> {
     let endpoint =
         server.served().preferred(API_REGISTRATION_GROUP, PLURAL).ok_or_else(Status::no_such_path)?;
+
     let label = stored.text_at(&["metadata", "labels", MANAGED]);
     let is_built_in = label == ON_START;
     let is_managed = is_built_in || label == "true";
@@ -168,7 +177,7 @@ mod tests {
             off.map(|version| format!("{}.{}", version.name, version.kind.group)).collect();
 
         let names: BTreeSet<String> =
-            of_prerelease_versions().iter().map(|it| it.object.name().to_owned()).collect();
+            of_prerelease_versions().iter().map(|service| service.object.name().to_owned()).collect();
         assert_eq!(names, wanted);
     }
 
@@ -204,6 +213,7 @@ mod tests {
     async fn priority(memory: &Memory, name: &str) -> Option<i64> {
         let found =
             memory.range(RangeRequest::new(KeyRange::prefix(format!("{PREFIX}{name}")))).await.unwrap();
+
         let object = parse(found.kvs.first()?.bytes().unwrap()).unwrap();
         object["spec"]["versionPriority"].as_int()
     }

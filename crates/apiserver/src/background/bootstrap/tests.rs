@@ -16,44 +16,47 @@ const VOLATILE_FIELDS: [&str; 5] =
     ["uid", "creationTimestamp", "time", "lastTransitionTime", "resourceVersion"];
 
 /// Storage that blocks after a number of writes, so that the test can kill the API server at that point.
-pub(in crate::background) struct Mortal {
+pub(in crate::background) struct BlockingStorage {
     memory: Arc<Memory>,
     writes_left: AtomicU64,
-    pub(in crate::background) killed: Notify,
-    revived: Notify,
+    pub(in crate::background) blocked: Notify,
+    unblocked: Notify,
 }
 
-impl Mortal {
-    pub(in crate::background) fn new(memory: &Arc<Memory>, writes: u64) -> Arc<Mortal> {
+impl BlockingStorage {
+    pub(in crate::background) fn new(memory: &Arc<Memory>, writes: u64) -> Arc<BlockingStorage> {
         let memory = Arc::clone(memory);
         let writes_left = AtomicU64::new(writes);
-        Arc::new(Mortal { memory, writes_left, killed: Notify::new(), revived: Notify::new() })
+        Arc::new(BlockingStorage { memory, writes_left, blocked: Notify::new(), unblocked: Notify::new() })
     }
 
-    /// Unblocks the storage: pending writes are made.
-    pub(in crate::background) fn revive(&self) {
+    /// Lets the pending writes and all later ones pass.
+    pub(in crate::background) fn unblock(&self) {
         self.writes_left.store(u64::MAX, Ordering::SeqCst);
-        self.revived.notify_waiters();
+        self.unblocked.notify_waiters();
     }
 }
 
 #[tokio::test]
 async fn restart_completes_bootstrap_interrupted_at_any_write() {
-    let whole = Arc::new(Memory::new());
-    assert!(bootstraps(&whole, u64::MAX).await);
-    let expected = everything(&whole).await;
+    let uninterrupted = Arc::new(Memory::new());
+    assert!(bootstraps(&uninterrupted, u64::MAX).await);
+    let expected = stored_objects(&uninterrupted).await;
     assert!(expected.keys().any(|key| key.starts_with("/registry/servicecidrs/")));
+
     let mut writes = 0;
     loop {
         let memory = Arc::new(Memory::new());
         let finished = bootstraps(&memory, writes).await;
+
         assert!(bootstraps(&memory, u64::MAX).await);
-        assert_eq!(everything(&memory).await, expected, "after {writes} writes");
+        assert_eq!(stored_objects(&memory).await, expected, "after {writes} writes");
         if finished {
             break;
         }
         writes += 1;
     }
+
     // One write for each object, and a second one for some that have a status.
     assert!(writes > u64::try_from(expected.len()).unwrap(), "{writes}");
 }
@@ -63,9 +66,10 @@ async fn concurrent_bootstraps_both_finish() {
     let memory = Arc::new(Memory::new());
     let (one, other) = tokio::join!(bootstraps(&memory, u64::MAX), bootstraps(&memory, u64::MAX));
     assert!(one && other);
-    let whole = Arc::new(Memory::new());
-    assert!(bootstraps(&whole, u64::MAX).await);
-    assert_eq!(everything(&memory).await, everything(&whole).await);
+
+    let uninterrupted = Arc::new(Memory::new());
+    assert!(bootstraps(&uninterrupted, u64::MAX).await);
+    assert_eq!(stored_objects(&memory).await, stored_objects(&uninterrupted).await);
 }
 
 #[tokio::test]
@@ -86,14 +90,14 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     earlier.cache.wait_ready().await;
     for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
         let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
-        let creation =
-            pintle_handlers::loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
-        pintle_handlers::loopback::without_webhooks(creation).await.unwrap();
+        let creation = loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
+        loopback::without_webhooks(creation).await.unwrap();
     }
     halt.cancel();
 
     assert!(bootstraps(&memory, u64::MAX).await);
-    let all = everything(&memory).await;
+
+    let all = stored_objects(&memory).await;
     let stored = |key: &str| parse(all[&format!("/registry/{key}")].as_bytes()).unwrap();
     let binding = stored("clusterrolebindings/system:public-info-viewer");
     assert_eq!(binding["subjects"], parse(SUBJECTS.as_bytes()).unwrap());
@@ -104,9 +108,11 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
 /// Runs a server until all bootstrap objects exist, or until its first write after `writes` others. Returns whether it
 /// finished.
 pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64) -> bool {
-    let storage = Mortal::new(memory, writes);
-    let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
-    let server = test_server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
+    let storage = BlockingStorage::new(memory, writes);
+    let tasks = TaskTracker::new();
+    let halt = CancellationToken::new();
+    let server = test_server(Arc::<BlockingStorage>::clone(&storage), &tasks, halt.clone());
+
     let finished = async {
         while !server.is_bootstrapped() {
             tokio::task::yield_now().await;
@@ -115,7 +121,7 @@ pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64)
     let finished = tokio::select! {
         () = run(Arc::clone(&server), ConfigController::new(&server)) => unreachable!("it never returns"),
         () = finished => true,
-        () = storage.killed.notified() => false,
+        () = storage.blocked.notified() => false,
     };
     if finished {
         let has_default_levels =
@@ -130,40 +136,49 @@ pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64)
 }
 
 /// All objects by key, without the fields in [`VOLATILE_FIELDS`].
-async fn everything(memory: &Memory) -> BTreeMap<String, String> {
+async fn stored_objects(memory: &Memory) -> BTreeMap<String, String> {
     let found = memory.range(RangeRequest::new(KeyRange::prefix("/registry/"))).await.unwrap();
+
     let object = |kv: pintle_storage::KeyValue| {
         let mut object = parse(kv.bytes().unwrap()).unwrap();
-        strip(&mut object);
+        remove_volatile_fields(&mut object);
         (String::from_utf8(kv.key.to_vec()).unwrap(), String::from_utf8(to_json(&object)).unwrap())
     };
     found.kvs.into_iter().map(object).collect()
 }
 
-fn strip(value: &mut Value) {
+fn remove_volatile_fields(value: &mut Value) {
     if let Some(map) = value.as_map_mut() {
         for name in VOLATILE_FIELDS {
             map.remove(name);
         }
-        map.iter_mut().for_each(|(_, value)| strip(value));
+        for (_, value) in map.iter_mut() {
+            remove_volatile_fields(value);
+        }
     }
     if let Some(list) = value.as_list_mut() {
-        list.make_mut().iter_mut().for_each(strip);
+        for item in list.make_mut() {
+            remove_volatile_fields(item);
+        }
     }
 }
 
-impl TxnHook for Mortal {
+impl TxnHook for BlockingStorage {
     fn memory(&self) -> &Memory {
         &self.memory
     }
 
     async fn on_txn(&self, txn: Txn) -> pintle_storage::Result<TxnResponse> {
-        let writes = txn.success.iter().any(|op| !matches!(op, Op::Range(_)));
-        let left = |left: u64| left.checked_sub(1);
-        if writes && self.writes_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, left).is_err() {
-            self.killed.notify_one();
-            self.revived.notified().await;
+        let is_write = txn.success.iter().any(|op| !matches!(op, Op::Range(_)));
+        if is_write {
+            let decrement = |left: u64| left.checked_sub(1);
+            let counted = self.writes_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement);
+            if counted.is_err() {
+                self.blocked.notify_one();
+                self.unblocked.notified().await;
+            }
         }
+
         self.memory.txn(txn).await
     }
 }

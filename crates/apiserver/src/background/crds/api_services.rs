@@ -5,14 +5,14 @@
 
 use super::named;
 use pintle_handlers::{Server, all_objects, loopback};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{GroupVersion, Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY, Group, ResourceEndpoint};
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Label of the objects that API servers create and delete. Those of built-in groups have the value `onstart`.
-const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
+const MANAGED_LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// Names of the managed objects.
 #[derive(Default)]
@@ -35,7 +35,9 @@ impl Edits {
     pub(super) fn record(&mut self, delivery: &Delivery) -> bool {
         match delivery {
             Delivery::Event(event) if event.kind == EventKind::Added => return false,
-            Delivery::Event(event) => drop(self.names.insert(event.entry.name().into())),
+            Delivery::Event(event) => {
+                self.names.insert(event.entry.name().into());
+            }
             Delivery::InitialEventsEnd(_) | Delivery::Ended(_) => self.is_relisted = true,
         }
         true
@@ -58,20 +60,16 @@ impl ApiServices {
         let Some(endpoint) = server.served().preferred(API_REGISTRATION_GROUP, "apiservices") else {
             return Ok(());
         };
-        let served = groups.values().flat_map(|group| {
-            group.versions.iter().map(|version| {
-                let name = Str::from(format!("{}.{}", version.version, group.name));
-                (name, (group.name.clone(), version.version.clone()))
-            })
-        });
-        let served: BTreeMap<Str, (Str, Str)> = served.collect();
+
+        let served = served_versions(groups);
         let known = match &mut self.known {
             Some(known) if !edits.is_relisted => known,
-            _ => self.known.insert(existing(server, &endpoint).await?),
+            _ => self.known.insert(list_managed(server, &endpoint).await?),
         };
-        let is_gone = |name: &&Str| has_all_crds && !served.contains_key(*name);
-        let gone: Vec<Str> = known.iter().filter(is_gone).cloned().collect();
-        for name in gone {
+
+        let is_obsolete = |name: &&Str| has_all_crds && !served.contains_key(*name);
+        let obsolete: Vec<Str> = known.iter().filter(is_obsolete).cloned().collect();
+        for name in obsolete {
             if let Some(object) = loopback::get_stored(server, &endpoint, &named(&name)).await?
                 && is_managed(&object)
             {
@@ -79,9 +77,10 @@ impl ApiServices {
             }
             known.remove(&name);
         }
-        for (name, (group, version)) in served {
+
+        for (name, version) in served {
             if !known.contains(&name) || edits.names.contains(&name) {
-                ensure(server, &endpoint, made(&name, group, version)).await?;
+                ensure(server, &endpoint, api_service(&name, version)).await?;
                 known.insert(name);
             }
         }
@@ -89,16 +88,31 @@ impl ApiServices {
     }
 }
 
+/// The versions of `groups`, by the names of their APIServices.
+fn served_versions(groups: &BTreeMap<Str, Arc<Group>>) -> BTreeMap<Str, GroupVersion> {
+    let mut served = BTreeMap::new();
+    for group in groups.values() {
+        for version in &group.versions {
+            let name = Str::from(format!("{}.{}", version.version, group.name));
+            served.insert(name, GroupVersion { group: group.name.clone(), version: version.version.clone() });
+        }
+    }
+    served
+}
+
 /// Creates the object, or restores its specification. One without the label belongs to the user.
 async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value) -> Result<(), Status> {
     let written = match loopback::get_cached(server, endpoint, &wanted).await? {
         None => loopback::create(server, endpoint, wanted).await,
         Some(mut found) if is_managed(&found) && found["spec"] != wanted["spec"] => {
-            found.entry_at(&["spec"]).into_iter().for_each(|spec| *spec = wanted["spec"].clone());
+            if let Some(spec) = found.entry_at(&["spec"]) {
+                *spec = wanted["spec"].clone();
+            }
             loopback::update(server, endpoint, found).await
         }
         Some(_) => return Ok(()),
     };
+
     match written {
         // Another server or the user was faster.
         Err(status) if !matches!(status.code, 404 | 409) => Err(status),
@@ -106,27 +120,24 @@ async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value
     }
 }
 
-async fn existing(server: &Arc<Server>, endpoint: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
+async fn list_managed(server: &Arc<Server>, endpoint: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
     let all = all_objects(server, endpoint, Freshness::Latest).await?;
     Ok(all.iter().filter(|object| is_managed(object)).map(|object| object.name().into()).collect())
 }
 
 fn is_managed(object: &Value) -> bool {
-    object.labels().and_then(|labels| labels.get(MANAGED)).and_then(Value::as_str) == Some("true")
+    object.labels().and_then(|labels| labels.get(MANAGED_LABEL)).and_then(Value::as_str) == Some("true")
 }
 
-fn made(name: &Str, group: Str, version: Str) -> Value {
-    let labels = Value::from([(MANAGED, "true".into())]);
-    Value::from([
-        ("metadata", Value::from([("name", name.clone().into()), ("labels", labels)])),
-        (
-            "spec",
-            Value::from([
-                ("group", group.into()),
-                ("version", version.into()),
-                ("groupPriorityMinimum", CUSTOM_PRIORITY.group.into()),
-                ("versionPriority", CUSTOM_PRIORITY.version.into()),
-            ]),
-        ),
-    ])
+fn api_service(name: &Str, GroupVersion { group, version }: GroupVersion) -> Value {
+    let labels = Value::from([(MANAGED_LABEL, "true".into())]);
+    let metadata = Value::from([("name", name.clone().into()), ("labels", labels)]);
+    let spec = Value::from([
+        ("group", group.into()),
+        ("version", version.into()),
+        ("groupPriorityMinimum", CUSTOM_PRIORITY.group.into()),
+        ("versionPriority", CUSTOM_PRIORITY.version.into()),
+    ]);
+
+    Value::from([("metadata", metadata), ("spec", spec)])
 }

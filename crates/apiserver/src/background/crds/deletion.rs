@@ -16,10 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(1);
-/// Longest time between two looks at the objects that are left.
-const LOOK: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Longest time between two lists of the remaining objects.
+const RELIST_INTERVAL: Duration = Duration::from_secs(5);
 /// Time after which the condition `Terminating` reports that objects are left, and the deletion begins again.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
 /// Shortest time for which `Terminating` is true if other finalizers keep the CRD. Clients poll for that condition,
@@ -32,25 +31,25 @@ const OVERLAPPING: [&str; 2] =
 
 /// The CRD that was deleted. Its name is not enough: another server may finish first, and a client may then create the
 /// CRD and its objects again before this server knows.
-pub(super) struct Target {
+pub(super) struct DeletedCrd {
     pub(super) name: Str,
     pub(super) uid: Str,
 }
 
 /// Deletes the objects of `resource` and removes the finalizer. Ends when that is done.
-pub(super) async fn run(server: Arc<Server>, target: Target, resource: Option<Arc<Resource>>) {
+pub(super) async fn run(server: Arc<Server>, target: DeletedCrd, resource: Option<Arc<Resource>>) {
     let mut outage = Outage::default();
     while let Err(status) = finish(&server, &target, resource.as_ref()).await {
         if outage.begin() {
             tracing::warn!(crd = %target.name, %status, "deletion of the objects of a CRD failed; retrying");
         }
-        sleep(RETRY).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
 async fn finish(
     server: &Arc<Server>,
-    target: &Target,
+    target: &DeletedCrd,
     resource: Option<&Arc<Resource>>,
 ) -> Result<(), Status> {
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
@@ -71,6 +70,7 @@ async fn finish(
     if crd.finalizers().any(|finalizer| finalizer != CLEANUP) {
         sleep(TERMINATING_MIN).await;
     }
+
     let released = update_status(server, target, |crd| {
         set_condition(crd, "Terminating", outcome, &server.sources.timestamp());
         let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
@@ -82,38 +82,39 @@ async fn finish(
 /// Sets the status, reason and message of the condition `Terminating`.
 async fn report(
     server: &Arc<Server>,
-    target: &Target,
+    target: &DeletedCrd,
     condition: (&str, &str, &str),
 ) -> Result<Option<Value>, Status> {
-    update_status(server, target, |crd| {
-        set_condition(crd, "Terminating", condition, &server.sources.timestamp())
-    })
-    .await
+    let set_terminating =
+        |crd: &mut Value| set_condition(crd, "Terminating", condition, &server.sources.timestamp());
+    update_status(server, target, set_terminating).await
 }
 
 /// Changes a CRD that waits for the deletion of its objects, whatever other clients write meanwhile. `None` if it does
 /// not wait any more: every API server does this work.
 async fn update_status(
     server: &Arc<Server>,
-    target: &Target,
+    target: &DeletedCrd,
     change: impl Fn(&mut Value),
 ) -> Result<Option<Value>, Status> {
     let Some(status) = endpoint(server).and_then(|crds| crds.with_subresource("status")) else {
         return Ok(None);
     };
+
     loop {
         let Some(mut crd) = get_pending(server, target).await? else { return Ok(None) };
         change(&mut crd);
+
         match loopback::update(server, &status, crd).await {
             // A webhook may respond with these codes each time.
-            Err(status) if matches!(status.code, 404 | 409) => sleep(super::INTERVAL).await,
+            Err(status) if matches!(status.code, 404 | 409) => sleep(super::SYNC_INTERVAL_MIN).await,
             written => return written.map(Some),
         }
     }
 }
 
 /// The CRD from storage, if it still waits for the deletion of its objects.
-async fn get_pending(server: &Arc<Server>, target: &Target) -> Result<Option<Value>, Status> {
+async fn get_pending(server: &Arc<Server>, target: &DeletedCrd) -> Result<Option<Value>, Status> {
     let Some(crds) = endpoint(server) else { return Ok(None) };
     let stored = loopback::get_stored(server, &crds, &named(&target.name)).await?;
     Ok(stored.filter(|crd| crd.uid() == target.uid.as_str() && is_pending(crd)))
@@ -133,7 +134,7 @@ struct Failure {
 /// Upstream: finalizer.CRDFinalizer.deleteInstances
 async fn delete_in_time(
     server: &Arc<Server>,
-    target: &Target,
+    target: &DeletedCrd,
     resource: &Arc<Resource>,
 ) -> Result<(), Failure> {
     match timeout(DELETION_TIMEOUT, delete_objects(server, target, resource)).await {
@@ -152,39 +153,43 @@ async fn delete_in_time(
 /// Deletes all objects, and waits until their finalizers have let them go. Stops if the CRD does not wait any more.
 async fn delete_objects(
     server: &Arc<Server>,
-    target: &Target,
+    target: &DeletedCrd,
     resource: &Arc<Resource>,
 ) -> Result<(), Status> {
     let Some(storage) = &resource.storage else { return Ok(()) };
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
     let view = server.cache.resource(&storage.prefix);
+
     let mut seen = Revision::ZERO;
     loop {
         // Before the list, so that no change is missed.
         let watch = view.watch(WatchRequest::new(Start::Live(Freshness::Any))).await;
         let mut changes = watch.map_err(cache_status)?;
-        let left = view.list(ListRequest::new(view.range(None), Freshness::Latest)).await;
-        let left = left.map_err(cache_status)?;
-        if left.count() == 0 {
+
+        let request = ListRequest::new(view.range(None), Freshness::Latest);
+        let remaining = view.list(request).await.map_err(cache_status)?;
+        if remaining.count() == 0 {
             return Ok(());
         }
 
         // All others were deleted in the last round, and wait for their finalizers.
-        let has_new = left.iter().any(|entry| entry.mod_revision() > seen);
+        let has_new = remaining.iter().any(|entry| entry.mod_revision() > seen);
         // After the list, so that it has no objects of a later CRD.
         if has_new && get_pending(server, target).await?.is_none() {
             return Ok(());
         }
-        for entry in left.iter() {
+
+        for entry in remaining.iter() {
             if entry.mod_revision() > seen {
                 // kube-apiserver deletes them directly in storage.
                 loopback::without_webhooks(loopback::delete(server, &endpoint, &identity(entry))).await?;
             }
         }
-        seen = left.revision();
+
+        seen = remaining.revision();
         // Also if nothing changes: the watch may have ended.
-        let _ = timeout(LOOK, changes.next()).await;
+        let _ = timeout(RELIST_INTERVAL, changes.next()).await;
     }
 }
 

@@ -25,7 +25,7 @@ use pintle_resources::{
 use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, Informer};
+use pintle_watchcache::{Freshness, Informer, Snapshot};
 use state::CrdState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,12 +34,13 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Shortest interval between two changes of the served resources.
-const INTERVAL: Duration = Duration::from_millis(20);
+const SYNC_INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// Time that another server has to accept the names of a CRD that it stored.
 const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time after which compiled schemas are dropped that no request uses.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Syncs CRDs until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
@@ -49,19 +50,18 @@ pub(super) async fn run(server: Arc<Server>) {
     let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
     let changed = Notify::new();
     let edits = Mutex::new(Edits::default());
+
     tokio::join!(
         Informer::run(server.crds.cached().view(), |_| changed.notify_one()),
         Informer::run(api_services.view(), |delivery| {
-            if edits.lock().record(delivery) {
+            let needs_sync = edits.lock().record(delivery);
+            if needs_sync {
                 changed.notify_one();
             }
         }),
         CrdController::default().run(&server, &queue, &changed, &edits),
     );
 }
-
-/// Time after which compiled schemas are dropped that no request uses.
-const IDLE: Duration = Duration::from_secs(5 * 60);
 
 /// State of all CRDs, and the API groups that they define.
 #[derive(Default)]
@@ -82,7 +82,7 @@ struct Deletion {
 
 /// Changes of the served resources.
 #[derive(Default)]
-struct Changed {
+struct Changes {
     groups: BTreeSet<Str>,
     /// Resources that return other objects now.
     outdated: Vec<Arc<Resource>>,
@@ -97,13 +97,14 @@ impl CrdController {
     async fn run(mut self, server: &Arc<Server>, queue: &WorkQueue, changed: &Notify, edits: &Mutex<Edits>) {
         let mut outage = Outage::default();
         let mut last_cleanup = Instant::now();
+
         loop {
-            if last_cleanup.elapsed() >= IDLE {
+            if last_cleanup.elapsed() >= IDLE_TIMEOUT {
                 last_cleanup = Instant::now();
                 self.drop_idle_schemas(server);
             }
 
-            let next = Instant::now() + INTERVAL;
+            let next = Instant::now() + SYNC_INTERVAL_MIN;
             let edits = std::mem::take(&mut *edits.lock());
             let outcome = queue.run(self.update(server, edits)).await;
             if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
@@ -114,13 +115,13 @@ impl CrdController {
                 tokio::select! {
                     () = changed.notified() => {}
                     () = server.crds.next_own_write(), if is_waiting => {}
-                    () = sleep(if is_waiting { NAMING_TIMEOUT } else { IDLE }) => {}
+                    () = sleep(if is_waiting { NAMING_TIMEOUT } else { IDLE_TIMEOUT }) => {}
                 }
                 sleep_until(next).await;
             } else {
                 queue.retry();
                 self.api_services = ApiServices::default();
-                sleep(RETRY).await;
+                sleep(RETRY_DELAY).await;
                 server.cache.wait_ready().await;
             }
         }
@@ -130,35 +131,13 @@ impl CrdController {
     /// to accept some first.
     async fn update(&mut self, server: &Arc<Server>, edits: Edits) -> Result<bool, Status> {
         let listed = server.crds.cached().list("", Freshness::Any).await?;
-        let mut changed = Changed::default();
-        let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
-        let mut has_all_crds = true;
-        for entry in listed.iter() {
-            gone.remove(entry.name());
-            let state = self.crds.get(entry.name());
-            if state.is_some_and(|state| state.is_current(entry)) {
-                continue;
-            }
-            match CrdState::read(server, entry, state) {
-                Ok(new) => self.replace(entry.name(), new, &mut changed),
-                // Its objects stay as they are, and all others are served.
-                Err(status) => {
-                    has_all_crds = false;
-                    tracing::error!(crd = entry.name(), %status, "CRD decoding failed");
-                }
-            }
-            // Requests share this thread, and at the start all CRDs are read.
-            tokio::task::yield_now().await;
-        }
-        for name in gone {
-            if let Some(old) = self.crds.remove(&name) {
-                changed.groups.insert(old.group);
-                changed.deleted.extend(old.resource.clone());
-                changed.gone.extend(old.resource);
-            }
-        }
-        let last_events = changed.deleted.iter();
-        join_all(last_events.map(|resource| wait_for_deletions(server, resource, listed.revision()))).await;
+        let mut changed = Changes::default();
+        let has_all_crds = self.read_crds(server, &listed, &mut changed).await;
+
+        let deletions =
+            changed.deleted.iter().map(|resource| wait_for_deletions(server, resource, listed.revision()));
+        join_all(deletions).await;
+
         self.serve(server, &changed);
         if has_all_crds {
             server.crds.synced_revision().set(listed.revision());
@@ -171,20 +150,61 @@ impl CrdController {
         naming
     }
 
+    /// Makes `self.crds` equal to `listed`. Returns whether all CRDs could be decoded.
+    async fn read_crds(&mut self, server: &Arc<Server>, listed: &Snapshot, changed: &mut Changes) -> bool {
+        let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
+        let mut has_all_crds = true;
+
+        for entry in listed.iter() {
+            gone.remove(entry.name());
+            let state = self.crds.get(entry.name());
+            if state.is_some_and(|state| state.is_current(entry)) {
+                continue;
+            }
+
+            match CrdState::read(server, entry, state) {
+                Ok(new) => self.replace(entry.name(), new, changed),
+                // Its objects stay as they are, and all others are served.
+                Err(status) => {
+                    has_all_crds = false;
+                    tracing::error!(crd = entry.name(), %status, "CRD decoding failed");
+                }
+            }
+
+            // Requests share this thread, and at the start all CRDs are read.
+            tokio::task::yield_now().await;
+        }
+
+        for name in gone {
+            if let Some(old) = self.crds.remove(&name) {
+                changed.groups.insert(old.group);
+                changed.deleted.extend(old.resource.clone());
+                changed.gone.extend(old.resource);
+            }
+        }
+        has_all_crds
+    }
+
     /// Requests that are running keep the old schemas.
     fn drop_idle_schemas(&mut self, server: &Server) {
-        let idle =
-            self.crds.values_mut().filter_map(|state| state.drop_idle_schemas().then(|| state.group.clone()));
-        let changed = Changed { groups: idle.collect(), ..Changed::default() };
+        let mut changed = Changes::default();
+        for state in self.crds.values_mut() {
+            let was_idle = state.drop_idle_schemas();
+            if was_idle {
+                changed.groups.insert(state.group.clone());
+            }
+        }
+
         if !changed.groups.is_empty() {
             self.serve(server, &changed);
         }
     }
 
-    fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changed) {
+    fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changes) {
         changed.groups.insert(new.group.clone());
         let generation = new.resource.as_ref().map(|resource| resource.generation);
         let uid = new.uid.clone();
+
         let Some(old) = self.crds.insert(name.into(), new) else { return };
         if old.uid != uid {
             changed.deleted.extend(old.resource.clone());
@@ -193,14 +213,17 @@ impl CrdController {
     }
 
     /// Replaces the served groups that changed, and ends watches whose clients have to list the objects again.
-    fn serve(&mut self, server: &Server, changed: &Changed) {
+    fn serve(&mut self, server: &Server, changed: &Changes) {
         for name in &changed.groups {
-            let resources = self.crds.values().filter(|state| state.group == *name);
-            match Group::new(name.clone(), resources.filter_map(|state| state.resource.as_ref())) {
-                Some(group) => drop(self.groups.insert(name.clone(), Arc::new(group))),
-                None => drop(self.groups.remove(name)),
+            let states = self.crds.values().filter(|state| state.group == *name);
+            let resources = states.filter_map(|state| state.resource.as_ref());
+            if let Some(group) = Group::new(name.clone(), resources) {
+                self.groups.insert(name.clone(), Arc::new(group));
+            } else {
+                self.groups.remove(name);
             }
         }
+
         if !changed.groups.is_empty() {
             let mut groups: Vec<&Arc<Group>> = self.groups.values().collect();
             // Discovery has the order of the APIServices, whose names begin with the version.
@@ -210,14 +233,15 @@ impl CrdController {
             server
                 .change_served(|served| served.with_custom_groups(groups.into_iter(), server.sources.now()));
         }
+
         let synced = self.crds.iter().map(|(name, state)| (name.clone(), state.synced()));
         server.crds.set_synced(synced.collect());
-        let prefix = |resource: &Resource| resource.storage.as_ref().map(|storage| storage.prefix.clone());
-        for prefix in changed.outdated.iter().filter_map(|resource| prefix(resource)) {
-            server.cache.end_watches(&prefix);
+
+        for storage in changed.outdated.iter().filter_map(|resource| resource.storage.as_ref()) {
+            server.cache.end_watches(&storage.prefix);
         }
-        for prefix in changed.gone.iter().filter_map(|resource| prefix(resource)) {
-            server.cache.remove_prefix(&prefix);
+        for storage in changed.gone.iter().filter_map(|resource| resource.storage.as_ref()) {
+            server.cache.remove_prefix(&storage.prefix);
         }
     }
 
@@ -228,33 +252,32 @@ impl CrdController {
         let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
         let mut is_waiting = false;
         let mut failure = None;
+
         for name in names {
             let state = &self.crds[&name];
             if !server.crds.is_own_write(state.revision) && state.since.elapsed() < NAMING_TIMEOUT {
                 is_waiting = true;
                 continue;
             }
-            let group = state.group.clone();
-            let accepted: Vec<&Value> = self
-                .crds
-                .values()
-                .filter(|other| other.group == group)
-                .map(|other| &other.accepted)
-                .collect();
+
+            let in_group = self.crds.values().filter(|other| other.group == state.group);
+            let accepted: Vec<&Value> = in_group.map(|other| &other.accepted).collect();
             let Some(crd) = state.crd() else { continue };
-            let now = server.sources.timestamp();
-            let Some(changed) = names::reviewed(&crd, &accepted, &now) else { continue };
+            let Some(reviewed) = names::reviewed(&crd, &accepted, &server.sources.timestamp()) else {
+                continue;
+            };
+
             let Some(status) = endpoint(server).and_then(|endpoint| endpoint.with_subresource("status"))
             else {
                 return Ok(false);
             };
-            match loopback::update(server, &status, changed).await {
+            match loopback::update(server, &status, reviewed).await {
                 // The next event brings the newer version, or the deletion.
                 Err(status) if matches!(status.code, 404 | 409) => {}
                 Err(status) => failure = Some(status),
                 Ok(stored) => {
                     let new = CrdState::stored(&stored, &self.crds[&name]);
-                    let mut changed = Changed::default();
+                    let mut changed = Changes::default();
                     self.replace(&name, new, &mut changed);
                     self.serve(server, &changed);
                 }
@@ -271,15 +294,17 @@ impl CrdController {
     /// outlives a CRD whose finalizer a user has removed.
     fn delete_objects(&mut self, server: &Arc<Server>) {
         let mut running = std::mem::take(&mut self.deletions);
+
         for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
             let generation = state.resource.as_ref().map(|resource| resource.generation);
             let current = running.remove(&state.uid).filter(|deletion| deletion.generation == generation);
             let deletion = current.unwrap_or_else(|| {
                 let mut task = JoinSet::new();
-                let target = deletion::Target { name: name.clone(), uid: state.uid.clone() };
+                let target = deletion::DeletedCrd { name: name.clone(), uid: state.uid.clone() };
                 task.spawn(deletion::run(Arc::clone(server), target, state.resource.clone()));
                 Deletion { generation, _task: task }
             });
+
             self.deletions.insert(state.uid.clone(), deletion);
         }
     }
@@ -298,7 +323,6 @@ async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revi
     }
 }
 
-/// Endpoint of CRDs.
 fn endpoint(server: &Server) -> Option<ResourceEndpoint> {
     server.served().preferred(API_EXTENSIONS_GROUP, CRD_PLURAL)
 }

@@ -16,23 +16,21 @@ pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Va
     let empty = Value::map();
     let requested = crd.at(&["spec", "names"]).unwrap_or(&empty);
     let former = crd.at(&["status", "acceptedNames"]).unwrap_or(&empty);
-    let (names, conflict) = compare(requested, former, accepted);
-    let named = match &conflict {
+    let Review { names, conflict, .. } = review(requested, former, accepted);
+    let names_accepted = match &conflict {
         None => ("True", "NoConflicts", "no conflicts found"),
-        Some((reason, message)) => ("False", *reason, message.as_str()),
+        Some(conflict) => ("False", conflict.reason, conflict.message.as_str()),
     };
+
     let mut reviewed = crd.clone();
     *reviewed.entry_at(&["status", "acceptedNames"])? = names;
-    set_condition(&mut reviewed, "NamesAccepted", named, now);
+    set_condition(&mut reviewed, "NamesAccepted", names_accepted, now);
     if !has_condition(crd, "Established") {
-        set_condition(
-            &mut reviewed,
-            "Established",
-            ("False", "NotAccepted", "not all names are accepted"),
-            now,
-        );
+        let established = ("False", "NotAccepted", "not all names are accepted");
+        set_condition(&mut reviewed, "Established", established, now);
     }
     set_spec_conditions(&mut reviewed, now);
+
     (reviewed != *crd).then_some(reviewed)
 }
 
@@ -47,11 +45,13 @@ pub(super) fn are_same(a: &Value, b: &Value) -> bool {
     covers(a, b) && covers(b, a)
 }
 
-/// Reason and message of a conflict.
-type Conflict = (&'static str, String);
+/// Why the condition `NamesAccepted` is false.
+struct Conflict {
+    reason: &'static str,
+    message: String,
+}
 
-/// Names that the CRD can have, and the last conflict.
-fn compare(requested: &Value, former: &Value, accepted: &[&Value]) -> (Value, Option<Conflict>) {
+fn review<'a>(requested: &'a Value, former: &'a Value, accepted: &[&Value]) -> Review<'a> {
     let used = |keys: &[&str]| -> BTreeSet<&str> {
         let single = accepted.iter().flat_map(|names| keys.iter().map(|key| names.text_at(&[key])));
         single.filter(|name| !name.is_empty()).collect()
@@ -59,52 +59,57 @@ fn compare(requested: &Value, former: &Value, accepted: &[&Value]) -> (Value, Op
     let mut resources = used(&["plural", "singular"]);
     resources.extend(accepted.iter().flat_map(|names| texts_of(names, "shortNames")));
     let kinds = used(&["kind", "listKind"]);
+
     let mut review = Review { requested, former, names: former.clone(), conflict: None };
-    review.name("plural", "PluralConflict", &resources);
-    review.name("singular", "SingularConflict", &resources);
-    review.short_names(&resources);
-    review.name("kind", "KindConflict", &kinds);
-    review.name("listKind", "ListKindConflict", &kinds);
-    review.take("categories");
-    (review.names, review.conflict)
+    review.check_name("plural", "PluralConflict", &resources);
+    review.check_name("singular", "SingularConflict", &resources);
+    review.check_short_names(&resources);
+    review.check_name("kind", "KindConflict", &kinds);
+    review.check_name("listKind", "ListKindConflict", &kinds);
+    review.accept("categories");
+    review
 }
 
 struct Review<'a> {
     requested: &'a Value,
     /// Names that were accepted before.
     former: &'a Value,
+    /// Names that the CRD can have.
     names: Value,
+    /// Only the last one is reported.
     conflict: Option<Conflict>,
 }
 
 impl Review<'_> {
-    fn name(&mut self, key: &str, reason: &'static str, used: &BTreeSet<&str>) {
+    fn check_name(&mut self, key: &str, reason: &'static str, used: &BTreeSet<&str>) {
         let name = self.requested.text_at(&[key]);
         if name == self.former.text_at(&[key]) || !used.contains(name) {
-            self.take(key);
+            self.accept(key);
         } else {
-            self.conflict = Some((reason, in_use(name)));
+            self.conflict = Some(Conflict { reason, message: in_use(name) });
         }
     }
 
     /// Short names are accepted together.
-    fn short_names(&mut self, used: &BTreeSet<&str>) {
+    fn check_short_names(&mut self, used: &BTreeSet<&str>) {
         let known = texts_of(self.former, "shortNames");
         let new = texts_of(self.requested, "shortNames").into_iter().filter(|name| !known.contains(name));
         let taken: Vec<String> = new.filter(|name| used.contains(name)).map(in_use).collect();
+
         if taken.is_empty() {
-            self.take("shortNames");
+            self.accept("shortNames");
         } else {
-            self.conflict = Some(("ShortNamesConflict", aggregate(&taken)));
+            self.conflict = Some(Conflict { reason: "ShortNamesConflict", message: aggregate(&taken) });
         }
     }
 
     /// Accepts what the CRD requests.
-    fn take(&mut self, key: &str) {
+    fn accept(&mut self, key: &str) {
         let Some(names) = self.names.as_map_mut() else { return };
-        match self.requested.get(key) {
-            Some(value) => drop(names.insert(key, value.clone())),
-            None => drop(names.remove(key)),
+        if let Some(value) = self.requested.get(key) {
+            names.insert(key, value.clone());
+        } else {
+            names.remove(key);
         }
     }
 }
@@ -144,6 +149,7 @@ mod tests {
         let new = crd(names, "{}");
         let other =
             parse(br#"{"plural":"bars","singular":"bar","kind":"Bar","listKind":"BarList"}"#).unwrap();
+
         let accepted = reviewed(&new, &[&other], NOW).unwrap();
         assert!(are_same(&accepted["spec"]["names"], &accepted["status"]["acceptedNames"]));
         assert_eq!(
@@ -153,6 +159,7 @@ mod tests {
                 "Established True InitialNamesAccepted the initial names have been accepted",
             ]
         );
+
         assert_eq!(reviewed(&accepted, &[&other, &accepted["status"]["acceptedNames"]], "later"), None);
     }
 
@@ -162,6 +169,7 @@ mod tests {
             br#"{"plural":"tabs","singular":"tab","kind":"Tab","listKind":"TabList","shortNames":["t"]}"#,
         );
         let other = other.unwrap();
+
         for (names, accepted, conflict) in [
             (
                 r#"{"plural":"bars","singular":"tab","kind":"Tab","listKind":"TabList"}"#,
@@ -182,6 +190,7 @@ mod tests {
             let result = reviewed(&crd(names, "{}"), &[&other], NOW).unwrap();
             let made = String::from_utf8(to_json(&result["status"]["acceptedNames"])).unwrap();
             assert_eq!(made, accepted, "{names}");
+
             let established = "Established False NotAccepted not all names are accepted";
             assert_eq!(
                 conditions(&result),
@@ -198,13 +207,16 @@ mod tests {
             "spec":{"group":"gateway.networking.k8s.io","names":{}},"status":{}}"#;
         let mut crd = reviewed(&parse(approved).unwrap(), &[], NOW).unwrap();
         let approval = |crd: &Value| conditions(crd).pop().unwrap();
+
         let wanted =
             "KubernetesAPIApprovalPolicyConformant True ApprovedAnnotation approved in https://example.com/1";
         assert_eq!(approval(&crd), wanted);
         assert!(pintle_catalog::custom::has_current_spec_conditions(&crd));
+
         let changed = "unapproved, experimental".into();
         *crd.entry_at(&["metadata", "annotations", "api-approved.kubernetes.io"]).unwrap() = changed;
         assert!(!pintle_catalog::custom::has_current_spec_conditions(&crd));
+
         let again = approval(&reviewed(&crd, &[], NOW).unwrap());
         assert!(again.contains(r#"False UnapprovedAnnotation not approved: "unapproved, experimental""#));
     }
@@ -216,6 +228,7 @@ mod tests {
             {"type":"NamesAccepted","status":"True","lastTransitionTime":"then"}]}"#;
         let changed = crd(r#"{"plural":"tabs","kind":"Bar"}"#, status);
         let other = parse(br#"{"kind":"Bar"}"#).unwrap();
+
         let result = reviewed(&changed, &[&other], NOW).unwrap();
         assert_eq!(result["status"]["acceptedNames"].text_at(&["kind"]), "Tab");
         assert_eq!(

@@ -18,7 +18,6 @@ pub(super) struct CrdState {
     pub(super) since: Instant,
     /// Another one means that the CRD was deleted and created again.
     pub(super) uid: Str,
-    /// API group.
     pub(super) group: Str,
     /// `spec.names`
     names: Value,
@@ -45,7 +44,9 @@ impl CrdState {
         old: Option<&CrdState>,
     ) -> Result<CrdState, Status> {
         let crd = server.crds.read(entry)?;
-        let (resource, stored) = (server.crds.cached().shared_resource(), Arc::clone(entry));
+
+        let resource = server.crds.cached().shared_resource();
+        let stored = Arc::clone(entry);
         let source = Arc::new(move || match read_crd(&resource, &stored) {
             Ok(crd) => crd,
             Err(status) => {
@@ -53,6 +54,7 @@ impl CrdState {
                 Value::Null
             }
         });
+
         Ok(CrdState::new(&crd, entry.mod_revision(), source, false, old))
     }
 
@@ -62,6 +64,7 @@ impl CrdState {
             Ok(ResourceVersion::At(revision)) => Revision::new(revision),
             _ => old.revision,
         };
+
         let kept = crd.clone();
         CrdState::new(crd, revision, Arc::new(move || kept.clone()), true, Some(old))
     }
@@ -77,19 +80,19 @@ impl CrdState {
         let unchanged =
             old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);
-        let part = |path: &[&str]| crd.at(path).cloned().unwrap_or_default();
         let resource = if custom::is_true(crd, "Established") {
             custom::resource(crd, generation, &source).map(Arc::new)
         } else {
             None
         };
+
         CrdState {
             revision,
             since: Instant::now(),
             uid: crd.uid().into(),
             group: crd.text_at(&["spec", "group"]).into(),
-            names: part(&["spec", "names"]),
-            accepted: part(&["status", "acceptedNames"]),
+            names: crd["spec"]["names"].clone(),
+            accepted: crd["status"]["acceptedNames"].clone(),
             is_reviewed: custom::has_condition(crd, "NamesAccepted")
                 && custom::has_current_spec_conditions(crd),
             is_deleted: super::deletion::is_pending(crd),
@@ -109,24 +112,28 @@ impl CrdState {
     pub(super) fn drop_idle_schemas(&mut self) -> bool {
         let Some(resource) = &self.resource else { return false };
         let schemas = resource.versions.iter().filter_map(|version| version.schema.open());
+
         // All are checked, because that begins their next interval.
         let (idle, busy): (Vec<_>, Vec<_>) = schemas.partition(|schema| schema.is_idle());
         if idle.is_empty() || busy.iter().any(|schema| schema.is_compiled()) {
             return false;
         }
-        let (generation, crd) = (resource.generation, (self.source)());
-        self.resource = custom::resource(&crd, generation, &self.source).map(Arc::new);
+
+        let crd = (self.source)();
+        self.resource = custom::resource(&crd, resource.generation, &self.source).map(Arc::new);
         true
     }
 
-    /// Whether this is the state of the entry.
+    /// Whether this state is at least as new as the entry, and need not be read from it.
     pub(super) fn is_current(&self, entry: &Entry) -> bool {
-        self.revision > entry.mod_revision() || self.revision == entry.mod_revision() && !self.is_provisional
+        self.revision > entry.mod_revision()
+            || (self.revision == entry.mod_revision() && !self.is_provisional)
     }
 
     /// The CRD in v1; `None` if it cannot be read.
     pub(super) fn crd(&self) -> Option<Value> {
-        Some((self.source)()).filter(|crd| !crd.is_null())
+        let crd = (self.source)();
+        if crd.is_null() { None } else { Some(crd) }
     }
 
     /// Whether names of the CRD are not accepted, or conditions are missing.

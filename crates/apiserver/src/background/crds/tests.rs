@@ -18,10 +18,12 @@ struct Cluster {
 
 impl Cluster {
     async fn start(storage: Arc<dyn Storage>) -> Cluster {
-        let (halt, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let halt = CancellationToken::new();
+        let tasks = TaskTracker::new();
         let server = test_server(storage, &tasks, halt.clone());
         server.cache.wait_ready().await;
         tasks.spawn(halt.clone().run_until_cancelled_owned(run(Arc::clone(&server))));
+
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
         while cluster.server.crds.wait_for("example.com", "none").await.is_err() {
             tokio::task::yield_now().await;
@@ -46,8 +48,11 @@ impl Cluster {
 
     /// Endpoint of a custom resource, as a request finds it.
     async fn served(&self, plural: &str) -> Option<ResourceEndpoint> {
-        let is_there = self.server.crds.wait_for("example.com", plural).await.unwrap();
-        self.server.served().preferred("example.com", plural).filter(|_| is_there)
+        let is_served = self.server.crds.wait_for("example.com", plural).await.unwrap();
+        if !is_served {
+            return None;
+        }
+        self.server.served().preferred("example.com", plural)
     }
 
     async fn until_deleted(&self, plural: &str) {
@@ -66,12 +71,14 @@ async fn custom_resource_is_served_as_soon_as_its_crd_is_created() {
         assert!(cluster.served("tabs").await.is_none());
         cluster.define("tabs", "Tab").await;
         let tabs = cluster.served("tabs").await.unwrap();
+
         let object = parse(br#"{"metadata":{"name":"a"},"spec":{"b":1,"a":2}}"#).unwrap();
         let created = loopback::create(&cluster.server, &tabs, object).await.unwrap();
         assert_eq!(
             (created.api_version(), created.kind(), created.generation()),
             ("example.com/v1", "Tab", 1)
         );
+
         cluster.delete_crd("tabs").await;
         cluster.until_deleted("tabs").await;
     }
@@ -84,6 +91,7 @@ async fn crd_waits_for_the_finalizers_of_its_objects() {
     let tabs = cluster.served("tabs").await.unwrap();
     let object = parse(br#"{"metadata":{"name":"a","finalizers":["example.com/hold"]}}"#).unwrap();
     loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap();
+
     cluster.delete_crd("tabs").await;
     let held = loop {
         let held = loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().unwrap();
@@ -92,6 +100,7 @@ async fn crd_waits_for_the_finalizers_of_its_objects() {
         }
         sleep(Duration::from_millis(1)).await;
     };
+
     let terminating = cluster.served("tabs").await.unwrap();
     let other = parse(br#"{"metadata":{"name":"b"}}"#).unwrap();
     let rejected = loopback::create(&cluster.server, &terminating, other).await.unwrap_err();
@@ -99,6 +108,7 @@ async fn crd_waits_for_the_finalizers_of_its_objects() {
         rejected.message,
         r#"tabs.example.com "b" is forbidden: create not allowed while custom resource definition is terminating"#
     );
+
     let mut released = held;
     released.set_finalizers([]);
     loopback::update(&cluster.server, &terminating, released).await.unwrap();
@@ -111,14 +121,17 @@ async fn object_of_a_deleted_crd_is_never_stored() {
     cluster.define("tabs", "Tab").await;
     // As a request that began before the deletion.
     let tabs = cluster.served("tabs").await.unwrap();
+
     cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
     while cluster.server.served().preferred("example.com", "tabs").is_some() {
         sleep(Duration::from_millis(1)).await;
     }
+
     let object = parse(br#"{"metadata":{"name":"a"}}"#).unwrap();
     let rejected = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
     assert_eq!(rejected.code, 404, "{rejected}");
+
     cluster.define("tabs", "Other").await;
     assert!(cluster.served("tabs").await.is_some());
     let rejected = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
@@ -143,7 +156,7 @@ async fn condition_reports_the_objects_that_are_left() {
         if crd.items_at(&["status", "conditions"])[2].text_at(&["reason"]) == "InstanceDeletionCheck" {
             break;
         }
-        sleep(RETRY / 2).await;
+        sleep(RETRY_DELAY / 2).await;
     }
 
     let late = parse(br#"{"metadata":{"name":"b"}}"#).unwrap();
@@ -155,8 +168,10 @@ async fn freed_names_are_accepted() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     cluster.define("tabs", "Tab").await;
     assert!(cluster.served("tabs").await.is_some());
+
     cluster.define("others", "Tab").await;
     assert!(cluster.served("others").await.is_none());
+
     cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
     while cluster.served("others").await.is_none() {
@@ -167,7 +182,9 @@ async fn freed_names_are_accepted() {
 #[tokio::test]
 async fn second_server_serves_the_resource_without_a_wrong_404() {
     let storage: Arc<dyn Storage> = Arc::new(Memory::new());
-    let (one, other) = (Cluster::start(Arc::clone(&storage)).await, Cluster::start(storage).await);
+    let one = Cluster::start(Arc::clone(&storage)).await;
+    let other = Cluster::start(storage).await;
+
     for plural in ["as", "bs", "cs"] {
         one.define(plural, &plural.to_uppercase()).await;
         assert!(other.served(plural).await.is_some(), "{plural}");
@@ -184,6 +201,7 @@ async fn own_crd_is_named_at_once_if_its_watch_event_comes_before_the_response_o
         "schema":{"openAPIV3Schema":{"type":"object"}}}]},"status":{"storedVersions":["v1"]}}"#;
     let put = Op::put("/registry/apiextensions.k8s.io/customresourcedefinitions/tabs.example.com", crd);
     let response = storage.txn(Txn::new().then(put)).await.unwrap();
+
     sleep(NAMING_TIMEOUT / 4).await;
     assert!(cluster.server.served().preferred("example.com", "tabs").is_none());
 
@@ -201,20 +219,21 @@ async fn api_services_stay_while_a_crd_cannot_be_decoded() {
     let name = named("v1.example.com");
     let exists =
         async || loopback::get_stored(&cluster.server, &api_services, &name).await.unwrap().is_some();
+
     cluster.define("tabs", "Tab").await;
     while !exists().await {
-        sleep(RETRY).await;
+        sleep(RETRY_DELAY).await;
     }
 
     storage.txn(Txn::new().then(Op::put(INVALID, "invalid"))).await.unwrap();
     cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
-    sleep(10 * RETRY).await;
+    sleep(10 * RETRY_DELAY).await;
     assert!(exists().await);
 
     storage.txn(Txn::new().then(Op::delete(INVALID))).await.unwrap();
     while exists().await {
-        sleep(RETRY).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
@@ -247,7 +266,7 @@ async fn lasting_sync_failure_is_logged_once() {
     storage.txn(Txn::new().then(invalid)).await.unwrap();
     let cluster = Cluster::start(storage).await;
     let api_services = crate::background::api_services::run(Arc::clone(&cluster.server));
-    timeout(10 * RETRY, api_services).await.unwrap_err();
+    timeout(10 * RETRY_DELAY, api_services).await.unwrap_err();
 
     let log = String::from_utf8(log.0.lock().clone()).unwrap();
     assert_eq!(log.matches("CRD sync failed").count(), 1, "{log}");

@@ -16,14 +16,15 @@ const PAUSE_FACTOR: u32 = 100;
 
 /// Counts until the future is dropped.
 pub(super) async fn run(server: &Server) {
-    // It has the first claim on storage.
+    // The watch cache has the first claim on storage.
     server.cache.wait_ready().await;
+
     loop {
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut pause = INTERVAL;
         match server.encryption.count().await {
             Ok(inventory) => {
-                pause = pause.max(begun.elapsed() * PAUSE_FACTOR);
+                pause = pause.max(started.elapsed() * PAUSE_FACTOR);
                 export(server, inventory);
             }
             // The health check of storage logs an outage.

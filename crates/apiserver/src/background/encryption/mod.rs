@@ -4,7 +4,7 @@ mod counts;
 mod reload;
 mod retry;
 
-use metrics::gauge;
+use metrics::{Key, gauge};
 use pintle_config::StartHook;
 use pintle_handlers::Server;
 use std::sync::Arc;
@@ -28,8 +28,7 @@ fn export_config_hash(server: &Server) {
     let hash = server.encryption.config_hash();
     let server_id_hash = server.encryption.server_id_hash().to_owned();
     gauge!(METRIC, "apiserver_id_hash" => server_id_hash, "hash" => hash.clone()).set(1);
-    server
-        .metrics
-        .exporter
-        .retain(|key| key.name() != METRIC || key.labels().any(|label| label.value() == hash));
+
+    let is_current = |key: &Key| key.labels().any(|label| label.value() == hash);
+    server.metrics.exporter.retain(|key| key.name() != METRIC || is_current(key));
 }

@@ -13,12 +13,12 @@ use tokio::time::{Instant, sleep};
 const READ_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delays between attempts with the same file. Its plugin may start, or the values of a key may be rewritten.
-const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
 /// An attempt may read many stored values, so the next one waits at least this many times its duration.
 const PAUSE_FACTOR: u32 = 4;
 
-/// File that was rejected.
+/// The last file that could not be loaded.
 struct Rejected {
     /// `None` if it can't be read.
     hash: Option<String>,
@@ -39,6 +39,7 @@ pub(super) async fn run(server: &Server) {
     let mut rejected: Option<Rejected> = None;
     loop {
         sleep(READ_INTERVAL).await;
+
         let file = ConfigFile::read(path).await;
         let hash = file.as_ref().ok().map(|file| file.hash().to_owned());
         rejected.take_if(|rejected| rejected.hash != hash);
@@ -48,10 +49,10 @@ pub(super) async fn run(server: &Server) {
             continue;
         }
 
-        let begun = Instant::now();
+        let started = Instant::now();
         if let Err(error) = reload(server, file).await {
-            let first = || Rejected { hash, logged: String::new(), backoff: RETRY, retry_at: begun };
-            rejected.get_or_insert_with(first).record(&error, begun.elapsed());
+            let first = || Rejected { hash, logged: String::new(), backoff: BACKOFF, retry_at: started };
+            rejected.get_or_insert_with(first).record(&error, started.elapsed());
         }
     }
 }
@@ -61,6 +62,7 @@ async fn reload(server: &Server, file: Result<ConfigFile, ConfigError>) -> Resul
         Ok(file) => server.encryption.reload(&file).await,
         Err(error) => Err(error.into()),
     };
+
     let reloads = ConfigReloads::new("encryption", &server.config.membership.server_id());
     reloads.record(reloaded.is_ok(), server.sources.since_epoch());
     reloaded?;

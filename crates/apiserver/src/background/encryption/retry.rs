@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// Delays between attempts that nothing has asked for. A plugin may fail a call and still be healthy.
-const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// An attempt reads all values between the first and the last that are missing, also if their key is lost for
 /// good. So the next one waits at least this many times its duration.
@@ -18,16 +18,17 @@ const PAUSE_FACTOR: u32 = 10;
 
 /// Runs until the future is dropped.
 pub(super) async fn run(server: &Server) {
-    let mut backoff = RETRY;
+    let mut backoff = BACKOFF;
     let mut outage = Outage::default();
     let mut duration = Duration::ZERO;
+
     loop {
         let pause = backoff.next_delay().max(duration * PAUSE_FACTOR);
         let is_requested = timeout(pause, server.encryption.retry_requested()).await.is_ok();
 
-        let begun = Instant::now();
+        let started = Instant::now();
         let outcome = server.encryption.retry(reload_all(server)).await;
-        duration = if outcome.is_ok() { Duration::ZERO } else { begun.elapsed() };
+        duration = if outcome.is_ok() { Duration::ZERO } else { started.elapsed() };
         if is_requested || outcome.is_ok() {
             backoff.reset();
         }
@@ -42,18 +43,25 @@ pub(super) async fn run(server: &Server) {
     }
 }
 
-/// # Errors
-/// Why the first value is still missing.
-async fn reload_all(server: &Server) -> Result<(), String> {
+/// Why a stored value is still missing from the watch cache.
+#[derive(Debug, thiserror::Error)]
+enum MissingValue {
+    #[error("{0}")]
+    Undecryptable(String),
+    #[error("{prefix} can't be read again: {source}")]
+    Unreadable { prefix: Str, source: pintle_watchcache::Error },
+}
+
+/// Tries all resources, and returns the first failure.
+async fn reload_all(server: &Server) -> Result<(), MissingValue> {
     let mut outcome = Ok(());
     for prefix in prefixes(server) {
-        let failure = match server.cache.resource(&prefix).reload_undecryptable().await {
-            Ok(failure) => failure,
-            Err(error) => Some(format!("{prefix} can't be read again: {error}")),
+        let reloaded = match server.cache.resource(&prefix).reload_undecryptable().await {
+            Ok(None) => Ok(()),
+            Ok(Some(reason)) => Err(MissingValue::Undecryptable(reason)),
+            Err(source) => Err(MissingValue::Unreadable { prefix, source }),
         };
-        if let Some(failure) = failure {
-            outcome = outcome.and(Err(failure));
-        }
+        outcome = outcome.and(reloaded);
     }
     outcome
 }

@@ -36,6 +36,7 @@ impl StatusWriter {
         let Some(endpoint) = endpoint.and_then(|endpoint| endpoint.with_subresource("status")) else {
             return Ok(Progress::Done);
         };
+
         let client = ManagedLoopback { server, endpoint: &endpoint, manager: MANAGER };
         let now = server.sources.timestamp();
         let levels: BTreeSet<&str> = objects.levels.iter().map(|level| level.name()).collect();
@@ -93,20 +94,20 @@ impl StatusWriter {
 
 /// Configuration that corrects the condition; `None` if it is right.
 fn correction(schema: &Value, has_level: bool, now: &str) -> Option<Value> {
-    let ending = if has_level { "and it exists" } else { "but there is no such object" };
+    let (status, reason, ending) = if has_level {
+        ("False", "Found", "and it exists")
+    } else {
+        ("True", "NotFound", "but there is no such object")
+    };
     let level = specs::level_name(schema);
+    let message =
+        format!("This FlowSchema references the PriorityLevelConfiguration object named {level:?} {ending}");
     let wanted = Value::from([
         ("type", "Dangling".into()),
-        ("status", if has_level { "False" } else { "True" }.into()),
+        ("status", status.into()),
         ("lastTransitionTime", now.into()),
-        ("reason", if has_level { "Found" } else { "NotFound" }.into()),
-        (
-            "message",
-            format!(
-                "This FlowSchema references the PriorityLevelConfiguration object named {level:?} {ending}"
-            )
-            .into(),
-        ),
+        ("reason", reason.into()),
+        ("message", message.into()),
     ]);
 
     let is_wanted = |condition: &Value| {

@@ -2,17 +2,17 @@
 //!
 //! Upstream: lease.controller, apiserver.labelAPIServerHeartbeatFunc
 
-use super::{Renewals, in_time, peer_endpoint, ready, stopping};
+use super::{Renewals, peer_endpoint, ready, stopping, with_timeout};
 use pintle_config::micro_time;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{ObjectMut, Status, Value, names};
 use std::sync::Arc;
 use tokio::time::sleep_until;
 
-/// Namespace of identity leases.
 pub(super) const NAMESPACE: &str = "kube-system";
-/// Label of identity leases, and its value for API servers.
-pub(super) const IDENTITY_LABEL: (&str, &str) = ("apiserver.kubernetes.io/identity", "kube-apiserver");
+pub(super) const IDENTITY_LABEL: &str = "apiserver.kubernetes.io/identity";
+/// Value of [`IDENTITY_LABEL`] for API servers.
+pub(super) const IDENTITY: &str = "kube-apiserver";
 const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 const PEER_ADDRESS_ANNOTATION: &str = "kubernetes.io/peer-advertise-address";
 /// Upstream: apiserver.IdentityLeaseDurationSeconds
@@ -36,10 +36,12 @@ pub(super) async fn run(server: &Arc<Server>) {
     if !ready(server).await {
         return;
     }
+
     let id = server.config.membership.server_id();
     let holder = format!("{id}_{}", server.sources.uuid());
     let mut lease = IdentityLease { server, id, holder, is_claimed: false };
     let mut renewals = Renewals::new("identity_lease", "the identity lease");
+
     loop {
         let next = renewals.run(lease.renew()).await;
         tokio::select! {
@@ -47,7 +49,8 @@ pub(super) async fn run(server: &Arc<Server>) {
             () = sleep_until(next) => {}
         }
     }
-    if let Err(status) = in_time(lease.remove()).await {
+
+    if let Err(status) = with_timeout(lease.remove()).await {
         tracing::warn!(%status, "identity lease not deleted; it expires after an hour");
     }
 }
@@ -58,7 +61,9 @@ impl IdentityLease<'_> {
             match self.try_renew().await {
                 Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
                 outcome => {
-                    self.is_claimed |= outcome.is_ok();
+                    if outcome.is_ok() {
+                        self.is_claimed = true;
+                    }
                     return outcome;
                 }
             }
@@ -70,6 +75,7 @@ impl IdentityLease<'_> {
         let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
             return Ok(());
         };
+
         let found = loopback::get_stored(self.server, &endpoint, &self.named()).await?;
         if let Some(found) = found {
             if self.is_claimed {
@@ -78,6 +84,7 @@ impl IdentityLease<'_> {
             // The time of creation is that of the start.
             loopback::delete(self.server, &endpoint, &found).await?;
         }
+
         loopback::create(self.server, &endpoint, self.renewed(self.named())).await.map(drop)
     }
 
@@ -90,14 +97,16 @@ impl IdentityLease<'_> {
                 *slot = value;
             }
         };
-        let (label, value) = IDENTITY_LABEL;
-        set(&["metadata", "labels", label], value.into());
+
+        set(&["metadata", "labels", IDENTITY_LABEL], IDENTITY.into());
         // A host name may be too long for a label.
         if names::label_value(&membership.hostname).is_empty() {
             set(&["metadata", "labels", HOSTNAME_LABEL], membership.hostname.as_str().into());
         }
+
         let address = peer_endpoint::address(self.server).to_string();
         set(&["metadata", "annotations", PEER_ADDRESS_ANNOTATION], address.into());
+
         if lease_is_new {
             set(&["spec", "holderIdentity"], self.holder.as_str().into());
         }
@@ -111,6 +120,7 @@ impl IdentityLease<'_> {
         let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
             return Ok(());
         };
+
         let found = loopback::get_stored(self.server, &endpoint, &self.named()).await?;
         let is_held_by_self = |lease: &Value| lease.text_at(&["spec", "holderIdentity"]) == self.holder;
         match found.filter(is_held_by_self) {

@@ -24,22 +24,20 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Interval of renewals.
-const RENEW_EVERY: Duration = Duration::from_secs(10);
-/// Time until the next attempt after a failure.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout of a renewal or removal. Later than that, storage removes what was published.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Interval at which readiness is checked.
-const READY_POLL: Duration = Duration::from_millis(100);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts the loops that publish something. They end by themselves, and the server waits for them.
 pub(super) fn start(server: &Arc<Server>) {
     server.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
-    let of = Arc::clone(server);
-    server.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&of).await });
-    let of = Arc::clone(server);
-    server.pre_shutdown_hooks.spawn(async move { identity_lease::run(&of).await });
+    let shared = Arc::clone(server);
+    server.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&shared).await });
+    let shared = Arc::clone(server);
+    server.pre_shutdown_hooks.spawn(async move { identity_lease::run(&shared).await });
+
     for hook in [StartHook::PeerEndpoint, StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector]
     {
         server.start_hooks.pass(hook);
@@ -49,14 +47,17 @@ pub(super) fn start(server: &Arc<Server>) {
 /// Waits until the server is ready for the resources of its main storage cluster. Returns false if a shutdown
 /// begins before.
 async fn ready(server: &Server) -> bool {
-    let ready = async {
-        while !(server.is_bootstrapped()
+    let is_ready = || {
+        server.is_bootstrapped()
             && server.storage_health(ClusterIndex::MAIN).readiness.is_ok()
-            && server.cache.is_ready())
-        {
-            sleep(READY_POLL).await;
+            && server.cache.is_ready()
+    };
+    let ready = async {
+        while !is_ready() {
+            sleep(READY_POLL_INTERVAL).await;
         }
     };
+
     tokio::select! {
         () = ready => true,
         () = stopping(server) => false,
@@ -72,7 +73,7 @@ async fn stopping(server: &Server) {
 }
 
 /// Runs a renewal or removal with its timeout.
-async fn in_time<T>(work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+async fn with_timeout<T>(work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     match timeout(TIMEOUT, work).await {
         Ok(outcome) => outcome,
         Err(_) => Err(Status::internal(format!("no response from storage within {TIMEOUT:?}"))),
@@ -96,21 +97,22 @@ impl Renewals {
 
     /// Runs a renewal, and returns the time of the next one.
     async fn run(&mut self, renewal: impl Future<Output = Result<(), Status>>) -> Instant {
-        let begun = Instant::now();
+        let started = Instant::now();
         let what = self.what;
-        match self.queue.run(in_time(renewal)).await {
+
+        match self.queue.run(with_timeout(renewal)).await {
             Ok(()) => {
                 if let Some(after) = self.outage.end() {
                     tracing::info!(?after, "renewal of {what} succeeded again");
                 }
-                begun + RENEW_EVERY
+                started + RENEW_INTERVAL
             }
             Err(status) => {
                 if self.outage.begin() {
                     tracing::warn!(%status, "renewal of {what} failed; retrying");
                 }
                 self.queue.retry();
-                Instant::now() + RETRY_AFTER
+                Instant::now() + RETRY_DELAY
             }
         }
     }

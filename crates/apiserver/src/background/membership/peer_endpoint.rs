@@ -4,7 +4,7 @@
 //! Upstream: reconcilers.PeerEndpointLeaseController
 
 use super::server_key::ServerKey;
-use super::{PEER_LEASES, Renewals, in_time, ready, stopping};
+use super::{PEER_LEASES, Renewals, ready, stopping, with_timeout};
 use pintle_handlers::Server;
 use pintle_meta::Value;
 use std::net::SocketAddr;
@@ -20,9 +20,11 @@ pub(super) async fn run(server: &Server) {
     if !ready(server).await {
         return;
     }
+
     let id = server.config.membership.server_id();
     let mut key = ServerKey::new(server, PEER_LEASES, &id, object(&id, address(server)));
     let mut renewals = Renewals::new("peer_endpoint", "the address for other API servers");
+
     loop {
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
@@ -31,7 +33,8 @@ pub(super) async fn run(server: &Server) {
             () = sleep_until(next) => {}
         }
     }
-    if let Err(status) = in_time(key.remove(server)).await {
+
+    if let Err(status) = with_timeout(key.remove(server)).await {
         tracing::warn!(%status, "address for other API servers not deleted; it expires soon");
     }
 }
@@ -50,6 +53,7 @@ fn object(id: &str, address: SocketAddr) -> Value {
         ("protocol", "TCP".into()),
     ]);
     let ip = Value::from([("ip", address.ip().to_string().into())]);
+
     let list = |value: Value| [value].into_iter().collect::<Value>();
     let metadata = Value::from([("labels", Value::from([(ID_LABEL, id.into())]))]);
     let subset = Value::from([("addresses", list(ip)), ("ports", list(port))]);

@@ -53,16 +53,19 @@ impl ServerKey {
         let storage = &**server.storage.get(self.cluster);
         let lease = storage.lease_grant(TTL, None).await.map_err(|error| storage_status(&error))?.id;
         let mut found = self.read(storage).await?;
+
         loop {
             let generation = found.as_ref().map_or(0, |kv| generation(server, kv));
             let mut object = self.object.clone();
             object.set_meta("generation", generation + 1);
-            let unchanged = found.as_ref().map_or(Revision::ZERO, |kv| kv.mod_revision);
+
+            let found_revision = found.as_ref().map_or(Revision::ZERO, |kv| kv.mod_revision);
             let txn = Txn::new()
-                .when(Compare::unchanged(self.key.clone(), unchanged))
+                .when(Compare::unchanged(self.key.clone(), found_revision))
                 .then(Op::put_leased(self.key.clone(), encode(server, object)?, lease))
                 .otherwise(Op::get(self.key.clone()));
             let response = storage.txn(txn).await.map_err(|error| storage_status(&error))?;
+
             if response.succeeded {
                 self.is_exclusive = match (found, self.lease) {
                     (Some(kv), Some(own)) => kv.lease == Some(own),
@@ -75,6 +78,7 @@ impl ServerKey {
                 self.lease = Some(lease);
                 return Ok(());
             }
+
             let read = response.responses.into_iter().find_map(OpResponse::into_range);
             found = read.and_then(|read| read.kvs.into_iter().next());
         }
@@ -87,7 +91,11 @@ impl ServerKey {
     /// # Errors
     /// Those of storage.
     pub(super) async fn remove(&self, server: &Server) -> Result<(), Status> {
-        let Some(lease) = self.lease.filter(|_| self.is_exclusive) else { return Ok(()) };
+        if !self.is_exclusive {
+            return Ok(());
+        }
+        let Some(lease) = self.lease else { return Ok(()) };
+
         let has_our_lease = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
         let txn = Txn::new().when(has_our_lease).then(Op::delete(self.key.clone()));
         server.storage.get(self.cluster).txn(txn).await.map(drop).map_err(|error| storage_status(&error))
@@ -116,6 +124,7 @@ fn encode(server: &Server, object: Value) -> Result<Bytes, Status> {
     let internal = |error: &dyn std::fmt::Display| Status::internal(error.to_string());
     let endpoint = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
     let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+
     let object = decode::value(object, &endpoint.version().schema).map_err(|error| internal(&error))?.value;
     let stored = form::to_stored(&endpoint.resource, storage, endpoint.version(), object);
     form::stored_bytes(storage, &stored, server.config.stored_as).map_err(|error| internal(&error))
@@ -124,10 +133,11 @@ fn encode(server: &Server, object: Value) -> Result<Bytes, Status> {
 /// Decodes an Endpoints object.
 ///
 /// # Errors
-/// 500 if the value is none.
+/// 500 if the value is not an Endpoints object.
 pub(super) fn decode(server: &Server, kv: &KeyValue) -> Result<Value, Status> {
     let endpoint = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
     let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+
     let bytes = kv.bytes().map_err(Status::internal)?;
     form::from_stored(&endpoint.resource, storage, endpoint.version(), bytes, kv.mod_revision.get())
         .map_err(|error| Status::internal(error.to_string()))

@@ -15,37 +15,40 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Server whose loops run in this process.
-struct Running {
+struct TestServer {
     server: Arc<Server>,
     loops: JoinSet<()>,
     halt: CancellationToken,
 }
 
-const MASTER: &str = "/registry/masterleases/192.0.2.1";
+const MASTER_KEY: &str = "/registry/masterleases/192.0.2.1";
 
 /// Longer than the time to live of keys, with all retries.
-const LONG: Duration = Duration::from_secs(60);
+const SETTLE: Duration = Duration::from_secs(60);
 
-impl Running {
+impl TestServer {
     /// Starts a server on storage that has the bootstrap objects.
-    async fn start(storage: &Arc<Memory>, host: u8, change: impl FnOnce(&mut Config)) -> Running {
-        let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
+    async fn start(storage: &Arc<Memory>, host: u8, change: impl FnOnce(&mut Config)) -> TestServer {
+        let tasks = TaskTracker::new();
+        let halt = CancellationToken::new();
         let mut server = test_server(Arc::<Memory>::clone(storage), &tasks, halt.clone());
+
         let config = &mut Arc::get_mut(&mut server).expect("nobody else has it yet").config;
         config.advertise_address = [192, 0, 2, host].into();
         config.membership.hostname = format!("host-{host}");
         change(config);
+
         server.cache.wait_ready().await;
         server.start_hooks.pass(StartHook::BootstrapObjects);
         server.set_storage_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
+
         let mut loops = JoinSet::new();
-        let of = Arc::clone(&server);
-        loops.spawn(async move { endpoints::run(of).await });
-        let of = Arc::clone(&server);
-        loops.spawn(async move { peer_endpoint::run(&of).await });
-        let of = Arc::clone(&server);
-        loops.spawn(async move { identity_lease::run(&of).await });
-        Running { server, loops, halt }
+        loops.spawn(endpoints::run(Arc::clone(&server)));
+        let shared = Arc::clone(&server);
+        loops.spawn(async move { peer_endpoint::run(&shared).await });
+        let shared = Arc::clone(&server);
+        loops.spawn(async move { identity_lease::run(&shared).await });
+        TestServer { server, loops, halt }
     }
 
     async fn stop(mut self) {
@@ -64,31 +67,28 @@ impl Running {
     async fn addresses(&self) -> Vec<String> {
         let endpoints = self.object("", "endpoints", "default", "kubernetes").await.unwrap_or(Value::Null);
         let slice = self.object("discovery.k8s.io", "endpointslices", "default", "kubernetes").await;
-        let of = |value: &Value, path: &[&str]| -> Vec<String> {
+
+        let addresses_in = |value: &Value, path: &[&str]| -> Vec<String> {
             let text = String::from_utf8(to_json(value.at(path).unwrap_or(&Value::Null))).unwrap();
             text.split('"').filter(|word| word.starts_with("192.0.2.")).map(str::to_owned).collect()
         };
-        let addresses = of(&endpoints, &["subsets"]);
-        assert_eq!(of(&slice.unwrap_or(Value::Null), &["endpoints"]), addresses);
+        let addresses = addresses_in(&endpoints, &["subsets"]);
+        assert_eq!(addresses_in(&slice.unwrap_or(Value::Null), &["endpoints"]), addresses);
         addresses
     }
 
     async fn object(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value> {
         let endpoint = self.server.served().preferred(group, resource).unwrap();
-        let named = Value::from([(
-            "metadata",
-            Value::from([("name", name.into()), ("namespace", namespace.into())]),
-        )]);
-        loopback::get_stored(&self.server, &endpoint, &named).await.unwrap()
+        loopback::get_stored(&self.server, &endpoint, &loopback::named(namespace, name)).await.unwrap()
     }
 
-    async fn until(&self, expected: &[&str]) {
+    async fn wait_for_addresses(&self, expected: &[&str]) {
         let reached = async {
             while self.addresses().await != expected {
                 sleep(Duration::from_millis(100)).await;
             }
         };
-        if timeout(LONG, reached).await.is_err() {
+        if timeout(SETTLE, reached).await.is_err() {
             panic!("expected {expected:?}, but found {:?}", self.addresses().await);
         }
     }
@@ -122,46 +122,53 @@ fn json(kv: &KeyValue) -> Value {
 #[tokio::test(start_paused = true)]
 async fn endpoints_are_updated_when_servers_come_and_go() {
     let storage = storage().await;
-    let first = Running::start(&storage, 1, |_| {}).await;
-    first.until(&["192.0.2.1"]).await;
-    let second = Running::start(&storage, 2, |_| {}).await;
-    first.until(&["192.0.2.1", "192.0.2.2"]).await;
+    let first = TestServer::start(&storage, 1, |_| {}).await;
+    first.wait_for_addresses(&["192.0.2.1"]).await;
+    let second = TestServer::start(&storage, 2, |_| {}).await;
+    first.wait_for_addresses(&["192.0.2.1", "192.0.2.2"]).await;
+
     let killed = Instant::now();
     second.kill().await;
-    first.until(&["192.0.2.1"]).await;
+    first.wait_for_addresses(&["192.0.2.1"]).await;
     assert!(killed.elapsed() <= Duration::from_secs(16), "{:?}", killed.elapsed());
-    let second = Running::start(&storage, 2, |_| {}).await;
-    second.until(&["192.0.2.1", "192.0.2.2"]).await;
+
+    let second = TestServer::start(&storage, 2, |_| {}).await;
+    second.wait_for_addresses(&["192.0.2.1", "192.0.2.2"]).await;
     first.stop().await;
     assert_eq!(second.addresses().await, ["192.0.2.2"]);
+
     let server = Arc::clone(&second.server);
     second.stop().await;
-    let last = Running { server, loops: JoinSet::new(), halt: CancellationToken::new() };
+    let last = TestServer { server, loops: JoinSet::new(), halt: CancellationToken::new() };
     assert!(last.addresses().await.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn keys_have_the_format_of_kube_apiserver() {
     let storage = storage().await;
-    let running = Running::start(&storage, 1, |_| {}).await;
-    running.until(&["192.0.2.1"]).await;
-    let first = read(&storage, MASTER).await.unwrap();
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    running.wait_for_addresses(&["192.0.2.1"]).await;
+
+    let first = read(&storage, MASTER_KEY).await.unwrap();
     let object = json(&first);
     assert_eq!((object.api_version(), object.kind(), object.generation()), ("v1", "Endpoints", 1));
     let subsets = String::from_utf8(to_json(&object["subsets"])).unwrap();
     assert_eq!(subsets, r#"[{"addresses":[{"ip":"192.0.2.1"}]}]"#);
-    sleep(RENEW_EVERY + RETRY_AFTER).await;
-    let second = read(&storage, MASTER).await.unwrap();
+
+    sleep(RENEW_INTERVAL + RETRY_DELAY).await;
+    let second = read(&storage, MASTER_KEY).await.unwrap();
     assert_eq!(json(&second).generation(), 2);
     assert!(second.lease.is_some() && second.lease != first.lease);
+
     let id = running.server.config.membership.server_id();
     let peer = json(&read(&storage, &format!("/registry/peerserverleases/{id}")).await.unwrap());
     assert_eq!(peer.labels().unwrap().get("apiserverIdentity").unwrap().as_str(), Some(id.as_str()));
     let subsets = String::from_utf8(to_json(&peer["subsets"])).unwrap();
     let port = r#""ports":[{"name":"https","port":6443,"protocol":"TCP"}]"#;
     assert_eq!(subsets, format!(r#"[{{"addresses":[{{"ip":"192.0.2.1"}}],{port}}}]"#));
+
     running.stop().await;
-    assert_eq!(read(&storage, MASTER).await, None);
+    assert_eq!(read(&storage, MASTER_KEY).await, None);
     assert_eq!(read(&storage, &format!("/registry/peerserverleases/{id}")).await, None);
 }
 
@@ -170,10 +177,12 @@ async fn keys_have_the_format_of_kube_apiserver() {
 async fn value_is_that_of_kube_apiserver() {
     const VALUE: &str =
         "azhzAAoPCgJ2MRIJRW5kcG9pbnRzEiMKEAoAEgAaACIAKgAyADgBQgASDwoNCgkxOTIuMC4yLjEaABoAIgA=";
+
     let storage = storage().await;
-    let running = Running::start(&storage, 1, |config| config.stored_as = StoredAs::Protobuf).await;
-    running.until(&["192.0.2.1"]).await;
-    let value = read(&storage, MASTER).await.unwrap();
+    let running = TestServer::start(&storage, 1, |config| config.stored_as = StoredAs::Protobuf).await;
+    running.wait_for_addresses(&["192.0.2.1"]).await;
+
+    let value = read(&storage, MASTER_KEY).await.unwrap();
     assert_eq!(BASE64_STANDARD.encode(value.bytes().unwrap()), VALUE);
     running.stop().await;
 }
@@ -183,8 +192,9 @@ async fn key_without_a_storage_lease_is_deleted() {
     let storage = storage().await;
     let stale = r#"{"kind":"Endpoints","apiVersion":"v1","metadata":{},"subsets":[{"addresses":[{"ip":"192.0.2.9"}]}]}"#;
     put(&storage, "/registry/masterleases/192.0.2.9", stale).await;
-    let running = Running::start(&storage, 1, |_| {}).await;
-    running.until(&["192.0.2.1"]).await;
+
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    running.wait_for_addresses(&["192.0.2.1"]).await;
     assert_eq!(read(&storage, "/registry/masterleases/192.0.2.9").await, None);
     running.stop().await;
 }
@@ -192,15 +202,17 @@ async fn key_without_a_storage_lease_is_deleted() {
 #[tokio::test(start_paused = true)]
 async fn endpoint_is_removed_although_the_key_has_expired() {
     let storage = storage().await;
-    let running = Running::start(&storage, 1, |_| {}).await;
-    running.until(&["192.0.2.1"]).await;
-    storage.txn(Txn::new().then(Op::delete(MASTER))).await.unwrap();
-    sleep(RETRY_AFTER).await;
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    running.wait_for_addresses(&["192.0.2.1"]).await;
+
+    storage.txn(Txn::new().then(Op::delete(MASTER_KEY))).await.unwrap();
+    sleep(RETRY_DELAY).await;
     // An empty list is only written by a server that stops.
     assert_eq!(running.addresses().await, ["192.0.2.1"]);
+
     let server = Arc::clone(&running.server);
     running.stop().await;
-    let last = Running { server, loops: JoinSet::new(), halt: CancellationToken::new() };
+    let last = TestServer { server, loops: JoinSet::new(), halt: CancellationToken::new() };
     assert!(last.addresses().await.is_empty());
 }
 
@@ -208,12 +220,13 @@ async fn endpoint_is_removed_although_the_key_has_expired() {
 async fn shared_address_stays_while_one_server_runs() {
     let storage = storage().await;
     let shares = |config: &mut Config| config.advertise_address = [192, 0, 2, 100].into();
-    let mut old = Running::start(&storage, 1, shares).await;
-    old.until(&["192.0.2.100"]).await;
+    let mut old = TestServer::start(&storage, 1, shares).await;
+    old.wait_for_addresses(&["192.0.2.100"]).await;
+
     for host in 2..5 {
-        let next = Running::start(&storage, host, shares).await;
+        let next = TestServer::start(&storage, host, shares).await;
         // The new server has renewed the key, whatever the old one does.
-        sleep(RENEW_EVERY / 2).await;
+        sleep(RENEW_INTERVAL / 2).await;
         old.stop().await;
         assert_eq!(next.addresses().await, ["192.0.2.100"]);
         old = next;
@@ -224,58 +237,68 @@ async fn shared_address_stays_while_one_server_runs() {
 #[tokio::test(start_paused = true)]
 async fn only_an_exclusive_key_is_removed() {
     let storage = storage().await;
-    let running = Running::start(&storage, 1, |config| {
+    let running = TestServer::start(&storage, 1, |config| {
         config.membership.endpoint_reconciler = EndpointReconciler::None;
     })
     .await;
     let server = &running.server;
     let key = || ServerKey::new(server, MASTER_LEASES, "192.0.2.1", Value::map());
-    let (mut one, mut other) = (key(), key());
+    let mut one = key();
+    let mut other = key();
+
     one.renew(server).await.unwrap();
     other.renew(server).await.unwrap();
+
     // The last value is that of the other server, which found one of this server.
     one.remove(server).await.unwrap();
     other.remove(server).await.unwrap();
-    assert_eq!(json(&read(&storage, MASTER).await.unwrap()).generation(), 2);
+    assert_eq!(json(&read(&storage, MASTER_KEY).await.unwrap()).generation(), 2);
+
     other.renew(server).await.unwrap();
     other.remove(server).await.unwrap();
-    assert_eq!(read(&storage, MASTER).await, None);
+    assert_eq!(read(&storage, MASTER_KEY).await, None);
+
     // After the key has expired, another server may be about to renew it.
     other.renew(server).await.unwrap();
     other.remove(server).await.unwrap();
-    assert!(read(&storage, MASTER).await.is_some());
+    assert!(read(&storage, MASTER_KEY).await.is_some());
     running.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn reconciler_types_of_kube_apiserver() {
     let storage = storage().await;
-    let of = |reconciler| move |config: &mut Config| config.membership.endpoint_reconciler = reconciler;
-    let none = Running::start(&storage, 9, of(EndpointReconciler::None)).await;
-    sleep(LONG).await;
+    let with_reconciler =
+        |reconciler| move |config: &mut Config| config.membership.endpoint_reconciler = reconciler;
+    let none = TestServer::start(&storage, 9, with_reconciler(EndpointReconciler::None)).await;
+    sleep(SETTLE).await;
     assert!(none.object("", "endpoints", "default", "kubernetes").await.is_none());
-    let one = Running::start(&storage, 1, of(EndpointReconciler::MasterCount(2))).await;
-    let two = Running::start(&storage, 2, of(EndpointReconciler::MasterCount(2))).await;
-    none.until(&["192.0.2.1", "192.0.2.2"]).await;
+
+    let one = TestServer::start(&storage, 1, with_reconciler(EndpointReconciler::MasterCount(2))).await;
+    let two = TestServer::start(&storage, 2, with_reconciler(EndpointReconciler::MasterCount(2))).await;
+    none.wait_for_addresses(&["192.0.2.1", "192.0.2.2"]).await;
+
     two.kill().await;
-    let three = Running::start(&storage, 3, of(EndpointReconciler::MasterCount(2))).await;
-    sleep(LONG).await;
-    none.until(&["192.0.2.1", "192.0.2.3"]).await;
+    let three = TestServer::start(&storage, 3, with_reconciler(EndpointReconciler::MasterCount(2))).await;
+    sleep(SETTLE).await;
+    none.wait_for_addresses(&["192.0.2.1", "192.0.2.3"]).await;
+
     one.stop().await;
     assert_eq!(none.addresses().await, ["192.0.2.3"]);
     three.stop().await;
     assert!(none.addresses().await.is_empty());
-    assert_eq!(read(&storage, MASTER).await, None);
+    assert_eq!(read(&storage, MASTER_KEY).await, None);
     none.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn loopback_address_is_not_published() {
     let storage = storage().await;
-    let local = |config: &mut Config| config.advertise_address = [127, 0, 0, 1].into();
-    let (local, other) =
-        (Running::start(&storage, 1, local).await, Running::start(&storage, 2, |_| {}).await);
-    sleep(LONG).await;
+    let on_loopback = |config: &mut Config| config.advertise_address = [127, 0, 0, 1].into();
+    let local = TestServer::start(&storage, 1, on_loopback).await;
+    let other = TestServer::start(&storage, 2, |_| {}).await;
+
+    sleep(SETTLE).await;
     assert_eq!(local.addresses().await, ["192.0.2.2"]);
     local.stop().await;
     other.stop().await;
@@ -284,9 +307,10 @@ async fn loopback_address_is_not_published() {
 #[tokio::test(start_paused = true)]
 async fn identity_lease_is_renewed_and_deleted() {
     let storage = storage().await;
-    let running = Running::start(&storage, 1, |_| {}).await;
-    running.until(&["192.0.2.1"]).await;
-    sleep(RENEW_EVERY).await;
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    running.wait_for_addresses(&["192.0.2.1"]).await;
+    sleep(RENEW_INTERVAL).await;
+
     let id = running.server.config.membership.server_id();
     let lease = running.object("coordination.k8s.io", "leases", "kube-system", &id).await.unwrap();
     let labels = String::from_utf8(to_json(&lease["metadata"]["labels"])).unwrap();
@@ -297,16 +321,18 @@ async fn identity_lease_is_renewed_and_deleted() {
     assert_eq!(lease.at(&["spec", "leaseDurationSeconds"]).and_then(Value::as_int), Some(3600));
     let holder = lease.text_at(&["spec", "holderIdentity"]).to_owned();
     assert!(holder.starts_with(&format!("{id}_")), "{holder}");
+
     // A server that was killed leaves its Lease, and the next one on this host replaces it.
     running.kill().await;
-    let again = Running::start(&storage, 1, |_| {}).await;
-    sleep(RENEW_EVERY).await;
+    let again = TestServer::start(&storage, 1, |_| {}).await;
+    sleep(RENEW_INTERVAL).await;
     let taken = again.object("coordination.k8s.io", "leases", "kube-system", &id).await.unwrap();
     assert_ne!(taken.uid(), lease.uid());
     assert_ne!(taken.text_at(&["spec", "holderIdentity"]), holder);
+
     let server = Arc::clone(&again.server);
     again.stop().await;
-    let last = Running { server, loops: JoinSet::new(), halt: CancellationToken::new() };
+    let last = TestServer { server, loops: JoinSet::new(), halt: CancellationToken::new() };
     assert!(last.object("coordination.k8s.io", "leases", "kube-system", &id).await.is_none());
 }
 
@@ -323,6 +349,7 @@ async fn expired_identity_leases_are_deleted() {
     let identity = r#""apiserver.kubernetes.io/identity":"kube-apiserver""#;
     let old = r#"{"leaseDurationSeconds":3600,"renewTime":"2020-01-01T00:00:00.000000Z"}"#;
     let valid = r#"{"leaseDurationSeconds":3600,"renewTime":"2999-01-01T00:00:00.000000Z"}"#;
+
     for (name, labels, spec) in [
         ("expired", identity, old),
         ("without-time", identity, r#"{"leaseDurationSeconds":3600}"#),
@@ -331,9 +358,12 @@ async fn expired_identity_leases_are_deleted() {
     ] {
         put(&storage, &format!("/registry/leases/kube-system/{name}"), &lease(name, labels, spec)).await;
     }
-    let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
+
+    let tasks = TaskTracker::new();
+    let halt = CancellationToken::new();
     let server = test_server(Arc::<Memory>::clone(&storage), &tasks, halt.clone());
     server.cache.wait_ready().await;
+
     expired_leases::delete_expired(&server).await.unwrap();
     let found = storage.range(RangeRequest::new(KeyRange::prefix("/registry/leases/"))).await.unwrap();
     let names: Vec<String> = found.kvs.iter().map(|kv| json(kv).name().to_owned()).collect();

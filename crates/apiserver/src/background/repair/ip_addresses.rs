@@ -15,24 +15,36 @@ use std::sync::Arc;
 /// Required changes.
 #[derive(Debug, Default)]
 struct Plan<'a> {
-    /// Services with an address that has no valid IPAddress object, and the invalid object, if there is one.
-    missing: Vec<(Owner, IpAddr, Option<&'a Value>)>,
+    missing: Vec<Missing<'a>>,
     /// Leaked objects: no Service has their address.
     leaked: Vec<&'a Value>,
     /// Whether there are unused objects too new to count as leaked: their Service may be about to be created.
     has_recent: bool,
 }
 
+/// A ClusterIP of a Service that has no valid IPAddress object.
+#[derive(Debug)]
+struct Missing<'a> {
+    service: Owner,
+    address: IpAddr,
+    /// The object that has to make room, if there is one.
+    invalid: Option<&'a Value>,
+}
+
 /// Compares Services with IPAddress objects, and repairs the objects.
-pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<RepairOutcome, Status> {
+pub(super) async fn repair(server: &Arc<Server>, leaked_before: i64) -> Result<RepairOutcome, Status> {
     let served = server.served();
-    let endpoints = (served.preferred("networking.k8s.io", "ipaddresses"), served.preferred("", "services"));
-    let (Some(endpoint), Some(services)) = endpoints else { return Ok(RepairOutcome::Whole) };
+    let Some(endpoint) = served.preferred("networking.k8s.io", "ipaddresses") else {
+        return Ok(RepairOutcome::Consistent);
+    };
+    let Some(services) = served.preferred("", "services") else { return Ok(RepairOutcome::Consistent) };
+
     // In this order, so that the address of a Service that is created in between does not look leaked.
     let addresses = all_objects(server, &endpoint, Freshness::Latest).await?;
     let services = all_objects(server, &services, Freshness::Latest).await?;
-    let plan = Plan::of(&services, &addresses, lost_before);
-    for (service, address, invalid) in &plan.missing {
+    let plan = Plan::of(&services, &addresses, leaked_before);
+
+    for Missing { service, address, invalid } in &plan.missing {
         if let Some(invalid) = invalid {
             loopback::delete(server, &endpoint, invalid).await?;
         }
@@ -45,29 +57,35 @@ pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<Repai
             Err(status) => return Err(status),
         }
     }
+
     for leaked in &plan.leaked {
         loopback::delete(server, &endpoint, leaked).await?;
         tracing::warn!(address = leaked.name(), "leaked ClusterIP released: no Service has it");
     }
-    Ok(if plan.has_recent { RepairOutcome::Strays } else { RepairOutcome::Whole })
+
+    Ok(if plan.has_recent { RepairOutcome::PossibleLeaks } else { RepairOutcome::Consistent })
 }
 
 impl<'a> Plan<'a> {
-    fn of(services: &[Value], addresses: &'a [Value], lost_before: i64) -> Plan<'a> {
+    fn of(services: &[Value], addresses: &'a [Value], leaked_before: i64) -> Plan<'a> {
         let allocated: HashMap<&str, &Value> =
             addresses.iter().map(|address| (address.name(), address)).collect();
         let held = services.iter().flat_map(|service| {
             allocated_cluster_ips(service).into_iter().map(|address| (address, Owner::of(service)))
         });
         let held: Vec<(IpAddr, Owner)> = held.collect();
+
         let needed: HashSet<(String, &Owner)> =
             held.iter().map(|(address, owner)| (address.to_string(), owner)).collect();
         let is_used = |object: &Value| {
             parent(object).is_some_and(|owner| needed.contains(&(object.name().to_owned(), &owner)))
         };
+
         let mut plan = Plan::default();
         for (address, service) in &held {
             let object = allocated.get(address.to_string().as_str()).copied();
+            let missing = || Missing { service: service.clone(), address: *address, invalid: object };
+
             match object {
                 Some(object) if is_used(object) => {
                     if parent(object).as_ref() != Some(service) {
@@ -76,25 +94,30 @@ impl<'a> Plan<'a> {
                             "ClusterIP is assigned to two Services; please recreate one"
                         );
                     } else if !is_managed(object) {
-                        plan.missing.push((service.clone(), *address, Some(object)));
+                        plan.missing.push(missing());
                     }
                 }
-                invalid => plan.missing.push((service.clone(), *address, invalid)),
+                _ => plan.missing.push(missing()),
             }
         }
+
         for object in addresses.iter().filter(|object| is_managed(object) && !is_used(object)) {
-            let replaced = plan
-                .missing
-                .iter()
-                .any(|(_, _, invalid)| invalid.is_some_and(|invalid| std::ptr::eq(invalid, object)));
-            let made = Time::parse(object.meta_text("creationTimestamp")).map_or(0, |time| time.unix());
-            match made < lost_before {
-                _ if replaced => {}
-                true => plan.leaked.push(object),
-                false => plan.has_recent = true,
+            if plan.replaces(object) {
+                continue;
+            }
+
+            let created_at = Time::parse(object.meta_text("creationTimestamp")).map_or(0, |time| time.unix());
+            if created_at < leaked_before {
+                plan.leaked.push(object);
+            } else {
+                plan.has_recent = true;
             }
         }
         plan
+    }
+
+    fn replaces(&self, object: &Value) -> bool {
+        self.missing.iter().filter_map(|missing| missing.invalid).any(|invalid| std::ptr::eq(invalid, object))
     }
 }
 
@@ -109,10 +132,10 @@ mod tests {
         Value::from([("metadata", metadata), ("spec", parse(spec.as_bytes()).unwrap())])
     }
 
-    fn address(owner: &str, address: &str, made: i64) -> Value {
+    fn address(owner: &str, address: &str, created_at: i64) -> Value {
         let owner = Owner { namespace: "ns".into(), name: owner.into() };
         let mut object = ip_address(&owner, address.parse().unwrap());
-        object.set_meta("creationTimestamp", Time::from_unix(made).to_string());
+        object.set_meta("creationTimestamp", Time::from_unix(created_at).to_string());
         object
     }
 
@@ -137,11 +160,12 @@ mod tests {
             address("coming", "10.0.0.6", 1000),
             foreign,
         ];
+
         let plan = Plan::of(&services, &addresses, 500);
         let missing: Vec<String> = plan
             .missing
             .iter()
-            .map(|(owner, address, invalid)| format!("{owner} {address} {}", invalid.is_some()))
+            .map(|missing| format!("{} {} {}", missing.service, missing.address, missing.invalid.is_some()))
             .collect();
         assert_eq!(missing, ["ns/lacks 10.0.0.2 false", "ns/robbed 10.0.0.3 true"]);
         assert!(plan.leaked.iter().map(|leaked| leaked.name()).eq(["10.0.0.4", "10.0.0.5"]));

@@ -13,73 +13,85 @@ use pintle_retry::{Outage, OutageChange};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Repair interval and its maximum jitter, so that API servers don't run it all at once.
-const EVERY: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
-/// The same after a repair that found allocations that may be leaked.
-const SOON: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(10));
+/// Time between two repairs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Interval {
+    min: Duration,
+    /// Longest random addition, so that API servers don't all repair at once.
+    jitter: Duration,
+}
+
+const INTERVAL: Interval = Interval { min: Duration::from_secs(600), jitter: Duration::from_secs(60) };
+/// After a repair that found allocations that may be leaked.
+const SHORT_INTERVAL: Interval = Interval { min: Duration::from_secs(60), jitter: Duration::from_secs(10) };
 /// Minimum age of an unused allocation before it is released; `--request-timeout`, if that is longer. Covers the
 /// duration of a write, the time that it has to release its allocations, and clock skew. So three repairs find a port
 /// without a Service before it is released.
-const GRACE: Duration = Duration::from_secs(120);
+const GRACE_PERIOD: Duration = Duration::from_secs(120);
 
-/// Result of a repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RepairOutcome {
     /// All allocations match.
-    Whole,
+    Consistent,
     /// There are allocations without a Service that may still be in use by a write.
-    Strays,
+    PossibleLeaks,
 }
 
 /// Runs the repair at each interval, once the server is ready.
 pub(super) async fn run(server: Arc<Server>) {
-    let (mut strays, mut next) = (LeakedPorts::default(), SOON);
+    let mut leaked_ports = LeakedPorts::default();
+    let mut interval = SHORT_INTERVAL;
     let queue = WorkQueue::new("service_ip_repair");
     let mut outage = Outage::default();
+
     loop {
-        let wait = |(least, spread)| tokio::time::sleep(server.sources.spread(least, spread));
+        let wait =
+            |interval: Interval| tokio::time::sleep(server.sources.spread(interval.min, interval.jitter));
         tokio::select! {
-            () = wait(next) => {}
-            () = server.possible_leak.notified(), if next == EVERY => wait(SOON).await,
+            () = wait(interval) => {}
+            () = server.possible_leak.notified(), if interval == INTERVAL => wait(SHORT_INTERVAL).await,
         }
         if !server.is_bootstrapped() {
             continue;
         }
-        let outcome = queue.run(look_with(&server, &mut strays, lost_before(&server))).await;
+
+        let outcome = queue.run(repair(&server, &mut leaked_ports, leaked_before(&server))).await;
         if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
             tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
         }
-        next = match outcome.inspect_err(|_| queue.retry()) {
-            Ok(RepairOutcome::Whole) => EVERY,
-            Ok(RepairOutcome::Strays) | Err(_) => SOON,
+        if outcome.is_err() {
+            queue.retry();
+        }
+
+        interval = match outcome {
+            Ok(RepairOutcome::Consistent) => INTERVAL,
+            Ok(RepairOutcome::PossibleLeaks) | Err(_) => SHORT_INTERVAL,
         };
     }
 }
 
-/// Runs the repair once.
-pub(super) async fn look(server: &Arc<Server>) {
-    if let Err(status) = look_with(server, &mut LeakedPorts::default(), lost_before(server)).await {
+/// A failure is only logged: [`run`] repairs again later.
+pub(super) async fn run_once(server: &Arc<Server>) {
+    if let Err(status) = repair(server, &mut LeakedPorts::default(), leaked_before(server)).await {
         tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
     }
 }
 
-async fn look_with(
+async fn repair(
     server: &Arc<Server>,
-    strays: &mut LeakedPorts,
-    lost_before: i64,
+    leaked_ports: &mut LeakedPorts,
+    leaked_before: i64,
 ) -> Result<RepairOutcome, Status> {
-    let addresses = ip_addresses::look(server, lost_before).await?;
-    let ports = strays.look(server, lost_before).await?;
-    Ok(if (addresses, ports) == (RepairOutcome::Whole, RepairOutcome::Whole) {
-        RepairOutcome::Whole
-    } else {
-        RepairOutcome::Strays
-    })
+    let addresses = ip_addresses::repair(server, leaked_before).await?;
+    let ports = leaked_ports.repair(server, leaked_before).await?;
+
+    let is_consistent = addresses == RepairOutcome::Consistent && ports == RepairOutcome::Consistent;
+    Ok(if is_consistent { RepairOutcome::Consistent } else { RepairOutcome::PossibleLeaks })
 }
 
 /// Unix time in seconds. Unused allocations from before it are leaked.
-fn lost_before(server: &Server) -> i64 {
-    let grace = GRACE.max(server.config.request_timeout).as_secs();
+fn leaked_before(server: &Server) -> i64 {
+    let grace = GRACE_PERIOD.max(server.config.request_timeout).as_secs();
     server.sources.unix_seconds().saturating_sub_unsigned(grace)
 }
 

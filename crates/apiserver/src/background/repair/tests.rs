@@ -2,7 +2,7 @@
 //! server stopped or only the request was cancelled.
 
 use super::*;
-use crate::background::bootstrap::tests::{Mortal, bootstraps};
+use crate::background::bootstrap::tests::{BlockingStorage, bootstraps};
 use pintle_catalog::strategy::service_allocation::{allocated_cluster_ips, allocated_node_ports};
 use pintle_handlers::{all_objects, allocator, loopback, test_server};
 use pintle_meta::value::parse;
@@ -38,20 +38,24 @@ async fn request_cancelled_at_any_write_leaks_nothing() {
 async fn interrupted(writes: u64, server_continues: bool) -> bool {
     let memory = Arc::new(Memory::new());
     assert!(bootstraps(&memory, u64::MAX).await);
-    let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
-    let storage = Mortal::new(&memory, writes);
-    let first = test_server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
+
+    let tasks = TaskTracker::new();
+    let halt = CancellationToken::new();
+    let storage = BlockingStorage::new(&memory, writes);
+    let first = test_server(Arc::<BlockingStorage>::clone(&storage), &tasks, halt.clone());
     let finished = tokio::select! {
         () = service_lifecycle(&first) => true,
-        () = storage.killed.notified() => false,
+        () = storage.blocked.notified() => false,
     };
     if server_continues {
-        storage.revive();
+        storage.unblock();
         first.releases.close();
         first.releases.wait().await;
     }
-    let next = test_server(Mortal::new(&memory, u64::MAX), &tasks, halt.clone());
-    look_with(&next, &mut LeakedPorts::default(), i64::MAX).await.unwrap();
+
+    let next = test_server(BlockingStorage::new(&memory, u64::MAX), &tasks, halt.clone());
+    repair(&next, &mut LeakedPorts::default(), i64::MAX).await.unwrap();
+
     let endpoint = next.served().preferred("", "services").unwrap();
     let services = all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
     let endpoint = next.served().preferred("networking.k8s.io", "ipaddresses").unwrap();
@@ -59,9 +63,11 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
     let held: BTreeSet<String> =
         services.iter().flat_map(allocated_cluster_ips).map(|address| address.to_string()).collect();
     assert!(addresses.iter().map(|address| address.name()).eq(held.iter()), "{addresses:?} {held:?}");
+
     let taken: BTreeSet<i64> =
         allocator::repair_node_ports(&next, |ports, _| ports.iter().collect()).await.unwrap();
     assert_eq!(taken, services.iter().flat_map(allocated_node_ports).collect(), "after {writes} writes");
+
     halt.cancel();
     tasks.close();
     tasks.wait().await;
@@ -73,9 +79,11 @@ async fn service_lifecycle(server: &Arc<Server>) {
     let endpoint = server.served().preferred("", "services").unwrap();
     let mut service = loopback::create(server, &endpoint, parse(SERVICE.as_bytes()).unwrap()).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 2));
+
     *service.entry_at(&["spec", "type"]).unwrap() = "ClusterIP".into();
     service.take_at(&["metadata", "managedFields"]);
     let service: Value = loopback::update(server, &endpoint, service).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 0));
+
     loopback::delete(server, &endpoint, &service).await.unwrap();
 }

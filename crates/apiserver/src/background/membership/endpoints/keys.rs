@@ -1,6 +1,6 @@
 //! Keys of all API servers of the cluster, those of kube-apiserver included.
 
-use super::super::{MASTER_LEASES, RETRY_AFTER, server_key};
+use super::super::{MASTER_LEASES, RETRY_DELAY, server_key};
 use futures_util::StreamExt;
 use pintle_catalog::validation::is_endpoint_ip;
 use pintle_config::storage_status;
@@ -34,12 +34,14 @@ pub(super) fn storage(server: &Server) -> &dyn Storage {
 pub(super) async fn addresses(server: &Server) -> Result<Vec<String>, Status> {
     let request = RangeRequest::new(KeyRange::prefix(prefix(server)));
     let found = storage(server).range(request).await.map_err(|error| storage_status(&error))?;
+
     let mut addresses = BTreeSet::new();
     for kv in found.kvs {
         if kv.lease.is_none() {
             delete(storage(server), &kv).await?;
             continue;
         }
+
         match server_key::decode(server, &kv) {
             Ok(object) => addresses.extend(address(&object)),
             Err(status) => {
@@ -55,11 +57,14 @@ fn address(object: &Value) -> Option<String> {
     let first = |value: &Value, name: &str| value.get(name)?.as_list()?.first().cloned();
     let address = first(&first(object, "subsets")?, "addresses")?;
     let address = address.get("ip")?.as_str()?;
-    address.parse::<IpAddr>().is_ok_and(is_endpoint_ip).then(|| address.to_owned())
+
+    let is_usable = address.parse::<IpAddr>().is_ok_and(is_endpoint_ip);
+    is_usable.then(|| address.to_owned())
 }
 
 async fn delete(storage: &dyn Storage, kv: &KeyValue) -> Result<(), Status> {
     tracing::warn!(key = ?kv.key, "key of an API server would never expire; deleting it");
+
     let unchanged = Compare::unchanged(kv.key.clone(), kv.mod_revision);
     let txn = Txn::new().when(unchanged).then(Op::delete(kv.key.clone()));
     storage.txn(txn).await.map(drop).map_err(|error| storage_status(&error))
@@ -88,18 +93,19 @@ impl Changes {
                     }
                     Err(error) => {
                         tracing::debug!(%error, "watch of the API servers' keys failed; retrying");
-                        sleep(RETRY_AFTER).await;
+                        sleep(RETRY_DELAY).await;
                         continue;
                     }
                 }
             };
+
             match watch.next().await {
                 Some(Ok(WatchUpdate::Events(events))) if events.iter().any(comes_or_goes) => return,
                 Some(Ok(_)) => {}
                 ended => {
                     tracing::debug!(?ended, "watch of the API servers' keys ended; reopening it");
                     self.watch = None;
-                    sleep(RETRY_AFTER).await;
+                    sleep(RETRY_DELAY).await;
                 }
             }
         }

@@ -3,7 +3,7 @@
 //!
 //! Upstream: reconcilers.masterCountEndpointReconciler
 
-use super::super::{Renewals, in_time, stopping};
+use super::super::{Renewals, stopping, with_timeout};
 use super::objects::{Addresses, Ports};
 use super::publish::publish;
 use pintle_handlers::Server;
@@ -15,6 +15,7 @@ pub(super) async fn run(server: &Arc<Server>, count: usize) {
     let own = server.config.advertise_address.to_string();
     let mut renewals = Renewals::new("endpoint", "the endpoint of this server");
     let mut ports = Ports::Replace;
+
     loop {
         let next = renewals.run(publish(server, Addresses::With(&own, count), ports)).await;
         ports = Ports::Keep;
@@ -23,7 +24,8 @@ pub(super) async fn run(server: &Arc<Server>, count: usize) {
             () = sleep_until(next) => {}
         }
     }
-    if let Err(status) = in_time(publish(server, Addresses::Without(&own), Ports::Keep)).await {
+
+    if let Err(status) = with_timeout(publish(server, Addresses::Without(&own), Ports::Keep)).await {
         tracing::warn!(%status, "endpoint of this server not removed");
     }
 }

@@ -10,7 +10,7 @@ mod objects;
 mod publish;
 
 use super::server_key::ServerKey;
-use super::{MASTER_LEASES, RETRY_AFTER, Renewals, in_time, ready, stopping};
+use super::{MASTER_LEASES, RETRY_DELAY, Renewals, ready, stopping, with_timeout};
 use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
@@ -25,8 +25,8 @@ use tokio::time::{sleep, sleep_until};
 ///
 /// Upstream: kubernetesservice.Controller
 pub(super) async fn run(server: Arc<Server>) {
-    let (address, reconciler) =
-        (server.config.advertise_address, server.config.membership.endpoint_reconciler);
+    let address = server.config.advertise_address;
+    let reconciler = server.config.membership.endpoint_reconciler;
     if reconciler == EndpointReconciler::None {
         return;
     }
@@ -38,9 +38,11 @@ pub(super) async fn run(server: Arc<Server>) {
         );
         return;
     }
+
     if !ready(&server).await {
         return;
     }
+
     match reconciler {
         EndpointReconciler::MasterCount(count) => master_count::run(&server, count).await,
         EndpointReconciler::Lease | EndpointReconciler::None => run_with_keys(&server).await,
@@ -53,6 +55,7 @@ async fn run_with_keys(server: &Arc<Server>) {
     let mut key = ServerKey::new(server, MASTER_LEASES, &address, object(&address));
     let mut renewals = Renewals::new("endpoint", "the endpoint of this server");
     let mut controller = EndpointsController::new(server);
+
     loop {
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
@@ -62,13 +65,14 @@ async fn run_with_keys(server: &Arc<Server>) {
             () = controller.run() => {}
         }
     }
+
     let removal = async {
         key.remove(server).await?;
         // Also if the key had expired.
         let addresses = keys::addresses(server).await?;
         publish::publish(server, Addresses::All(&addresses), Ports::Keep).await
     };
-    if let Err(status) = in_time(removal).await {
+    if let Err(status) = with_timeout(removal).await {
         tracing::warn!(%status, "endpoint of this server not removed; the other API servers remove it soon");
     }
 }
@@ -108,7 +112,7 @@ impl EndpointsController<'_> {
                         tracing::warn!(%status, "update of the endpoints of the Service `kubernetes` failed; retrying");
                     }
                     self.queue.retry();
-                    sleep(RETRY_AFTER).await;
+                    sleep(RETRY_DELAY).await;
                 }
             }
         }
@@ -129,5 +133,6 @@ impl EndpointsController<'_> {
 fn object(address: &str) -> Value {
     let list = |value: Value| [value].into_iter().collect::<Value>();
     let addresses = list(Value::from([("ip", address.into())]));
-    Value::from([("metadata", Value::map()), ("subsets", list(Value::from([("addresses", addresses)])))])
+    let subsets = list(Value::from([("addresses", addresses)]));
+    Value::from([("metadata", Value::map()), ("subsets", subsets)])
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// Namespace and name of the Service, its Endpoints and its EndpointSlice.
-const NAMED: (&str, &str) = ("default", "kubernetes");
+const NAMESPACE: &str = "default";
+const NAME: &str = "kubernetes";
 /// Label that keeps the controller manager from making EndpointSlices of the Endpoints.
 const SKIP_MIRROR: &str = "endpointslice.kubernetes.io/skip-mirror";
 /// Label with the name of the Service.
@@ -26,44 +27,48 @@ pub(super) enum Addresses<'a> {
 /// that start last are right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ports {
-    /// It is replaced.
     Replace,
-    /// It stays.
     Keep,
 }
 
 impl Addresses<'_> {
     /// The addresses, in the order of their text.
     fn of(self, present: &[&str]) -> Vec<String> {
-        let owned =
-            |addresses: &mut dyn Iterator<Item = &&str>| addresses.map(|text| (*text).to_owned()).collect();
         match self {
             Addresses::All(addresses) => addresses.to_vec(),
-            Addresses::Without(own) => owned(&mut present.iter().filter(|address| **address != own)),
             Addresses::With(own, count) => {
-                if present.contains(&own) && present.len() <= count {
-                    return owned(&mut present.iter());
-                }
-                let mut all: Vec<&str> =
-                    present.iter().copied().chain([own]).collect::<BTreeSet<_>>().into_iter().collect();
-                // Removes those after the own one, then those at the beginning. If all servers do that, the addresses of
-                // servers that are gone are removed in the end.
-                while all.len() > count.max(1) {
-                    let at = all.iter().position(|address| *address == own).unwrap_or_default();
-                    all.remove((at + 1) % all.len());
-                }
-                owned(&mut all.iter())
+                with_own(present, own, count).into_iter().map(str::to_owned).collect()
+            }
+            Addresses::Without(own) => {
+                present.iter().copied().filter(|address| *address != own).map(str::to_owned).collect()
             }
         }
     }
 }
 
+/// `present` and `own`, but no more than `count` addresses.
+fn with_own<'a>(present: &[&'a str], own: &'a str, count: usize) -> Vec<&'a str> {
+    if present.contains(&own) && present.len() <= count {
+        return present.to_vec();
+    }
+
+    let sorted: BTreeSet<&str> = present.iter().copied().chain([own]).collect();
+    let mut all = Vec::from_iter(sorted);
+
+    // Removes those after the own one, then those at the beginning. If all servers do that, the addresses of
+    // servers that are gone are removed in the end.
+    while all.len() > count.max(1) {
+        let own_index = all.iter().position(|address| *address == own).unwrap_or_default();
+        all.remove((own_index + 1) % all.len());
+    }
+    all
+}
+
 /// Object with only the name of the Service, of any kind.
 pub(super) fn named() -> Value {
-    let (namespace, name) = NAMED;
     let mut object = Value::map();
-    object.set_meta("name", name);
-    object.set_meta("namespace", namespace);
+    object.set_meta("name", NAME);
+    object.set_meta("namespace", NAMESPACE);
     object
 }
 
@@ -80,25 +85,19 @@ pub(super) fn endpoints(
     if let Some(label) = object.entry_at(&["metadata", "labels", SKIP_MIRROR]) {
         *label = "true".into();
     }
+
     // More than one subset is not ours; everything is written again.
-    let subset = match object.get("subsets").and_then(Value::as_list).map(|subsets| &**subsets) {
-        Some([subset]) => Some(subset),
-        _ => None,
+    let subset = match object.items_at(&["subsets"]) {
+        [subset] => subset,
+        _ => &Value::Null,
     };
-    let present: Vec<&str> =
-        subset.map(|subset| addresses(subset, "addresses").collect()).unwrap_or_default();
-    let wanted = required.of(&present);
-    let is_same = present.len() == wanted.len()
-        && present.iter().copied().collect::<BTreeSet<_>>() == wanted.iter().map(String::as_str).collect();
-    // Any order is right, so that two kinds of API servers don't overwrite each other.
-    let same = subset.filter(|_| is_same).and_then(|subset| subset.get("addresses")).cloned();
-    let wanted_addresses =
-        same.unwrap_or_else(|| wanted.iter().map(|ip| Value::from([("ip", ip.as_str().into())])).collect());
-    let present_ports = subset.and_then(|subset| subset.get("ports")).filter(|_| ports == Ports::Keep);
-    let wanted_ports = present_ports.cloned().unwrap_or_else(|| {
-        let port = [("name", "https".into()), ("port", i64::from(port).into()), ("protocol", "TCP".into())];
-        [Value::from(port)].into_iter().collect()
-    });
+    let wanted = required.of(&addresses(subset));
+    let wanted_addresses = address_list(subset, &wanted);
+    let wanted_ports = match subset.get("ports") {
+        Some(present) if ports == Ports::Keep => present.clone(),
+        _ => port_list(port),
+    };
+
     if wanted.is_empty() {
         object.take_at(&["subsets"]);
     } else if let Some(slot) = object.entry_at(&["subsets"]) {
@@ -108,36 +107,48 @@ pub(super) fn endpoints(
     (found != Some(&object)).then_some(object)
 }
 
-fn addresses<'a>(subset: &'a Value, member: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    let addresses = subset.get(member).and_then(Value::as_list);
-    addresses.into_iter().flat_map(|list| list.iter()).map(|address| address.text_at(&["ip"]))
+/// The list of `subset` stays if it has the wanted addresses in any order, so that two kinds of API servers don't
+/// overwrite each other.
+fn address_list(subset: &Value, wanted: &[String]) -> Value {
+    let present = addresses(subset);
+    let wanted_set: BTreeSet<&str> = wanted.iter().map(String::as_str).collect();
+    let is_same = present.len() == wanted.len() && BTreeSet::from_iter(present) == wanted_set;
+    if is_same && let Some(list) = subset.get("addresses") {
+        return list.clone();
+    }
+
+    wanted.iter().map(|ip| Value::from([("ip", ip.as_str().into())])).collect()
+}
+
+fn port_list(port: u16) -> Value {
+    let https =
+        Value::from([("name", "https".into()), ("port", i64::from(port).into()), ("protocol", "TCP".into())]);
+    [https].into_iter().collect()
+}
+
+fn addresses(subset: &Value) -> Vec<&str> {
+    subset.items_at(&["addresses"]).iter().map(|address| address.text_at(&["ip"])).collect()
 }
 
 /// EndpointSlice with the addresses and ports of the Endpoints.
 ///
 /// Upstream: reconcilers.endpointSliceFromEndpoints
 pub(super) fn slice(endpoints: &Value) -> Value {
-    let subset = endpoints.get("subsets").and_then(Value::as_list).and_then(|subsets| subsets.first());
-    let all: Vec<&str> = subset.map(|subset| addresses(subset, "addresses").collect()).unwrap_or_default();
-    let is_ipv6 = |address: &str| address.parse::<IpAddr>().is_ok_and(|ip| ip.is_ipv6());
+    let subset = endpoints.items_at(&["subsets"]).first().unwrap_or(&Value::Null);
+    let mut addresses = addresses(subset);
+
     // A slice has one type of address. IPv4 is preferred.
-    let has_ipv6 = !all.is_empty() && all.iter().all(|address| is_ipv6(address));
-    let endpoint = |address: &&str| {
-        let addresses = [Value::from(*address)].into_iter().collect();
-        Value::from([("addresses", addresses), ("conditions", Value::from([("ready", true.into())]))])
-    };
-    let listed: Value = all.iter().filter(|address| is_ipv6(address) == has_ipv6).map(endpoint).collect();
-    let port = |port: &Value| {
-        let member = |name| port.get(name).cloned().unwrap_or(Value::Null);
-        Value::from(["name", "protocol", "port"].map(|name| (name, member(name))))
-    };
-    let ports = subset.and_then(|subset| subset.get("ports")).and_then(Value::as_list);
+    let is_ipv6 = |address: &&str| address.parse::<IpAddr>().is_ok_and(|ip| ip.is_ipv6());
+    let has_only_ipv6 = !addresses.is_empty() && addresses.iter().all(is_ipv6);
+    addresses.retain(|address| is_ipv6(address) == has_only_ipv6);
+    let address_type = if has_only_ipv6 { "IPv6" } else { "IPv4" };
+
     let mut slice = named();
     slice.set_meta("labels", Value::from([(SERVICE_NAME, endpoints.name().into())]));
     for (member, value) in [
-        ("addressType", if has_ipv6 { "IPv6" } else { "IPv4" }.into()),
-        ("endpoints", listed),
-        ("ports", ports.into_iter().flat_map(|ports| ports.iter()).map(port).collect()),
+        ("addressType", address_type.into()),
+        ("endpoints", addresses.into_iter().map(slice_endpoint).collect()),
+        ("ports", subset.items_at(&["ports"]).iter().map(slice_port).collect()),
     ] {
         if let Some(slot) = slice.entry_at(&[member]) {
             *slot = value;
@@ -146,20 +157,33 @@ pub(super) fn slice(endpoints: &Value) -> Value {
     slice
 }
 
+fn slice_endpoint(address: &str) -> Value {
+    let addresses = [Value::from(address)].into_iter().collect();
+    Value::from([("addresses", addresses), ("conditions", Value::from([("ready", true.into())]))])
+}
+
+fn slice_port(port: &Value) -> Value {
+    Value::from(["name", "protocol", "port"].map(|member| (member, port[member].clone())))
+}
+
 /// `found` with the contents of `wanted`; `None` if it has them already.
 pub(super) fn updated_slice(found: &Value, wanted: &Value) -> Option<Value> {
     let parts: [&[&str]; 3] = [&["metadata", "labels"], &["endpoints"], &["ports"]];
     let is_empty = |value: Option<&Value>| value.is_none_or(Value::is_empty);
     let is_same = |part: &&[&str]| {
-        let (have, want) = (found.at(part), wanted.at(part));
-        have == want || (is_empty(have) && is_empty(want))
+        let present = found.at(part);
+        let required = wanted.at(part);
+        present == required || (is_empty(present) && is_empty(required))
     };
     if parts.iter().all(is_same) {
         return None;
     }
+
     let mut slice = found.clone();
     for part in parts {
-        if let (Some(slot), Some(value)) = (slice.entry_at(part), wanted.at(part)) {
+        if let Some(slot) = slice.entry_at(part)
+            && let Some(value) = wanted.at(part)
+        {
             *slot = value.clone();
         }
     }
@@ -194,13 +218,17 @@ mod tests {
         let expected = r#"[{"addresses":[{"ip":"192.0.2.1"},{"ip":"192.0.2.2"}],"ports":[{"name":"https","port":6443,"protocol":"TCP"}]}]"#;
         assert_eq!(made, found(expected));
         assert_eq!(endpoints(Some(&made), Addresses::All(&all), 6443, Ports::Replace), None);
+
         // Another order is no difference, and neither is another port after the start.
         let reversed = strings(&["192.0.2.2", "192.0.2.1"]);
         assert_eq!(endpoints(Some(&made), Addresses::All(&reversed), 443, Ports::Keep), None);
+
         let moved = endpoints(Some(&made), Addresses::All(&all), 443, Ports::Replace).unwrap();
         assert!(text(&moved).contains(r#""port":443"#));
+
         let fewer = endpoints(Some(&made), Addresses::All(&all[1..]), 6443, Ports::Keep).unwrap();
         assert!(!text(&fewer).contains("192.0.2.1"));
+
         let none = endpoints(Some(&made), Addresses::All(&[]), 6443, Ports::Keep).unwrap();
         assert_eq!(none.get("subsets"), None);
         assert_eq!(endpoints(Some(&none), Addresses::All(&[]), 6443, Ports::Keep), None);
@@ -218,6 +246,7 @@ mod tests {
             let made = endpoints(Some(&found(foreign)), Addresses::All(&all), 6443, Ports::Keep);
             assert_eq!(made.as_ref(), Some(&mine), "{foreign}");
         }
+
         let mut mirrored = mine.clone();
         mirrored.remove_meta("labels");
         assert_eq!(endpoints(Some(&mirrored), Addresses::All(&all), 6443, Ports::Keep), Some(mine));
@@ -229,6 +258,7 @@ mod tests {
         assert_eq!(with(&[], "b", 1), ["b"]);
         assert_eq!(with(&["a", "c"], "b", 3), ["a", "b", "c"]);
         assert_eq!(with(&["c", "b"], "b", 2), ["c", "b"]);
+
         // The next one in order goes first, then the first one.
         assert_eq!(with(&["a", "c", "d"], "b", 3), ["a", "b", "d"]);
         assert_eq!(with(&["a", "b"], "c", 2), ["b", "c"]);
@@ -240,6 +270,7 @@ mod tests {
         let of = |addresses: &[&str]| {
             slice(&endpoints(None, Addresses::All(&strings(addresses)), 6443, Ports::Keep).unwrap())
         };
+
         let made = of(&["192.0.2.1", "2001:db8::1"]);
         assert_eq!(
             text(&made),
@@ -249,15 +280,18 @@ mod tests {
             text(&of(&["2001:db8::1"]))
                 .contains(r#""addressType":"IPv6","endpoints":[{"addresses":["2001:db8::1"]"#)
         );
+
         assert_eq!(updated_slice(&made, &made), None);
         let mut changed = made.clone();
         changed.set_meta("uid", "1");
         let more = of(&["192.0.2.1", "192.0.2.2"]);
         let updated = updated_slice(&changed, &more).unwrap();
         assert_eq!((updated.uid(), updated.get("endpoints")), ("1", more.get("endpoints")));
+
         let none = of(&[]);
         let emptied = updated_slice(&changed, &none).unwrap();
         assert!(emptied["endpoints"].is_empty() && emptied["ports"].is_empty());
+
         changed.take_at(&["endpoints"]);
         changed.take_at(&["ports"]);
         assert_eq!(updated_slice(&changed, &none), None);

@@ -35,6 +35,7 @@ async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports
     let found = loopback::get_stored(server, &endpoint, &named()).await?;
     let port = server.config.advertised_port(server.address.port());
     let changed = objects::endpoints(found.as_ref(), required, port, ports);
+
     let endpoints = match (found, changed) {
         // A server that stops does not create them.
         (None, _) if stopping(server).now_or_never().is_some() => return Ok(()),
@@ -50,6 +51,7 @@ async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports
             changed
         }
     };
+
     publish_slice(server, &objects::slice(&endpoints)).await
 }
 
@@ -60,11 +62,13 @@ async fn publish_slice(server: &Arc<Server>, wanted: &Value) -> Result<(), Statu
     let Some(found) = loopback::get_stored(server, &endpoint, &named()).await? else {
         return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
     };
+
     // The type can't be changed.
     if found.get("addressType") != wanted.get("addressType") {
         loopback::delete(server, &endpoint, &found).await?;
         return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
     }
+
     match objects::updated_slice(&found, wanted) {
         Some(updated) => loopback::update(server, &endpoint, updated).await.map(drop),
         None => Ok(()),
