@@ -86,11 +86,12 @@ impl ValueInspector {
     /// Decrypts and decodes the value of a key below the storage prefix. No conversion webhook is called.
     pub async fn inspect(&mut self, key: &[u8], stored: &[u8]) -> InspectedValue {
         let path = String::from_utf8_lossy(key.strip_prefix(self.storage_prefix.as_bytes()).unwrap_or(key));
-        let (first, both) = first_segments(&path);
+        let (first, first_two) = first_segments(&path);
 
-        let Some(resource) = self.resources.get(both).or_else(|| self.resources.get(first)).cloned() else {
+        let Some(resource) = self.resources.get(first_two).or_else(|| self.resources.get(first)).cloned()
+        else {
             // The keys of custom resources begin with their group.
-            let name = if first.contains('.') { both } else { first };
+            let name = if first.contains('.') { first_two } else { first };
             let remarks =
                 if SERVER_PREFIXES.contains(&first) { Vec::new() } else { vec![ValueRemark::NoResource] };
             return InspectedValue { resource: format!("{}{name}", self.storage_prefix), remarks };

@@ -33,6 +33,7 @@ pub(super) fn authentication(
     service_accounts: ServiceAccounts,
 ) -> Result<Authenticators, StartError> {
     check_front_proxy(&config.front_proxy, &tls)?;
+
     let audiences = config.audiences();
     let loopback_token = Sources.uuid();
     let loopback = AudienceAgnostic::new(TokenFile::of(&loopback_token, loopback_user()), audiences.to_vec());
@@ -41,37 +42,49 @@ pub(super) fn authentication(
         authenticators.push(Box::new(AudienceAgnostic::new(TokenFile::load(file)?, audiences.to_vec())));
     }
     authenticators.extend(service_accounts.authenticators);
+
     let own_issuers = &config.service_accounts.issuers;
     let file = config.config_file.as_deref().map(|path| AuthenticationFile::load(path, own_issuers));
     let file = file.transpose()?;
-    let (issuers, anonymous) = match (&file, &config.oidc) {
-        (Some(file), _) => (file.configuration().issuers.clone(), file.configuration().anonymous.clone()),
-        (None, Some(oidc)) => (vec![issuer_of_flags(oidc, own_issuers)?], None),
-        (None, None) => (Vec::new(), None),
+    let issuers = match (&file, &config.oidc) {
+        (Some(file), _) => file.configuration().issuers.clone(),
+        (None, Some(oidc)) => vec![issuer_of_flags(oidc, own_issuers)?],
+        (None, None) => Vec::new(),
     };
+
     // After service accounts: an unknown token may cause a request to its issuer.
     let issuers = JwtAuthenticators::new(issuers, egress.clone(), Sources).map_err(StartError::Oidc)?;
     authenticators.push(Box::new(AudienceAgnostic::new(issuers.clone(), audiences.to_vec())));
+
     if let Some(webhook) = &config.webhook {
         let webhook =
             TokenWebhook::new(webhook, audiences, egress, Sources).map_err(StartError::TokenWebhook)?;
         authenticators.push(Box::new(webhook));
     }
+
     let authentication = Authentication {
         front_proxy: FrontProxy::new(&config.front_proxy),
         tls: Some(tls),
         tokens: Tokens::new(authenticators, audiences.to_vec()),
-        anonymous: match anonymous {
-            Some(_) if config.anonymous_is_set => return Err(StartError::AnonymousFlag),
-            Some(anonymous) => anonymous,
-            None if config.anonymous => Anonymous::Enabled,
-            None => Anonymous::Disabled,
-        },
+        anonymous: anonymous(config, file.as_ref())?,
         token_issuer: service_accounts.token_issuer,
         issuer_discovery: service_accounts.issuer_discovery,
         legacy_token_uses: service_accounts.legacy_token_uses,
     };
     Ok(Authenticators { authentication, issuers, file, loopback_token })
+}
+
+/// The file and `--anonymous-auth` must not both decide.
+fn anonymous(
+    config: &AuthenticationConfig,
+    file: Option<&AuthenticationFile>,
+) -> Result<Anonymous, StartError> {
+    match file.and_then(|file| file.configuration().anonymous.clone()) {
+        Some(_) if config.anonymous_is_set => Err(StartError::AnonymousFlag),
+        Some(anonymous) => Ok(anonymous),
+        None if config.anonymous => Ok(Anonymous::Enabled),
+        None => Ok(Anonymous::Disabled),
+    }
 }
 
 /// Upstream: server.AuthorizeClientBearerToken
@@ -81,12 +94,14 @@ fn loopback_user() -> User {
 }
 
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, StartError> {
-    let certificates = config.ca_file.as_ref().map(|path| {
+    let mut certificates = String::new();
+    if let Some(path) = &config.ca_file {
+        let bytes = std::fs::read(path)
+            .map_err(|error| StartError::Oidc(format!("--oidc-ca-file {}: {error}", path.display())))?;
         // Comments between the blocks may have any encoding.
-        let text = std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        text.map_err(|error| StartError::Oidc(format!("--oidc-ca-file {}: {error}", path.display())))
-    });
-    let certificates = certificates.transpose()?.unwrap_or_default();
+        certificates = String::from_utf8_lossy(&bytes).into_owned();
+    }
+
     JwtIssuer::from_flags(config, &certificates, own_issuers).map_err(StartError::Oidc)
 }
 
@@ -94,9 +109,10 @@ fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIss
 ///
 /// Upstream: options.BuiltInAuthenticationOptions.Validate
 fn check_front_proxy(config: &FrontProxyConfig, tls: &ServerTls) -> Result<(), StartError> {
-    let (clients, proxies) = (tls.authorities(), tls.proxy_authorities());
-    let is_shared = clients.zip(proxies).is_some_and(|(clients, proxies)| clients.overlaps(&proxies));
-    if is_shared && config.allowed_names.is_empty() {
+    let Some(clients) = tls.authorities() else { return Ok(()) };
+    let Some(proxies) = tls.proxy_authorities() else { return Ok(()) };
+
+    if clients.overlaps(&proxies) && config.allowed_names.is_empty() {
         return Err(StartError::SharedFrontProxyCa);
     }
     Ok(())

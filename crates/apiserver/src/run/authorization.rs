@@ -41,9 +41,13 @@ impl ConfiguredAuthorizers {
             None => of_flags(config),
         };
         config.modes = configured.iter().map(ConfiguredAuthorizer::mode).collect();
+
         let uses_policies = config.modes.contains(&AuthorizationMode::Abac);
-        let policies = config.policy_file.as_deref().filter(|_| uses_policies).map(Abac::load).transpose()?;
-        Ok(ConfiguredAuthorizers { configured, file, policies: policies.map(Arc::new), gates })
+        let policies = match &config.policy_file {
+            Some(path) if uses_policies => Some(Arc::new(Abac::load(path)?)),
+            _ => None,
+        };
+        Ok(ConfiguredAuthorizers { configured, file, policies, gates })
     }
 
     /// Creates the authorizers, in order.
@@ -59,12 +63,17 @@ impl ConfiguredAuthorizers {
         egress: &EgressSelector,
     ) -> Result<Authorizers, AuthorizerError> {
         let ConfiguredAuthorizers { configured, file, policies, gates } = self;
-        let modes = configured.iter().map(ConfiguredAuthorizer::mode);
-        let lasting = |mode| lasting(mode, rbac, cache, policies.as_ref(), gates);
-        let lasting = modes.filter_map(|mode| Some((mode, lasting(mode)?))).collect();
-        let factory = AuthorizerFactory::new(lasting, egress.clone(), Sources);
-        let authorization =
-            Authorization::new(ControllerAuthorizer::before(factory.authorizers(&configured)?));
+
+        let mut built_in = Vec::new();
+        for mode in configured.iter().map(ConfiguredAuthorizer::mode) {
+            if let Some(authorizer) = built_in_authorizer(mode, rbac, cache, policies.as_ref(), gates) {
+                built_in.push((mode, authorizer));
+            }
+        }
+
+        let factory = AuthorizerFactory::new(built_in, egress.clone(), Sources);
+        let authorizers = factory.authorizers(&configured)?;
+        let authorization = Authorization::new(ControllerAuthorizer::before(authorizers));
         Ok(Authorizers { authorization, factory, file })
     }
 }
@@ -77,8 +86,8 @@ fn of_flags(config: &AuthorizationConfig) -> Vec<ConfiguredAuthorizer> {
     config.modes.iter().map(configured).collect()
 }
 
-/// Authorizer that is created once; `None` for the others.
-fn lasting(
+/// Authorizer that is created once, and outlasts reloads; `None` for the others.
+fn built_in_authorizer(
     mode: AuthorizationMode,
     rbac: &Rbac,
     cache: &WatchCache,

@@ -31,13 +31,13 @@ pub(super) enum BoundFrontend<'a> {
 impl<'a> Frontend<'a> {
     pub(super) fn bind(self, config: &Config) -> io::Result<BoundFrontend<'a>> {
         let address = config.bind_address;
-        Ok(match self {
-            Frontend::Port { listening } => BoundFrontend::Port {
-                listener: Listener::bind(address, config.serving.share_port)?,
-                listening,
-            },
-            Frontend::Custom(serve) => BoundFrontend::Custom { address, serve },
-        })
+        match self {
+            Frontend::Port { listening } => {
+                let listener = Listener::bind(address, config.serving.share_port)?;
+                Ok(BoundFrontend::Port { listener, listening })
+            }
+            Frontend::Custom(serve) => Ok(BoundFrontend::Custom { address, serve }),
+        }
     }
 }
 

@@ -9,8 +9,7 @@ use pintle_watchcache::ResourceView;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Delay after a failure of storage.
-const RETRY_AFTER: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Searches each cluster once. Waits for those that are down.
 pub(super) async fn warn(server: Arc<Server>) {
@@ -32,7 +31,7 @@ async fn search(server: &Server, cluster: ClusterIndex) {
                     tracing::debug!(%cluster, %error, "search for objects left behind failed; retrying")
                 }
             }
-            tokio::time::sleep(RETRY_AFTER).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         };
 
         if objects > 0 {

@@ -17,7 +17,8 @@ pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, ass
 use crate::background;
 use authorization::ConfiguredAuthorizers;
 use frontend::{BoundFrontend, Frontend};
-use futures_util::future::LocalBoxFuture;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, LocalBoxFuture};
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
 use pintle_auth::{
@@ -47,13 +48,12 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Interval at which startup checks readiness.
-const READY_POLL: Duration = Duration::from_millis(5);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Page size, in keys, when storage runs in this process.
-const PAGE_IN_PROCESS: u64 = 1_000_000;
+const PAGE_SIZE_IN_PROCESS: u64 = 1_000_000;
 
-/// Startup error.
+/// Why the server does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The address can't be bound.
@@ -165,15 +165,18 @@ async fn start_and_serve(
     let kubelets = Kubelets::load(&config.kubelets, &config.egress)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
     let audit = Audit::start(&config.audit, &config.egress, Sources)?;
+
     let frontend = frontend.bind(&config)?;
     let address = frontend.address();
     tracing::debug!(%address, "listening");
+
     let tasks = TaskTracker::new();
     // The watch cache stops after the listener: requests in flight read from it.
     let halt = CancellationToken::new();
     let _halted_after_an_error = halt.clone().drop_guard();
     let cache = WatchCache::start(storage.clone(), cache_config(&config), &tasks, halt.clone());
     let phases = ShutdownPhases { announced: stopping.announced.clone(), ..ShutdownPhases::default() };
+
     let rbac = Rbac::new(&cache);
     let authorizers = configured.create(&rbac, &cache, &config.egress)?;
     let service_accounts = service_accounts::service_accounts(&config, &cache, address.port())?;
@@ -184,17 +187,16 @@ async fn start_and_serve(
         service_accounts,
     )?;
     let authorization = Arc::new(authorizers.authorization);
+
     let services = ClusterServices::new(&cache, config.route_to_endpoints, &config.egress);
     services.set_loopback(address, authenticators.loopback_token);
+    let admission =
+        Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services)?;
+    let aggregation = Aggregation::new(&config.aggregation, &services)?;
+
     let server = Arc::new(Server::new(ServerParts {
-        admission: Admission::new(
-            &config.admission,
-            config.feature_gates,
-            &cache,
-            &authorization,
-            &services,
-        )?,
-        aggregation: Aggregation::new(&config.aggregation, &services)?,
+        admission,
+        aggregation,
         services,
         authentication: authenticators.authentication,
         authorization,
@@ -212,76 +214,91 @@ async fn start_and_serve(
         storage,
         cache,
     }));
+
+    let spawn = |work: BoxFuture<'static, ()>| {
+        tasks.spawn(halt.clone().run_until_cancelled_owned(work));
+    };
     let stale_series = Arc::new(stale_series::StaleSeries::new(&server.cache));
     let _observed = scrape::observe(&server, Arc::clone(&stale_series));
-    tasks.spawn(halt.clone().run_until_cancelled_owned(stale_series.run(Arc::clone(&server))));
+    spawn(stale_series.run(Arc::clone(&server)).boxed());
     background::start(&server, &tasks, &halt);
-    tasks.spawn(halt.clone().run_until_cancelled_owned(left_behind::warn(Arc::clone(&server))));
+    spawn(left_behind::warn(Arc::clone(&server)).boxed());
+
     tasks.spawn(watch_files(tls.clone(), halt.clone()));
     if let Some(file) = authorizers.file {
-        let reloading = background::authorization_config::run(Arc::clone(&server), file, authorizers.factory);
-        tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
+        spawn(background::authorization_config::run(Arc::clone(&server), file, authorizers.factory).boxed());
     }
     if let Some(file) = authenticators.file {
         let reloads = ConfigReloads::new("authentication", &server.config.membership.server_id());
-        let reloading = background::authentication_config::run(file, authenticators.issuers, reloads);
-        tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
+        spawn(background::authentication_config::run(file, authenticators.issuers, reloads).boxed());
     }
+
     // A server on a simulated network must not depend on the memory of the real machine.
     if matches!(frontend, BoundFrontend::Port { .. }) {
         let monitor = MemoryMonitor::new(Arc::clone(&server.memory), server.config.memory_limit);
-        tasks.spawn(halt.clone().run_until_cancelled_owned(monitor.run()));
+        spawn(monitor.run().boxed());
     }
+
+    // Last: no error can follow.
     let options = ServeOptions {
         memory: Arc::clone(&server.memory),
         connections: server.config.connections,
         sources: server.sources,
         phases: phases.clone(),
     };
-    // Last: no error can follow.
     let serving = frontend.serve(tls, options, RequestHandler(Arc::clone(&server)));
-    let watching = async {
+    let reporting_ready = async {
         tokio::select! {
-            () = started(&server) => ready(address),
+            () = wait_started(&server) => ready(address),
             () = stopping.begun.cancelled() => {}
         }
     };
-    tokio::join!(serving, watching, shutdown_sequence::run(&server, &stopping.begun, &phases));
-    server.releases.close();
-    server.releases.wait().await;
-    halt.cancel();
-    tasks.close();
-    tasks.wait().await;
-    // Last, because all requests have ended now.
-    server.audit.shutdown().await;
+    tokio::join!(serving, reporting_ready, shutdown_sequence::run(&server, &stopping.begun, &phases));
+
+    finish(&server, &tasks, &halt).await;
     Ok(address)
 }
 
-async fn started(server: &Server) {
+/// Ends what has outlived the connections.
+async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) {
+    server.releases.close();
+    server.releases.wait().await;
+
+    halt.cancel();
+    tasks.close();
+    tasks.wait().await;
+
+    // Last, because all requests have ended now.
+    server.audit.shutdown().await;
+}
+
+async fn wait_started(server: &Server) {
     let is_ready = |cluster| {
         let is_loaded = !server.storage.is_used(cluster) || server.cache.cluster(cluster).is_ready();
         is_loaded && server.storage_health(cluster).readiness.is_ok()
     };
+
     while !(server.is_bootstrapped() && server.storage.indexes().all(is_ready)) {
-        tokio::time::sleep(READY_POLL).await;
+        tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
 }
 
 fn cache_config(config: &Config) -> CacheConfig {
     let stored = catalog().resources().iter().filter_map(|resource| resource.storage.as_ref());
     let defaults = CacheConfig::default();
+
     CacheConfig {
         // Storage in this process reads each disk block once per page, and returns values without copying them.
-        page_size: if config.storage_in_process { PAGE_IN_PROCESS } else { defaults.page_size },
+        page_size: if config.storage_in_process { PAGE_SIZE_IN_PROCESS } else { defaults.page_size },
         storage_prefix: config.storage_prefix.clone(),
-        resources: stored.map(cached).collect(),
+        resources: stored.map(resource_config).collect(),
         values_own_their_buffers: config.storage_in_process,
         ring_bytes: config.watch_history_bytes,
         ..defaults
     }
 }
 
-fn cached(storage: &ResourceStorage) -> ResourceConfig {
+fn resource_config(storage: &ResourceStorage) -> ResourceConfig {
     let indexed = storage.indexed.iter().map(|member| {
         let json: Vec<Str> = member.split('.').map(Str::from).collect();
         let protobuf = numbers(&storage.schema, &json).unwrap_or_default();

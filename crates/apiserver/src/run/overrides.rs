@@ -38,13 +38,17 @@ pub struct SplitRbacError;
 impl OverriddenResource {
     /// Parses `group/resource`. The core group is empty.
     pub fn parse(text: &str) -> Option<OverriddenResource> {
-        let (group, resource) = text.split_once('/').filter(|(_, resource)| !resource.contains('/'))?;
+        let (group, resource) = text.split_once('/')?;
+        if resource.contains('/') {
+            return None;
+        }
         Some(OverriddenResource { group: group.to_owned(), resource: resource.to_owned() })
     }
 
     /// Prefixes of its keys, below the storage prefix; none if the entry has no effect.
     pub fn prefixes(&self) -> Vec<&'static str> {
         let is_selected = |name: &str| self.is_whole_group() || self.resource == name;
+
         let mut prefixes = Vec::new();
         for (other, prefix) in OverriddenResource::all() {
             if other.group == self.group && is_selected(&other.resource) {
@@ -66,6 +70,7 @@ impl OverriddenResource {
             if IGNORED_GROUPS.contains(&resource.group.as_str()) {
                 return None;
             }
+
             let group = resource.group.to_string();
             let name = OverriddenResource { group, resource: resource.names.plural.to_string() };
             Some((name, storage.prefix.as_str()))

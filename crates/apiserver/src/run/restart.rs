@@ -30,6 +30,7 @@ pub(super) async fn serve_with_restarts(
                 ready(address);
             }
         });
+
         let mut serving = Box::pin(start_and_serve(
             config.clone(),
             storage.clone(),
@@ -38,6 +39,7 @@ pub(super) async fn serve_with_restarts(
             report_ready,
             signals.clone(),
         ));
+
         let successor = tokio::select! {
             served = &mut serving => return served.map(drop),
             successor = storage.replaced() => successor,

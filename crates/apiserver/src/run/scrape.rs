@@ -16,15 +16,16 @@ use std::sync::Arc;
 pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> ScrapeHook {
     let build = build_info(server).into_iter().map(|(name, value)| Label::new(name, value));
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
-    feature_gates(server.config.feature_gates);
+    set_feature_gates(server.config.feature_gates);
     create_series(server);
+
     let observed = Arc::downgrade(server);
     server.metrics.exporter.before_scrape(move || {
         if let Some(server) = observed.upgrade() {
-            requests(&server);
-            objects(&server);
-            api_services(&server);
-            webhooks(&server);
+            set_request_metrics(&server);
+            set_object_metrics(&server);
+            set_api_service_metrics(&server);
+            set_webhook_metrics(&server);
             // A call that outlives its webhook creates the series again. While the watch cache loads, they stay.
             stale_series.remove(&server).now_or_never();
         }
@@ -32,7 +33,7 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
     })
 }
 
-fn feature_gates(gates: FeatureGates) {
+fn set_feature_gates(gates: FeatureGates) {
     for &gate in Gate::ALL {
         gauge!("kubernetes_feature_enabled", "name" => gate.name(), "stage" => gate.stage_label())
             .set(u8::from(gate.is_in_effect(gates)));
@@ -44,6 +45,7 @@ fn feature_gates(gates: FeatureGates) {
 fn create_series(server: &Server) {
     let served = server.served();
     let Some(pods) = served.preferred("", "pods") else { return };
+
     let all = [
         (VerbLabel::List, Scope::Cluster),
         (VerbLabel::List, Scope::Namespace),
@@ -56,10 +58,11 @@ fn create_series(server: &Server) {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-fn requests(server: &Server) {
+fn set_request_metrics(server: &Server) {
     for (kind, maximum) in server.metrics.in_flight.maximums() {
         gauge!("apiserver_current_inflight_requests", "request_kind" => kind).set(maximum as f64);
     }
+
     let audit = server.audit.counts();
     counter!("apiserver_audit_event_total").absolute(audit.events);
     for (plugin, lost) in [("log", audit.lost_by_log), ("webhook", audit.lost_by_webhook)] {
@@ -72,7 +75,7 @@ fn requests(server: &Server) {
 /// Numbers of the watch cache, by resource. Objects that it does not contain are counted in
 /// `background/storage_metrics.rs`. The series of a custom resource go with its CRD.
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-fn objects(server: &Server) {
+fn set_object_metrics(server: &Server) {
     let served = server.served();
     let versions = served.groups().flat_map(|group| &group.versions).filter(|version| version.is_custom());
     let custom = versions.flat_map(|version| &version.resources).map(|(resource, _)| resource);
@@ -84,25 +87,28 @@ fn objects(server: &Server) {
     for resource in resources.values() {
         let Some(storage) = &resource.storage else { continue };
         let view = server.cache.resource(&storage.prefix);
-        let (name, stats) = (resource.group_resource(), view.stats());
+        let name = resource.group_resource();
+        let stats = view.stats();
         let labels = || {
             vec![
                 Label::new("group", name.group.to_string()),
                 Label::new("resource", name.resource.to_string()),
             ]
         };
+
         if view.is_cached() {
             gauge!("apiserver_storage_objects", "resource" => name.to_string()).set(stats.objects as f64);
             gauge!("apiserver_resource_objects", labels()).set(stats.objects as f64);
             gauge!("apiserver_resource_size_estimate_bytes", labels()).set(stats.bytes as f64);
         }
+
         counter!("apiserver_storage_events_received_total", labels()).absolute(stats.events_received);
         counter!("apiserver_watch_cache_events_received_total", labels()).absolute(stats.events_received);
         gauge!("apiserver_watch_cache_resource_version", labels()).set(stats.revision.get() as f64);
     }
 }
 
-/// `PLURAL.GROUP` of a series that [`objects`] sets; `None` for all others.
+/// `PLURAL.GROUP` of a series that [`set_object_metrics`] sets; `None` for all others.
 fn resource_of(key: &Key) -> Option<String> {
     let label = |name: &str| key.labels().find(|label| label.key() == name).map_or("", Label::value);
     match key.name() {
@@ -119,7 +125,7 @@ fn resource_of(key: &Key) -> Option<String> {
 }
 
 /// Circuit breakers of admission webhooks.
-fn webhooks(server: &Server) {
+fn set_webhook_metrics(server: &Server) {
     for state in server.admission.webhook_states() {
         let labels = [
             ("configuration", state.configuration.to_string()),
@@ -131,8 +137,9 @@ fn webhooks(server: &Server) {
 }
 
 /// Availability of the APIServices that exist now.
-fn api_services(server: &Server) {
+fn set_api_service_metrics(server: &Server) {
     const METRIC: &str = "aggregator_unavailable_apiservice";
+
     let mut is_unavailable = HashMap::new();
     for group in server.served().groups() {
         for version in &group.versions {

@@ -27,34 +27,43 @@ pub(super) fn service_accounts(
     cache: &WatchCache,
     port: u16,
 ) -> Result<ServiceAccounts, StartError> {
-    let (settings, audiences) = (&config.authentication.service_accounts, config.authentication.audiences());
+    let settings = &config.authentication.service_accounts;
+    let audiences = config.authentication.audiences();
     let ServiceAccountKeys { public, signing } = ServiceAccountKeys::load(settings, &config.tls.key)?;
     let issuer = settings.issuers.first().map(String::as_str).unwrap_or_default();
+
     let address = config.external_address(port);
-    let discovery = IssuerDiscovery::new(issuer, settings.jwks_uri.as_deref(), &address, &public);
-    let issuer_discovery = discovery
-        .inspect_err(|reason| {
-            if issuer.is_empty() {
-                tracing::debug!(%reason, "discovery documents of the service account issuer are not served");
-            } else {
-                tracing::warn!(%reason, "discovery documents of the service account issuer are not served");
-            }
-        })
-        .ok();
-    if signing.is_some() && issuer.is_empty() {
-        tracing::warn!("--service-account-issuer is not set; issuing no service account tokens");
-    }
+    let issuer_discovery = match IssuerDiscovery::new(issuer, settings.jwks_uri.as_deref(), &address, &public)
+    {
+        Ok(discovery) => Some(discovery),
+        Err(reason) if issuer.is_empty() => {
+            tracing::debug!(%reason, "discovery documents of the service account issuer are not served");
+            None
+        }
+        Err(reason) => {
+            tracing::warn!(%reason, "discovery documents of the service account issuer are not served");
+            None
+        }
+    };
+
+    let token_issuer = match signing {
+        Some(_) if issuer.is_empty() => {
+            tracing::warn!("--service-account-issuer is not set; issuing no service account tokens");
+            None
+        }
+        Some(signer) => Some(TokenIssuer::new(signer, settings, audiences)),
+        None => None,
+    };
+
     let legacy_token_uses = Arc::<LegacyTokenUses>::default();
     let mut authenticators: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
     if !public.is_empty() {
         let objects = Arc::new(TokenObjects::new(cache));
         let lookup = settings.lookup.then(|| Arc::clone(&legacy_token_uses));
-        authenticators.push(Box::new(ServiceAccountTokens::legacy(
-            public.clone(),
-            audiences.to_vec(),
-            Arc::clone(&objects),
-            lookup,
-        )));
+        let legacy =
+            ServiceAccountTokens::legacy(public.clone(), audiences.to_vec(), Arc::clone(&objects), lookup);
+        authenticators.push(Box::new(legacy));
+
         if !settings.issuers.is_empty() {
             let issuers = settings.issuers.clone();
             let bound = ServiceAccountTokens::bound(issuers, public, audiences.to_vec(), objects);
@@ -65,12 +74,6 @@ pub(super) fn service_accounts(
         let tokens = BootstrapTokens::new(cache);
         authenticators.push(Box::new(AudienceAgnostic::new(tokens, audiences.to_vec())));
     }
-    Ok(ServiceAccounts {
-        authenticators,
-        token_issuer: signing
-            .filter(|_| !issuer.is_empty())
-            .map(|signer| TokenIssuer::new(signer, settings, audiences)),
-        issuer_discovery,
-        legacy_token_uses,
-    })
+
+    Ok(ServiceAccounts { authenticators, token_issuer, issuer_discovery, legacy_token_uses })
 }

@@ -8,33 +8,37 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 /// Timeout for the removal of what this server has published.
-const PRE_SHUTDOWN_MAX: Duration = Duration::from_secs(10);
+const PRE_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits until `requested` is cancelled, and ends all connections.
 ///
 /// Upstream: preparedGenericAPIServer.RunWithContext
 pub(super) async fn run(server: &Server, requested: &CancellationToken, phases: &ShutdownPhases) {
     requested.cancelled().await;
+
     // Without a delay, both may be requested at once.
     server.stopping.announced.cancel();
     server.pre_shutdown_hooks.close();
-    if timeout(PRE_SHUTDOWN_MAX, server.pre_shutdown_hooks.wait()).await.is_err() {
+    if timeout(PRE_SHUTDOWN_TIMEOUT, server.pre_shutdown_hooks.wait()).await.is_err() {
         tracing::warn!("endpoint or Lease of this server not removed in time; they expire");
     }
+
     tracing::info!("shutdown: no more requests are accepted; open requests finish");
     // `drain` is the same token.
     server.stopping.begun.cancel();
     if !server.config.shutdown_send_retry_after {
         phases.close_port.cancel();
     }
+
     let requests = async {
         phases.requests.close();
         timeout(server.config.request_timeout, phases.requests.wait()).await.is_err()
     };
-    let (is_late, watches) = tokio::join!(requests, server.watches.finish());
-    if is_late || watches > 0 {
+    let (timed_out, watches) = tokio::join!(requests, server.watches.finish());
+    if timed_out || watches > 0 {
         tracing::warn!(requests = phases.requests.len(), watches, "shutdown: closing open requests");
     }
+
     phases.close_port.cancel();
     phases.close.cancel();
 }

@@ -22,14 +22,39 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Resources whose objects have series of their own.
 #[derive(Debug)]
 pub(super) struct StaleSeries {
-    /// Policies, bindings and webhook configurations.
-    mutating: [CachedResource; 3],
-    validating: [CachedResource; 3],
+    mutating: PhaseResources,
+    validating: PhaseResources,
     crds: CachedResource,
     api_services: CachedResource,
 }
 
-/// The objects of those resources at one time.
+/// Resources of one phase of admission.
+#[derive(Debug)]
+struct PhaseResources {
+    policies: CachedResource,
+    bindings: CachedResource,
+    webhooks: CachedResource,
+}
+
+impl PhaseResources {
+    /// `phase` is the beginning of their plurals.
+    fn new(cache: &WatchCache, phase: &str) -> PhaseResources {
+        let resource = |plural: &str| {
+            CachedResource::new(cache, "admissionregistration.k8s.io", &format!("{phase}{plural}"))
+        };
+        PhaseResources {
+            policies: resource("admissionpolicies"),
+            bindings: resource("admissionpolicybindings"),
+            webhooks: resource("webhookconfigurations"),
+        }
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &CachedResource> {
+        [&self.policies, &self.bindings, &self.webhooks].into_iter()
+    }
+}
+
+/// The objects of the resources of [`StaleSeries`] at one time.
 struct Existing<'a> {
     mutating: Phase<'a>,
     validating: Phase<'a>,
@@ -56,14 +81,9 @@ struct Objects<'a> {
 
 impl StaleSeries {
     pub(super) fn new(cache: &WatchCache) -> StaleSeries {
-        let of_phase = |phase: &str| {
-            ["admissionpolicies", "admissionpolicybindings", "webhookconfigurations"].map(|plural| {
-                CachedResource::new(cache, "admissionregistration.k8s.io", &format!("{phase}{plural}"))
-            })
-        };
         StaleSeries {
-            mutating: of_phase("mutating"),
-            validating: of_phase("validating"),
+            mutating: PhaseResources::new(cache, "mutating"),
+            validating: PhaseResources::new(cache, "validating"),
             crds: CachedResource::new(cache, "apiextensions.k8s.io", "customresourcedefinitions"),
             api_services: CachedResource::new(cache, "apiregistration.k8s.io", "apiservices"),
         }
@@ -80,14 +100,16 @@ impl StaleSeries {
 
     /// Runs until a watch fails or ends. The watch cache logs why.
     async fn watch(&self, server: &Server) {
-        let resources = self.mutating.iter().chain(&self.validating).chain([&self.crds, &self.api_services]);
+        let resources =
+            self.mutating.iter().chain(self.validating.iter()).chain([&self.crds, &self.api_services]);
         let request = WatchRequest::new(Start::Live(Freshness::Any));
         let started = join_all(resources.map(|resource| resource.view().watch(request.clone()))).await;
         let Ok(mut watchers) = started.into_iter().collect::<Result<Vec<_>, _>>() else { return };
 
         loop {
             self.remove(server).await;
-            if !changed(&mut watchers).await {
+            let is_watching = wait_for_change(&mut watchers).await;
+            if !is_watching {
                 return;
             }
         }
@@ -117,7 +139,7 @@ impl StaleSeries {
 
 /// Waits for an update or deletion, and takes all changes that have arrived: one pass over the series does
 /// for them all. False if a watch has ended.
-async fn changed(watchers: &mut [Watcher]) -> bool {
+async fn wait_for_change(watchers: &mut [Watcher]) -> bool {
     loop {
         let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.next()));
         let (delivery, ..) = select_all(changes).await;
@@ -177,11 +199,10 @@ impl Existing<'_> {
 }
 
 impl Phase<'_> {
-    async fn list(
-        [policies, bindings, webhooks]: &[CachedResource; 3],
-        manifests: ManifestNames,
-    ) -> Result<Phase<'_>, Status> {
+    async fn list(resources: &PhaseResources, manifests: ManifestNames) -> Result<Phase<'_>, Status> {
+        let PhaseResources { policies, bindings, webhooks } = resources;
         let entries = webhooks.list("", Freshness::Any).await?;
+
         let mut configurations: HashMap<String, Vec<String>> = HashMap::new();
         for entry in entries.iter() {
             let configuration = webhooks.object(entry)?;
@@ -241,7 +262,7 @@ mod tests {
             }
 
             let mut passes = 0;
-            while let Ok(is_watching) = timeout(RETRY_INTERVAL, changed(&mut watchers)).await {
+            while let Ok(is_watching) = timeout(RETRY_INTERVAL, wait_for_change(&mut watchers)).await {
                 assert!(is_watching);
                 passes += 1;
             }
