@@ -65,6 +65,7 @@ impl AdmissionContext<'_> {
             let outcome = evaluate();
             let Some(checks) = self.checks.0.get() else { return outcome };
             let Some(check) = checks.lock().pending.take() else { return outcome };
+
             let decision = Box::pin(self.decide(&check)).await;
             checks.lock().decided.push((check, decision));
         }
@@ -77,6 +78,7 @@ impl AdmissionContext<'_> {
             ..User::default()
         });
         let user = account.as_ref().unwrap_or(self.request.attributes.user);
+
         let attributes = match &check.target {
             CheckTarget::Path(path) => Attributes {
                 is_resource: false,

@@ -4,7 +4,7 @@
 use super::matching::Matcher;
 use super::policy::{Binding, Policy};
 use super::webhook::Webhook;
-use super::{GROUP, MUTATING, ManifestNames, VALIDATING};
+use super::{GROUP, MUTATING, ManifestNames, PhaseNames, VALIDATING};
 use crate::{AdmissionRequest, Attributes, Operation};
 use parking_lot::RwLock;
 use pintle_config::AdmissionPhase;
@@ -55,7 +55,13 @@ pub(crate) struct Candidates {
 pub(super) struct PolicyCandidate {
     pub(super) policy: Arc<Policy>,
     pub(super) matcher: Matcher,
-    pub(super) bindings: Vec<(Arc<Binding>, Matcher)>,
+    pub(super) bindings: Vec<BindingCandidate>,
+}
+
+#[derive(Debug)]
+pub(super) struct BindingCandidate {
+    pub(super) binding: Arc<Binding>,
+    pub(super) matcher: Matcher,
 }
 
 #[derive(Debug)]
@@ -131,6 +137,7 @@ impl Configurations {
         if index.len() >= INDEX_MAX {
             index.clear();
         }
+
         index.insert(kind, found.clone());
         found
     }
@@ -144,14 +151,16 @@ impl Configurations {
             return Vec::new();
         }
 
-        let candidate = |BoundPolicy { policy, bindings }: &BoundPolicy| {
-            let matcher = policy.constraints.matcher(request)?;
-            let matching = bindings
-                .iter()
-                .filter_map(|binding| Some((Arc::clone(binding), binding.resources.matcher(request)?)));
-            Some(PolicyCandidate { policy: Arc::clone(policy), matcher, bindings: matching.collect() })
+        let binding_candidate = |binding: &Arc<Binding>| {
+            let matcher = binding.resources.matcher(request)?;
+            Some(BindingCandidate { binding: Arc::clone(binding), matcher })
         };
-        self.policies.iter().filter_map(candidate).collect()
+        let policy_candidate = |BoundPolicy { policy, bindings }: &BoundPolicy| {
+            let matcher = policy.constraints.matcher(request)?;
+            let bindings = bindings.iter().filter_map(binding_candidate).collect();
+            Some(PolicyCandidate { policy: Arc::clone(policy), matcher, bindings })
+        };
+        self.policies.iter().filter_map(policy_candidate).collect()
     }
 
     fn webhooks_for(&self, request: &AdmissionRequest<'_>) -> Vec<WebhookCandidate> {
@@ -172,8 +181,6 @@ impl Configurations {
 
 /// Whether the objects of a resource are policies or their bindings.
 pub(super) fn is_policy(resource: &GroupResource) -> bool {
-    resource.group == GROUP
-        && [MUTATING, VALIDATING]
-            .iter()
-            .any(|names| names.resources[..2].contains(&resource.resource.as_str()))
+    let is_of_phase = |names: &PhaseNames| names.policy_resources().contains(&resource.resource.as_str());
+    resource.group == GROUP && (is_of_phase(&MUTATING) || is_of_phase(&VALIDATING))
 }

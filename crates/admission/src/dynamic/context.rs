@@ -108,6 +108,7 @@ impl<'a> AdmissionContext<'a> {
     pub(super) fn reduced_namespace(&self) -> &Value {
         self.reduced_namespace.get_or_init(|| {
             let Ok(Some(namespace)) = self.namespace_object() else { return Value::Null };
+
             let mut namespace = namespace.clone();
             if let Value::Map(members) = &mut namespace {
                 members.remove_all(["kind", "apiVersion"]);
@@ -120,13 +121,14 @@ impl<'a> AdmissionContext<'a> {
 
     /// Whether a namespace selector matches. Upstream: namespace.Matcher
     pub(super) fn is_in_namespace_of(&self, selector: &LabelSelector) -> Result<bool, Status> {
-        Ok(match self.stored_namespace.as_ref().map_err(Status::clone)? {
-            Some(namespace) => selector.matches_object(&**namespace),
+        let stored = self.stored_namespace.as_ref().map_err(Status::clone)?;
+        match stored {
+            Some(namespace) => Ok(selector.matches_object(&**namespace)),
             None if self.request.attributes.is_about("", "namespaces") => {
-                selector.matches_object(self.object())
+                Ok(selector.matches_object(self.object()))
             }
-            None => true,
-        })
+            None => Ok(true),
+        }
     }
 
     /// Whether an object selector matches the new or the old object. Upstream: object.Matcher
@@ -134,6 +136,7 @@ impl<'a> AdmissionContext<'a> {
         if matches!(self.request.attributes.operation, Operation::Connect) {
             return false;
         }
+
         let requested = &self.versions[0];
         let is_selected = |object: &Value| !object.is_null() && selector.matches_object(object);
         is_selected(&requested.object) || is_selected(&requested.old)
@@ -267,13 +270,12 @@ impl VersionedAttributes {
             }
         }
 
-        let decode::Decoded { value: mut object, strict } =
+        let decode::Decoded { value: object, strict } =
             decode::value(patched, schema).map_err(|error| error.to_string())?;
-        if (object.kind(), object.api_version()) != (self.object.kind(), self.object.api_version()) {
+        if object.kind() != self.object.kind() || object.api_version() != self.object.api_version() {
             return Err(other_type());
         }
-        object = printed(schema, &object);
-        Ok((object, strict))
+        Ok((printed(schema, &object), strict))
     }
 
     /// A decoded object with its defaults.
@@ -325,6 +327,7 @@ async fn read_namespace(cluster: &Cluster, name: &str) -> Result<Arc<Value>, Sta
     if let Some(cached) = cluster.namespaces.get("", name, Freshness::Any).await? {
         return Ok(cached);
     }
+
     let current = Box::pin(cluster.namespaces.get("", name, Freshness::Latest)).await?;
     current.ok_or_else(|| Status::not_found(&GroupResource::new("", "namespaces"), name))
 }
@@ -339,17 +342,20 @@ async fn convert(
     if object.is_null() || from.document_kind() == to.document_kind() {
         return Ok(object);
     }
+
     match (&from.resource.storage, &to.resource.storage) {
         // Two groups serve these objects, and only have the stored form in common.
         (Some(from_storage), Some(to_storage)) if from.resource.group != to.resource.group => {
             let version = Str::from(object.resource_version());
             let stored = form::to_stored(&from.resource, from_storage, from.version(), object);
             let mut served = form::serve(&to.resource, to_storage, to.version(), stored, 0);
+
             if version.is_empty() {
                 served.remove_meta("resourceVersion");
             } else {
                 object_meta::set_meta(&to.version().schema, &mut served, "resourceVersion", version);
             }
+
             served.set_group_version_kind(to.document_kind());
             Ok(served)
         }

@@ -67,9 +67,10 @@ impl Expression {
 
     /// The `matchConditions` of a webhook or of the spec of a policy.
     pub(super) fn conditions(compiler: &Compiler, holder: &Value) -> Vec<Expression> {
-        let all = holder.items_at(&["matchConditions"]).iter();
-        all.map(|condition| Expression::new(compiler, condition.text_at(&["expression"]), Purpose::Condition))
-            .collect()
+        let compile = |condition: &Value| {
+            Expression::new(compiler, condition.text_at(&["expression"]), Purpose::Condition)
+        };
+        holder.items_at(&["matchConditions"]).iter().map(compile).collect()
     }
 }
 
@@ -113,7 +114,7 @@ impl<'a> Inputs<'a> {
             return Ok(true);
         }
 
-        let begun = Instant::now();
+        let started = Instant::now();
         let evaluate = || {
             let inputs = Inputs { namespace: &Value::Null, is_condition: true, ..self };
             let evaluation = inputs.evaluation(CONDITIONS_BUDGET);
@@ -127,8 +128,9 @@ impl<'a> Inputs<'a> {
             }
             if errors.is_empty() { Ok(true) } else { Err(aggregate(errors)) }
         };
+
         let outcome = self.context.with_decisions(evaluate).await;
-        metrics.evaluated(self.context.request.attributes.operation.name(), &outcome, begun.elapsed());
+        metrics.evaluated(self.context.request.attributes.operation.name(), &outcome, started.elapsed());
         outcome
     }
 }
@@ -140,6 +142,7 @@ impl<'a> Evaluation<'a> {
             Ok(program) => program,
             Err(error) => return Ok(Err(format!("compilation error: {error}"))),
         };
+
         let value = self.evaluate(program);
         if self.spent.get() > self.budget {
             return Err(OutOfBudget);
@@ -164,7 +167,7 @@ impl<'a> Evaluation<'a> {
         let (value, usage) = program.evaluate_within(self, CALL_COST_MAX);
 
         // An expression that was stopped has cost more than its limit.
-        let excess = u64::from(matches!(value, Err(EvalError::CostLimit)));
+        let excess = if matches!(value, Err(EvalError::CostLimit)) { 1 } else { 0 };
         self.spent.set(self.spent.get() + usage.spent().min(CALL_COST_MAX) + excess);
         self.cost.set(self.cost.get() + usage.cost.min(CALL_COST_MAX) + excess);
 
@@ -199,6 +202,7 @@ impl<'a> Evaluation<'a> {
         self.computing.borrow_mut().push(at);
         let value = self.evaluate(program).map_err(|error| failed(format!("evaluate: {error}")));
         self.computing.borrow_mut().pop();
+
         self.values.borrow_mut().push((at, value.clone()));
         value
     }
@@ -221,7 +225,8 @@ impl<'a> Variables<'a> for Evaluation<'a> {
     fn get(&self, name: &str) -> Option<Result<Val<'a>, EvalError>> {
         let Inputs { context, versioned, params, namespace, has_authorizer, .. } = self.inputs;
         let extension = |value| Val::Extension(Arc::new(value));
-        Some(Ok(match name {
+
+        let value = match name {
             "object" => Val::from_json(&versioned.object),
             "oldObject" => Val::from_json(&versioned.old),
             "params" => Val::from_json(params),
@@ -234,16 +239,16 @@ impl<'a> Variables<'a> for Evaluation<'a> {
             }
             // For `has(variables.a)` and `variables.?a`, which fail if the variable does.
             "variables" => {
-                let all = self.visible().iter().enumerate();
-                Val::Map(Map::of_results(
-                    all.map(|(at, (name, _))| (name.clone(), self.variable(at))).collect(),
-                ))
+                let visible = self.visible().iter().enumerate();
+                let values = visible.map(|(at, (name, _))| (name.clone(), self.variable(at)));
+                Val::Map(Map::of_results(values.collect()))
             }
             _ => {
                 let name = name.strip_prefix(VARIABLE_PREFIX)?;
                 let at = self.visible().iter().rposition(|(visible, _)| visible == name)?;
                 return Some(self.variable(at));
             }
-        }))
+        };
+        Some(Ok(value))
     }
 }

@@ -28,11 +28,19 @@ struct Selectors {
 /// What is left to check for requests of one resource and operation.
 #[derive(Debug)]
 pub(super) struct Matcher {
-    /// `resourceNames` of the matching rules in order, each with the version of the rule.
-    included: Vec<(Value, ResourceEndpoint)>,
+    /// The rules that match, in order.
+    included: Vec<MatchedRule>,
     /// `resourceNames` of the matching exclusions.
     excluded: Vec<Value>,
     selectors: Arc<Selectors>,
+}
+
+#[derive(Debug)]
+struct MatchedRule {
+    /// Its `resourceNames`; null or empty for all names.
+    names: Value,
+    /// The version that it names.
+    endpoint: ResourceEndpoint,
 }
 
 impl MatchResources {
@@ -46,8 +54,10 @@ impl MatchResources {
             Value::Null => Ok(LabelSelector::everything()),
             selector => LabelSelector::from_document(selector),
         };
+        let rules = resources.items_at(&["resourceRules"]);
+
         MatchResources {
-            rules: Some(resources.items_at(&["resourceRules"]).to_vec()).filter(|rules| !rules.is_empty()),
+            rules: if rules.is_empty() { None } else { Some(rules.to_vec()) },
             excluded: resources.items_at(&["excludeResourceRules"]).to_vec(),
             is_equivalent: resources.text_at(&["matchPolicy"]) == "Equivalent",
             selectors: Arc::new(Selectors {
@@ -61,22 +71,26 @@ impl MatchResources {
     pub(super) fn matcher(&self, request: &AdmissionRequest<'_>) -> Option<Matcher> {
         let others = if self.is_equivalent { equivalents(request) } else { Vec::new() };
         let operation = request.attributes.operation.name();
-        let matching = |rules: &[Value]| {
+        let matching = |rules: &[Value]| -> Vec<MatchedRule> {
             // Any rule for the version of the request comes before all rules for other versions.
             let exact = rules.iter().map(|rule| (rule, request.endpoint));
             let converted = rules.iter().flat_map(|rule| others.iter().map(move |other| (rule, other)));
-            let matching =
-                exact.chain(converted).filter(|(rule, endpoint)| matches(rule, endpoint, operation));
-            matching
-                .map(|(rule, endpoint)| (rule["resourceNames"].clone(), endpoint.clone()))
-                .collect::<Vec<_>>()
+            exact
+                .chain(converted)
+                .filter(|(rule, endpoint)| matches(rule, endpoint, operation))
+                .map(|(rule, endpoint)| MatchedRule {
+                    names: rule["resourceNames"].clone(),
+                    endpoint: endpoint.clone(),
+                })
+                .collect()
         };
 
         let included = match &self.rules {
             Some(rules) => matching(rules),
-            None => vec![(Value::Null, request.endpoint.clone())],
+            None => vec![MatchedRule { names: Value::Null, endpoint: request.endpoint.clone() }],
         };
-        let excluded: Vec<Value> = matching(&self.excluded).into_iter().map(|(names, _)| names).collect();
+        let excluded: Vec<Value> = matching(&self.excluded).into_iter().map(|rule| rule.names).collect();
+
         let excludes_all_names = excluded.iter().any(|names| names.items_at(&[]).is_empty());
         if included.is_empty() || excludes_all_names {
             return None;
@@ -97,7 +111,7 @@ impl Matcher {
         let has_name = |names: &Value| {
             names.items_at(&[]).is_empty() || names.texts_at(&[]).any(|name| name == context.name)
         };
-        let Some((_, endpoint)) = self.included.iter().find(|(names, _)| has_name(names)) else {
+        let Some(rule) = self.included.iter().find(|rule| has_name(&rule.names)) else {
             return Ok(None);
         };
         if self.excluded.iter().any(has_name) {
@@ -109,7 +123,7 @@ impl Matcher {
         match (namespace, object) {
             (Ok(false), _) | (_, Ok(false)) => Ok(None),
             (Err(status), _) | (_, Err(status)) => Err(status),
-            (Ok(true), Ok(true)) => Ok(Some(endpoint)),
+            (Ok(true), Ok(true)) => Ok(Some(&rule.endpoint)),
         }
     }
 }
@@ -128,19 +142,21 @@ fn selects(
 
 /// Upstream: rules.Matcher
 fn matches(rule: &Value, endpoint: &ResourceEndpoint, operation: &str) -> bool {
-    let is = |pattern: &str, name: &str| pattern == "*" || pattern == name;
-    let has = |field: &str, name: &str| rule.texts_at(&[field]).any(|pattern| is(pattern, name));
+    let pattern_matches = |pattern: &str, name: &str| pattern == "*" || pattern == name;
+    let field_matches =
+        |field: &str, name: &str| rule.texts_at(&[field]).any(|pattern| pattern_matches(pattern, name));
     let subresource = endpoint.subresource().map_or("", |subresource| &subresource.name);
     let is_resource = |pattern: &str| {
         let (resources, subresources) = pattern.split_once('/').unwrap_or((pattern, ""));
-        is(resources, &endpoint.resource.names.plural) && is(subresources, subresource)
+        pattern_matches(resources, &endpoint.resource.names.plural)
+            && pattern_matches(subresources, subresource)
     };
     let scope = if endpoint.is_namespaced() { "Namespaced" } else { "Cluster" };
 
-    is(rule["scope"].as_str().unwrap_or("*"), scope)
-        && has("operations", operation)
-        && has("apiGroups", &endpoint.resource.group)
-        && has("apiVersions", &endpoint.version().name)
+    pattern_matches(rule["scope"].as_str().unwrap_or("*"), scope)
+        && field_matches("operations", operation)
+        && field_matches("apiGroups", &endpoint.resource.group)
+        && field_matches("apiVersions", &endpoint.version().name)
         && rule.texts_at(&["resources"]).any(is_resource)
 }
 

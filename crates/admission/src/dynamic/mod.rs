@@ -51,30 +51,35 @@ struct PhaseNames {
     /// Kind of the settings of the policy plugin.
     policy_settings: &'static str,
     webhook_plugin: &'static str,
-    /// Resources of policies, their bindings, and webhook configurations.
-    resources: [&'static str; 3],
+    /// Plurals of the resources.
+    policies: &'static str,
+    bindings: &'static str,
+    webhooks: &'static str,
 }
 
 const MUTATING: PhaseNames = PhaseNames {
     policy_plugin: "MutatingAdmissionPolicy",
     policy_settings: "MutatingAdmissionPolicyConfiguration",
     webhook_plugin: "MutatingAdmissionWebhook",
-    resources: [
-        "mutatingadmissionpolicies",
-        "mutatingadmissionpolicybindings",
-        "mutatingwebhookconfigurations",
-    ],
+    policies: "mutatingadmissionpolicies",
+    bindings: "mutatingadmissionpolicybindings",
+    webhooks: "mutatingwebhookconfigurations",
 };
 const VALIDATING: PhaseNames = PhaseNames {
     policy_plugin: "ValidatingAdmissionPolicy",
     policy_settings: "ValidatingAdmissionPolicyConfiguration",
     webhook_plugin: "ValidatingAdmissionWebhook",
-    resources: [
-        "validatingadmissionpolicies",
-        "validatingadmissionpolicybindings",
-        "validatingwebhookconfigurations",
-    ],
+    policies: "validatingadmissionpolicies",
+    bindings: "validatingadmissionpolicybindings",
+    webhooks: "validatingwebhookconfigurations",
 };
+
+impl PhaseNames {
+    /// The resources of the policy plugin.
+    fn policy_resources(&self) -> [&'static str; 2] {
+        [self.policies, self.bindings]
+    }
+}
 
 /// Policies and webhooks of one phase.
 #[derive(Debug)]
@@ -117,7 +122,11 @@ impl DynamicAdmission {
             if phase == AdmissionPhase::Admit && !gates.is_enabled(Gate::MutatingAdmissionPolicy) {
                 settings.warn("staticManifestsDir: the feature gate MutatingAdmissionPolicy is off");
             } else {
-                directories.push(ManifestDirectory::load(names.policy_plugin, path, &names.resources[..2])?);
+                directories.push(ManifestDirectory::load(
+                    names.policy_plugin,
+                    path,
+                    &names.policy_resources(),
+                )?);
             }
             Ok(())
         })?;
@@ -127,13 +136,13 @@ impl DynamicAdmission {
             let clients = webhook::Clients::new(&configuration, settings.flags.circuit_breaker, services)?;
 
             if let Some(path) = manifests::configured_path(&configuration, gates)? {
-                directories.push(ManifestDirectory::load(names.webhook_plugin, path, &names.resources[2..])?);
+                directories.push(ManifestDirectory::load(names.webhook_plugin, path, &[names.webhooks])?);
             }
             Ok(clients)
         })?;
 
         Ok(DynamicAdmission {
-            source: Source::new(phase, names.resources, cache, policies.is_some(), clients, directories),
+            source: Source::new(phase, names, cache, policies.is_some(), clients, directories),
             cluster: Cluster {
                 cache: Arc::clone(cache),
                 namespaces: CachedResource::new(cache, "", "namespaces"),
@@ -163,6 +172,7 @@ impl DynamicAdmission {
             }
             return Ok(self.source.of_manifests().candidates(request));
         }
+
         Ok(self.source.current().await?.candidates(request))
     }
 
@@ -176,6 +186,7 @@ impl DynamicAdmission {
     ) -> Result<(), Status> {
         let mut context =
             AdmissionContext::new(&self.cluster, request, request.attributes.name, object).await;
+
         let has_gate = request.attributes.gates.is_enabled(Gate::MutatingAdmissionPolicy);
         if has_gate && !candidates.policies.is_empty() {
             let policies = policy::mutate(&candidates.policies, &mut context, rounds);
@@ -204,6 +215,7 @@ impl DynamicAdmission {
         let name = if sent_name.is_empty() { object.name() } else { sent_name };
 
         let mut context = AdmissionContext::new(&self.cluster, request, name, object).await;
+
         if !candidates.policies.is_empty() {
             let policies = policy::validate(&candidates.policies, &mut context);
             measure(&self.policy_durations, request, policies).await?;
@@ -251,8 +263,8 @@ async fn measure(
     request: &AdmissionRequest<'_>,
     work: impl Future<Output = Result<(), Status>>,
 ) -> Result<(), Status> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let outcome = work.await;
-    durations.record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+    durations.record(request.attributes.operation.position(), outcome.is_err(), started.elapsed());
     outcome
 }

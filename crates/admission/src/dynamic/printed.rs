@@ -17,9 +17,13 @@ fn of_struct(ty: &Struct, members: &Map) -> Option<Map> {
         value.is_empty() && ty.field(name).is_some_and(|(_, field)| field.omit == Omit::Nil)
     };
 
-    let mut changed = members.replaced(|name, value| of_value(&ty.field(name)?.1.ty, value));
+    let mut changed = members.replaced(|name, value| {
+        let (_, field) = ty.field(name)?;
+        of_value(&field.ty, value)
+    });
     if members.iter().any(|(name, value)| is_omitted(name, value)) {
-        changed.get_or_insert_with(|| members.clone()).retain(|name, value| !is_omitted(name, value));
+        let changed = changed.get_or_insert_with(|| members.clone());
+        changed.retain(|name, value| !is_omitted(name, value));
     }
     changed
 }

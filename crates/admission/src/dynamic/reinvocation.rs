@@ -81,11 +81,10 @@ impl Reinvocation {
              outdated mutating admission controller; please fix your requests: {why}"
         ));
 
-        match &self.managed_fields {
-            Some(before) => {
-                object_meta::set_meta(request.attributes.schema, object, "managedFields", before.clone())
-            }
-            None => drop(object.remove_meta("managedFields")),
+        if let Some(before) = &self.managed_fields {
+            object_meta::set_meta(request.attributes.schema, object, "managedFields", before.clone());
+        } else {
+            object.remove_meta("managedFields");
         }
     }
 }
@@ -110,7 +109,7 @@ fn entry_error(at: usize, entry: &Value) -> Option<String> {
 impl<K: PartialEq> Invocations<K> {
     /// Number of the round, from 0.
     pub(super) fn round(&self) -> usize {
-        usize::from(self.is_second_round)
+        if self.is_second_round { 1 } else { 0 }
     }
 
     /// Notes the object with which they begin a round.

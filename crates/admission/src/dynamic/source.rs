@@ -1,11 +1,11 @@
 //! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a change compiles
 //! what has changed. Those of manifests are compiled when they are loaded, and come first.
 
-use super::GROUP;
 use super::configurations::{BoundPolicy, Configurations};
 use super::manifests::{ManifestDirectory, ManifestLoad};
 use super::policy::{Binding, Policy};
 use super::webhook::{Clients, Webhook};
+use super::{GROUP, PhaseNames};
 use parking_lot::{Mutex, RwLock};
 use pintle_config::AdmissionPhase;
 use pintle_meta::{Object, Status, Str, Value};
@@ -25,8 +25,7 @@ pub(super) struct Source {
     has_policies: bool,
     /// `None` if the webhook plugin is disabled.
     clients: Option<Clients>,
-    /// The configurations, and what they were made of; `None` before the first request.
-    current: RwLock<(Option<Inputs>, Arc<Configurations>)>,
+    current: RwLock<Current>,
     /// Locked by the request that compiles, for which the others wait.
     compiled: tokio::sync::Mutex<Compiled>,
     /// Newest revision at which this server wrote an object of each of `resources`.
@@ -37,6 +36,14 @@ pub(super) struct Source {
     manifests: RwLock<Arc<Configurations>>,
     /// Incremented after each change of `manifests`.
     manifests_generation: AtomicU64,
+}
+
+/// The configurations that the last request has used.
+#[derive(Debug, Default)]
+struct Current {
+    /// What they were made of; `None` before the first request.
+    inputs: Option<Inputs>,
+    configurations: Arc<Configurations>,
 }
 
 /// State of the watch cache and the manifests. Configurations are current as long as it stays the same.
@@ -54,18 +61,26 @@ struct Compiled {
     webhooks: ByName<Vec<Arc<Webhook>>>,
 }
 
-/// What was made of each object, with the revision of the object.
-type ByName<T> = BTreeMap<Str, (Revision, Arc<T>)>;
+/// What was made of each object of a resource.
+type ByName<T> = BTreeMap<Str, CompiledObject<T>>;
+
+#[derive(Debug)]
+struct CompiledObject<T> {
+    /// Revision of the object; zero for one in a manifest.
+    revision: Revision,
+    value: Arc<T>,
+}
 
 impl Source {
     pub(super) fn new(
         phase: AdmissionPhase,
-        plurals: [&str; 3],
+        names: &PhaseNames,
         cache: &WatchCache,
         has_policies: bool,
         clients: Option<Clients>,
         directories: Vec<ManifestDirectory>,
     ) -> Source {
+        let plurals = [names.policies, names.bindings, names.webhooks];
         let source = Source {
             phase,
             resources: plurals.map(|plural| CachedResource::new(cache, GROUP, plural)),
@@ -78,6 +93,7 @@ impl Source {
             manifests: RwLock::default(),
             manifests_generation: AtomicU64::default(),
         };
+
         source.compile_manifests(&source.directories.lock());
         source
     }
@@ -92,7 +108,7 @@ impl Source {
 
     /// The configurations that the last request used.
     pub(super) fn last(&self) -> Arc<Configurations> {
-        Arc::clone(&self.current.read().1)
+        Arc::clone(&self.current.read().configurations)
     }
 
     pub(super) fn wrote(&self, plural: &str, revision: Revision) {
@@ -147,7 +163,10 @@ impl Source {
 
     fn made_of(&self, inputs: Inputs) -> Option<Arc<Configurations>> {
         let current = self.current.read();
-        (current.0 == Some(inputs)).then(|| Arc::clone(&current.1))
+        if current.inputs != Some(inputs) {
+            return None;
+        }
+        Some(Arc::clone(&current.configurations))
     }
 
     async fn rebuild(&self) -> Result<Arc<Configurations>, Status> {
@@ -157,6 +176,7 @@ impl Source {
         if let Some(current) = self.made_of(inputs) {
             return Ok(current);
         }
+
         let [policies, bindings, webhooks] = &self.resources;
         let [policy_written, binding_written, webhook_written] = inputs.written;
         if self.has_policies {
@@ -167,8 +187,9 @@ impl Source {
             let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
             compiled.webhooks = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
         }
+
         let configurations = Arc::new(compiled.configurations(self.phase).after(&self.of_manifests()));
-        *self.current.write() = (Some(inputs), Arc::clone(&configurations));
+        *self.current.write() = Current { inputs: Some(inputs), configurations: Arc::clone(&configurations) };
         Ok(configurations)
     }
 }
@@ -176,14 +197,19 @@ impl Source {
 impl Compiled {
     fn configurations(&self, phase: AdmissionPhase) -> Configurations {
         let mut bindings: HashMap<&Str, Vec<Arc<Binding>>> = HashMap::new();
-        for (_, binding) in self.bindings.values() {
+        for CompiledObject { value: binding, .. } in self.bindings.values() {
             bindings.entry(&binding.policy).or_default().push(Arc::clone(binding));
         }
-        let bound = self.policies.iter().filter_map(|(name, (_, policy))| {
-            Some(BoundPolicy { policy: Arc::clone(policy), bindings: bindings.remove(name)? })
-        });
-        let webhooks = self.webhooks.values().flat_map(|(_, webhooks)| webhooks.iter().cloned());
-        Configurations::new(phase, bound.collect(), webhooks.collect())
+
+        let mut bound = Vec::new();
+        for (name, policy) in &self.policies {
+            if let Some(bindings) = bindings.remove(name) {
+                bound.push(BoundPolicy { policy: Arc::clone(&policy.value), bindings });
+            }
+        }
+
+        let webhooks = self.webhooks.values().flat_map(|configuration| configuration.value.iter().cloned());
+        Configurations::new(phase, bound, webhooks.collect())
     }
 }
 
@@ -195,7 +221,13 @@ fn compile_static<T>(
 ) -> ByName<T> {
     let plural = &resource.resource().names.plural;
     let objects = directories.iter().flat_map(|directory| directory.objects(plural));
-    objects.map(|object| (object.name().into(), (Revision::new(0), Arc::new(make(object))))).collect()
+
+    let mut compiled = ByName::new();
+    for object in objects {
+        let value = Arc::new(make(object));
+        compiled.insert(object.name().into(), CompiledObject { revision: Revision::ZERO, value });
+    }
+    compiled
 }
 
 /// Compiles the objects of a resource that are new or have changed since `known`.
@@ -210,12 +242,15 @@ async fn compile<T>(
         // This read goes to storage if the watch cache is behind.
         Err(_) => resource.list("", Freshness::Latest).await?,
     };
-    let each = listed.iter().map(|entry| {
-        let made = match known.get(entry.name()).filter(|(revision, _)| *revision == entry.mod_revision()) {
-            Some((_, made)) => Arc::clone(made),
-            None => Arc::new(make(&resource.decode(entry)?)),
+
+    let mut compiled = ByName::new();
+    for entry in listed.iter() {
+        let revision = entry.mod_revision();
+        let value = match known.get(entry.name()) {
+            Some(unchanged) if unchanged.revision == revision => Arc::clone(&unchanged.value),
+            _ => Arc::new(make(&resource.decode(entry)?)),
         };
-        Ok((entry.name().into(), (entry.mod_revision(), made)))
-    });
-    each.collect()
+        compiled.insert(entry.name().into(), CompiledObject { revision, value });
+    }
+    Ok(compiled)
 }

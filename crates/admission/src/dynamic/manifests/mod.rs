@@ -23,7 +23,7 @@ pub(super) struct ManifestDirectory {
     plugin: &'static str,
     path: PathBuf,
     /// Resources whose objects it may have.
-    plurals: &'static [&'static str],
+    plurals: Vec<&'static str>,
     objects: Objects,
     /// Hash of the files that `objects` came from.
     hash: String,
@@ -45,7 +45,7 @@ pub struct ManifestLoad {
 pub struct ManifestNames {
     /// Policies that have a binding.
     pub policies: Vec<Str>,
-    /// Bindings.
+    /// All bindings, by name.
     pub bindings: Vec<Str>,
     /// Names of a configuration and of one of its webhooks.
     pub webhooks: Vec<(Str, Str)>,
@@ -81,13 +81,16 @@ pub(super) fn configured_path(configuration: &Value, gates: FeatureGates) -> Res
     }
 
     let path = Path::new(text);
-    let problem = match path.metadata() {
-        _ if !path.is_absolute() => "must be an absolute file path".to_owned(),
-        Err(error) => format!("unable to read: {error}"),
-        Ok(metadata) if !metadata.is_dir() => "must be a directory".to_owned(),
-        Ok(_) => return Ok(Some(path)),
-    };
-    Err(format!("staticManifestsDir: Invalid value: {text:?}: {problem}"))
+    let invalid = |problem: &str| format!("staticManifestsDir: Invalid value: {text:?}: {problem}");
+    if !path.is_absolute() {
+        return Err(invalid("must be an absolute file path"));
+    }
+
+    match path.metadata() {
+        Ok(metadata) if metadata.is_dir() => Ok(Some(path)),
+        Ok(_) => Err(invalid("must be a directory")),
+        Err(error) => Err(invalid(&format!("unable to read: {error}"))),
+    }
 }
 
 impl ManifestDirectory {
@@ -95,14 +98,21 @@ impl ManifestDirectory {
     pub(super) fn load(
         plugin: &'static str,
         path: &Path,
-        plurals: &'static [&'static str],
+        plurals: &[&'static str],
     ) -> Result<ManifestDirectory, String> {
         let files = Files::read(path).map_err(|error| error.to_string())?;
         let objects = files.objects(plurals).map_err(|error| error.to_string())?;
 
         let hash = files.hash();
         let last_read = Ok(hash.clone());
-        Ok(ManifestDirectory { plugin, path: path.to_owned(), plurals, objects, hash, last_read })
+        Ok(ManifestDirectory {
+            plugin,
+            path: path.to_owned(),
+            plurals: plurals.to_vec(),
+            objects,
+            hash,
+            last_read,
+        })
     }
 
     /// Reads the files again; `None` if they are as at the last read.
@@ -114,12 +124,15 @@ impl ManifestDirectory {
         }
         self.last_read = read;
 
-        let replaced = files.and_then(|files| {
-            self.objects = files.objects(self.plurals)?;
-            self.hash = files.hash();
-            Ok(self.hash.clone())
-        });
+        let replaced = files.and_then(|files| self.replace_objects(&files));
         Some(ManifestLoad { plugin: self.plugin, hash: replaced.map_err(|error| error.to_string()) })
+    }
+
+    /// Returns the new hash. Nothing changes if a file is invalid.
+    fn replace_objects(&mut self, files: &Files) -> Result<String, LoadError> {
+        self.objects = files.objects(&self.plurals)?;
+        self.hash = files.hash();
+        Ok(self.hash.clone())
     }
 
     /// The load whose objects are in use.

@@ -81,7 +81,10 @@ impl Objects {
 
     /// Adds the objects in all documents of a file.
     pub(super) fn add_file(&mut self, file: &Path, text: &[u8]) -> Result<(), InvalidManifest> {
-        documents::read(text)?.into_iter().try_for_each(|document| self.add_document(file, document))
+        for document in documents::read(text)? {
+            self.add_document(file, document)?;
+        }
+        Ok(())
     }
 
     /// Checks that the policy of each binding is in the directory.
@@ -126,7 +129,10 @@ impl Objects {
         if found.kind == objects.resource.names.kind {
             return objects.add(file, decoded);
         }
-        decoded.items_at(&["items"]).iter().try_for_each(|item| objects.add(file, item.clone()))
+        for item in decoded.items_at(&["items"]) {
+            objects.add(file, item.clone())?;
+        }
+        Ok(())
     }
 
     /// Adds the items of a List, each of which names its own kind.
@@ -138,7 +144,10 @@ impl Objects {
         // Apart from their items, all lists have the same fields.
         decode_strictly(list, schema_of("ValidatingWebhookConfigurationList"))?;
 
-        items.items_at(&[]).iter().try_for_each(|item| self.add_document(file, item.clone()))
+        for item in items.items_at(&[]) {
+            self.add_document(file, item.clone())?;
+        }
+        Ok(())
     }
 }
 
@@ -159,9 +168,8 @@ impl OfResource {
             return Err(self.invalid(&object, format!("must have a name ending with {STATIC_SUFFIX:?}")));
         }
         if let Some(earlier) = self.manifests.get(object.name()) {
-            return Err(
-                self.invalid(&object, format!("duplicate name, previously seen in {:?}", earlier.file))
-            );
+            let problem = format!("duplicate name, previously seen in {:?}", earlier.file);
+            return Err(self.invalid(&object, problem));
         }
         if let Some(field) = reference_to_api(&object) {
             return Err(self.invalid(&object, format!("{field} is not supported for static manifests")));

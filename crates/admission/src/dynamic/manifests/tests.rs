@@ -52,14 +52,13 @@ fn documents_and_lists_give_sorted_objects_with_defaults() {
     let generic =
         format!("{{apiVersion: v1, kind: List, metadata: {{}}, items: [{}, {typed}]}}", policy("a"));
 
-    let objects = files(&[&documents, &yaml(&generic)]).objects(&VALIDATING.resources[..2]).unwrap();
+    let objects = files(&[&documents, &yaml(&generic)]).objects(&VALIDATING.policy_resources()).unwrap();
 
-    let policies: Vec<&Value> =
-        objects.of(VALIDATING.resources[0]).map(|manifest| &manifest.object).collect();
+    let policies: Vec<&Value> = objects.of(VALIDATING.policies).map(|manifest| &manifest.object).collect();
     let names: Vec<&str> = policies.iter().map(|policy| policy.name()).collect();
     assert_eq!(names, ["a.static.k8s.io", "b.static.k8s.io", "c.static.k8s.io"]);
     assert!(policies.iter().all(|policy| policy.text_at(&["spec", "failurePolicy"]) == "Fail"));
-    assert_eq!(objects.of(VALIDATING.resources[1]).count(), 1);
+    assert_eq!(objects.of(VALIDATING.bindings).count(), 1);
 }
 
 #[test]
@@ -94,7 +93,7 @@ fn one_invalid_file_fails_the_directory() {
         (binding("b"), r#"policy "b.static.k8s.io" does not exist"#),
     ] {
         let error = files(&[&yaml(&policy("a")), &yaml(&text)])
-            .objects(&VALIDATING.resources[..2])
+            .objects(&VALIDATING.policy_resources())
             .unwrap_err()
             .to_string();
         assert!(error.starts_with(r#"error loading "1.yaml": "#), "{error}");
@@ -128,7 +127,7 @@ fn documents_are_split_and_parsed_as_in_kube_apiserver() {
 
 #[test]
 fn webhook_needs_a_url() {
-    let load = |client| files(&[&yaml(&webhook(client))]).objects(&MUTATING.resources[2..]);
+    let load = |client| files(&[&yaml(&webhook(client))]).objects(&[MUTATING.webhooks]);
 
     load("{url: 'https://127.0.0.1:1'}").unwrap();
     let error = load("{service: {namespace: a, name: a}}").unwrap_err().to_string();
@@ -158,11 +157,10 @@ fn path_must_be_that_of_a_directory() {
 #[test]
 fn reserved_name_is_an_error_only_for_a_create_with_the_gate() {
     let objects =
-        files(&[&yaml(&policy("a")), &yaml(&binding("a"))]).objects(&VALIDATING.resources[..2]).unwrap();
+        files(&[&yaml(&policy("a")), &yaml(&binding("a"))]).objects(&VALIDATING.policy_resources()).unwrap();
 
-    for plural in &VALIDATING.resources[..2] {
-        let resource =
-            catalog().resources().iter().find(|resource| resource.names.plural == *plural).unwrap();
+    for plural in VALIDATING.policy_resources() {
+        let resource = catalog().resources().iter().find(|resource| resource.names.plural == plural).unwrap();
         let object =
             FieldValue::root(&objects.of(plural).next().unwrap().object, &resource.versions[0].schema);
         let is_about_name = |error: &FieldError| error.path == "metadata.name";

@@ -11,12 +11,12 @@ pub(super) use mutating::mutate;
 pub use type_check::type_warnings;
 pub(super) use validating::validate;
 
-use super::configurations::PolicyCandidate;
+use super::configurations::{BindingCandidate, PolicyCandidate};
 use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
 use crate::AdmissionRequest;
-use params::{ParamKind, ParamRef};
+use params::{ParamEndpoint, ParamKind, ParamRef};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_config::ConditionMetrics;
 use pintle_meta::{Object, Status, Str, Value};
@@ -37,10 +37,23 @@ pub(super) struct Policy {
     condition_metrics: ConditionMetrics,
     variables: Vec<(Str, Expression)>,
     validations: Vec<validating::Validation>,
-    /// Keys and values of audit annotations.
-    annotations: Vec<(Str, Expression)>,
-    mutations: Vec<(Purpose, Expression)>,
+    annotations: Vec<AuditAnnotation>,
+    mutations: Vec<Mutation>,
     is_reinvocable: bool,
+}
+
+#[derive(Debug)]
+struct AuditAnnotation {
+    /// With the name of the policy as its prefix.
+    key: Str,
+    value: Expression,
+}
+
+#[derive(Debug)]
+struct Mutation {
+    /// JSONPatch or ApplyConfiguration.
+    purpose: Purpose,
+    expression: Expression,
 }
 
 /// Binding of either kind.
@@ -63,6 +76,12 @@ struct Invocation<'a> {
     params: Option<Arc<Value>>,
 }
 
+/// The `paramKind` of a policy, and the resource that serves it now.
+struct ParamSource<'a> {
+    kind: &'a ParamKind,
+    endpoint: ParamEndpoint,
+}
+
 /// Error that is not that of an expression.
 struct ConfigurationError<'a> {
     policy: &'a Policy,
@@ -79,23 +98,27 @@ impl Policy {
         let spec = &policy["spec"];
         let param_kind = ParamKind::new(&spec["paramKind"]);
         let mut compiler = Compiler::new(param_kind.is_some()).with_variables();
-        let variable = |variable: &Value| {
-            let name = variable.text_at(&["name"]);
-            (name.into(), Expression(compiler.add_variable(name, variable.text_at(&["expression"]))))
-        };
-        let variables = spec.items_at(&["variables"]).iter().map(variable).collect();
 
-        let annotation = |annotation: &Value| {
-            let value =
-                Expression::new(&compiler, annotation.text_at(&["valueExpression"]), Purpose::AuditValue);
-            (format!("{}/{}", policy.name(), annotation.text_at(&["key"])).into(), value)
+        // First, because all other expressions may read them.
+        let mut variables = Vec::new();
+        for variable in spec.items_at(&["variables"]) {
+            let name = variable.text_at(&["name"]);
+            let program = compiler.add_variable(name, variable.text_at(&["expression"]));
+            variables.push((name.into(), Expression(program)));
+        }
+
+        let validation = |validation: &Value| validating::Validation::new(&compiler, validation);
+        let annotation = |annotation: &Value| AuditAnnotation {
+            key: format!("{}/{}", policy.name(), annotation.text_at(&["key"])).into(),
+            value: Expression::new(&compiler, annotation.text_at(&["valueExpression"]), Purpose::AuditValue),
         };
         let mutation = |mutation: &Value| {
             let (purpose, field) = match mutation.text_at(&["patchType"]) {
                 "JSONPatch" => (Purpose::JsonPatch, "jsonPatch"),
                 _ => (Purpose::ApplyConfiguration, "applyConfiguration"),
             };
-            (purpose, Expression::new(&compiler, mutation.text_at(&[field, "expression"]), purpose))
+            let expression = Expression::new(&compiler, mutation.text_at(&[field, "expression"]), purpose);
+            Mutation { purpose, expression }
         };
 
         Policy {
@@ -106,11 +129,7 @@ impl Policy {
             conditions: Expression::conditions(&compiler, spec),
             condition_metrics: ConditionMetrics::of_policy(policy.name()),
             variables,
-            validations: spec
-                .items_at(&["validations"])
-                .iter()
-                .map(|one| validating::Validation::new(&compiler, one))
-                .collect(),
+            validations: spec.items_at(&["validations"]).iter().map(validation).collect(),
             annotations: spec.items_at(&["auditAnnotations"]).iter().map(annotation).collect(),
             mutations: spec.items_at(&["mutations"]).iter().map(mutation).collect(),
             is_reinvocable: spec.text_at(&["reinvocationPolicy"]) == "IfNeeded",
@@ -191,10 +210,10 @@ async fn invocations<'a>(
             }
         };
 
-        let params = match &policy.param_kind {
+        let param_source = match &policy.param_kind {
             None => None,
             Some(kind) => match kind.endpoint(context) {
-                Ok(served) => Some((kind, served)),
+                Ok(endpoint) => Some(ParamSource { kind, endpoint }),
                 Err(why) => {
                     found.push(error(None, why));
                     continue;
@@ -202,18 +221,26 @@ async fn invocations<'a>(
             },
         };
 
-        for (binding, matcher) in bindings {
-            let invocation = |params| Ok(Invocation { policy, binding, endpoint, params });
-            match (matcher.matches(context), params.as_ref().zip(binding.param_ref.as_ref())) {
-                (Err(status), _) => found.push(error(Some(binding), status.message)),
-                (Ok(None), _) => {}
-                (Ok(Some(_)), None) => found.push(invocation(None)),
-                (Ok(Some(_)), Some(((kind, served), reference))) => {
-                    match Box::pin(kind.collect(served, reference, context)).await {
-                        Ok(all) => found.extend(all.into_iter().map(Some).map(invocation)),
-                        Err(why) => found.push(error(Some(binding), why)),
-                    }
+        for BindingCandidate { binding, matcher } in bindings {
+            match matcher.matches(context) {
+                Ok(Some(_)) => {}
+                Ok(None) => continue,
+                Err(status) => {
+                    found.push(error(Some(binding), status.message));
+                    continue;
                 }
+            }
+
+            let invocation = |params| Ok(Invocation { policy, binding, endpoint, params });
+            if let Some(source) = &param_source
+                && let Some(reference) = &binding.param_ref
+            {
+                match Box::pin(source.kind.collect(&source.endpoint, reference, context)).await {
+                    Ok(all) => found.extend(all.into_iter().map(Some).map(invocation)),
+                    Err(why) => found.push(error(Some(binding), why)),
+                }
+            } else {
+                found.push(invocation(None));
             }
         }
     }

@@ -3,7 +3,7 @@
 //! Upstream: mutating.dispatcher
 
 use super::patch::{PatchFailure, check_conversion, patched};
-use super::{Binding, Invocation, Policy, invocations, yield_after};
+use super::{Binding, Invocation, Mutation, Policy, invocations, yield_after};
 use crate::MUTATING_STAGE;
 use crate::dynamic::Reinvocation;
 use crate::dynamic::configurations::PolicyCandidate;
@@ -15,9 +15,15 @@ use pintle_meta::{Object, Reason, Status, Str, Value};
 use pintle_resources::{Step, Verdict};
 use tokio::time::Instant;
 
-/// Errors of the policies that don't ignore their failures, each with its reason.
+/// Errors of the policies that don't ignore their failures.
 #[derive(Default)]
-struct Errors(Vec<(Reason, String)>);
+struct Errors(Vec<Denial>);
+
+#[derive(Clone)]
+struct Denial {
+    reason: Reason,
+    message: String,
+}
 
 /// Runs one round.
 pub(in crate::dynamic) async fn mutate(
@@ -27,6 +33,7 @@ pub(in crate::dynamic) async fn mutate(
 ) -> Result<(), Status> {
     let rounds = &mut rounds.policies;
     let mut errors = Errors::default();
+
     let invocations = invocations(candidates, context).await;
     for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
         errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
@@ -40,12 +47,18 @@ pub(in crate::dynamic) async fn mutate(
         if !rounds.is_due(&key) {
             continue;
         }
+
         let before = context.object().clone();
         let mut step = invocation.step(context.request, MUTATING_STAGE);
         step.before(&before);
 
-        let outcome = run(invocation, context, &mut errors, &mut step).await;
-        let has_run = outcome.inspect_err(|status| step.fault(Verdict::Rejected, &status.message))?;
+        let has_run = match run(invocation, context, &mut errors, &mut step).await {
+            Ok(has_run) => has_run,
+            Err(status) => {
+                step.fault(Verdict::Rejected, &status.message);
+                return Err(status);
+            }
+        };
         if !has_run {
             step.pass(Verdict::Skipped);
         }
@@ -89,14 +102,15 @@ async fn run(
         Ok(true) => {}
         Ok(false) => return Ok(false),
         Err(why) => {
-            step.fault(errors.add_of_expression(invocation, context, &why), &why);
+            let verdict = errors.add_of_expression(invocation, context, &why);
+            step.fault(verdict, &why);
             return Ok(false);
         }
     }
 
-    for (purpose, expression) in &policy.mutations {
+    for Mutation { purpose, expression } in &policy.mutations {
         let versioned = context.in_version(invocation.endpoint).await?;
-        let begun = Instant::now();
+        let started = Instant::now();
         let inputs = invocation.inputs(context, &versioned)?;
         let evaluate = || {
             let evaluation = inputs.evaluation(BUDGET);
@@ -104,22 +118,26 @@ async fn run(
         };
         let (outcome, cost) = context.with_decisions(evaluate).await;
         let outcome = outcome.and_then(|object| {
-            check_conversion(invocation.endpoint, context.request.endpoint).map(|()| object)
+            check_conversion(invocation.endpoint, context.request.endpoint)?;
+            Ok(object)
         });
 
         let error = match &outcome {
             Ok(_) => None,
             Err(PatchFailure::Policy(why) | PatchFailure::Object(why)) => Some(why.as_str()),
         };
-        mutating_policy_checked(&policy.name, &binding.name, error, begun.elapsed());
+        mutating_policy_checked(&policy.name, &binding.name, error, started.elapsed());
+
         match outcome {
             Ok(object) if object == versioned.object => {}
             Ok(object) => context.replace(&versioned, object).await?,
             Err(PatchFailure::Policy(why)) => {
-                step.fault(errors.add_of_expression(invocation, context, &why), &why)
+                let verdict = errors.add_of_expression(invocation, context, &why);
+                step.fault(verdict, &why);
             }
             Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
         }
+
         yield_after(cost).await;
     }
     Ok(true)
@@ -162,13 +180,14 @@ impl Errors {
             Some(binding) => format!("'{}' with binding '{}'", policy.name, binding.name),
             None => format!("{:?}", policy.name),
         };
-        self.0.push((reason, format!("policy {who} denied request: {why}")));
+        self.0.push(Denial { reason, message: format!("policy {who} denied request: {why}") });
     }
 
     fn into_result(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
-        let Some((reason, message)) = self.0.first().cloned() else { return Ok(()) };
+        let Some(Denial { reason, message }) = self.0.first().cloned() else { return Ok(()) };
+
         let mut status = context.request.attributes.forbid(context.object(), "").status;
-        let causes = self.0.into_iter().map(|(_, message)| Cause {
+        let causes = self.0.into_iter().map(|Denial { message, .. }| Cause {
             reason: Str::new(),
             message,
             field: String::new(),

@@ -37,20 +37,32 @@ pub(super) fn patched<'a>(
     expression: &'a Expression,
     versioned: &VersionedAttributes,
 ) -> Result<Value, PatchFailure> {
-    expression.0.as_ref().map_err(String::clone)?;
+    if let Err(compile_error) = &expression.0 {
+        return Err(PatchFailure::Policy(compile_error.clone()));
+    }
+
     let value = evaluation.run(expression).map_err(|OutOfBudget| OUT_OF_BUDGET.to_owned())??;
-    let mut patch = value.to_json().map_err(|error| format!("the patch is not JSON: {error}"))?;
-    if !fits(&patch, &mut PATCH_MAX.clone()) {
+    let patch = value.to_json().map_err(|error| format!("the patch is not JSON: {error}"))?;
+    if room_after(&patch, PATCH_MAX).is_none() {
         return Err(format!("the patch is larger than {PATCH_MAX} bytes").into());
     }
 
     if purpose == Purpose::JsonPatch {
         return apply_json_patch(&value, &patch, versioned);
     }
-    check_type_names(&value)?;
+    apply_configuration(&value, patch, versioned)
+}
+
+fn apply_configuration(
+    value: &Val<'_>,
+    mut patch: Value,
+    versioned: &VersionedAttributes,
+) -> Result<Value, PatchFailure> {
+    check_type_names(value)?;
     if let Value::Map(members) = &mut patch {
         members.extend(["apiVersion", "kind"].map(|name| (name.into(), versioned.object[name].clone())));
     }
+
     let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch)
         .map_err(|why| format!("error applying patch: {why}"))?;
     let (object, _unknown_fields) = versioned.decode(merged)?;
@@ -118,14 +130,17 @@ fn check_type_names(value: &Val<'_>) -> Result<(), String> {
     if errors.is_empty() { Ok(()) } else { Err(format!("type mismatch: {}", errors.join("\n"))) }
 }
 
-/// Subtracts the size of `value` from `left`, as long as that is possible.
-fn fits(value: &Value, left: &mut usize) -> bool {
-    let take = |left: &mut usize, size: usize| left.checked_sub(size + 1).map(|rest| *left = rest).is_some();
-    take(left, value.as_str().map_or(0, str::len))
-        && value.items_at(&[]).iter().all(|item| fits(item, left))
-        && value
-            .as_map()
-            .into_iter()
-            .flat_map(Map::iter)
-            .all(|(name, member)| take(left, name.len()) && fits(member, left))
+/// What is left of `room` bytes after `value`; `None` as soon as it does not fit.
+fn room_after(value: &Value, room: usize) -> Option<usize> {
+    // One more byte for each value and name, so that empty ones count.
+    let mut room = room.checked_sub(value.as_str().map_or(0, str::len) + 1)?;
+
+    for item in value.items_at(&[]) {
+        room = room_after(item, room)?;
+    }
+    for (name, member) in value.as_map().into_iter().flat_map(Map::iter) {
+        room = room.checked_sub(name.len() + 1)?;
+        room = room_after(member, room)?;
+    }
+    Some(room)
 }

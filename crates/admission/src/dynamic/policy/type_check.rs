@@ -6,7 +6,7 @@
 use super::params::ParamKind;
 use pintle_catalog::admission_expressions::{Compiler, type_of_kind};
 use pintle_cel::Type;
-use pintle_meta::Value;
+use pintle_meta::{GroupVersionKind, Value};
 use pintle_resources::{ResourceEndpoint, ServedResources};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,15 +36,19 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
     for (at, validation) in spec.items_at(&["validations"]).iter().enumerate() {
         for field in ["expression", "messageExpression"] {
             let Some(text) = validation[field].as_str().filter(|text| !text.is_empty()) else { continue };
-            let errors = compilers
-                .iter()
-                .filter_map(|(kind, compiler)| Some(format!("{kind}: {}\n", compiler.type_errors(text)?)));
-            if let Some(warning) = errors.reduce(|first, second| format!("{first}\n{second}")) {
-                warnings.push(Value::from([
-                    ("fieldRef", format!("spec.validations[{at}].{field}").into()),
-                    ("warning", warning.into()),
-                ]));
+            let describe = |(kind, compiler): &(GroupVersionKind, Compiler)| {
+                let errors = compiler.type_errors(text)?;
+                Some(format!("{kind}: {errors}\n"))
+            };
+            let errors: Vec<String> = compilers.iter().filter_map(describe).collect();
+            if errors.is_empty() {
+                continue;
             }
+
+            warnings.push(Value::from([
+                ("fieldRef", format!("spec.validations[{at}].{field}").into()),
+                ("warning", errors.join("\n").into()),
+            ]));
         }
     }
     warnings
@@ -54,24 +58,28 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
 fn matched<'a>(spec: &'a Value, served: &'a ServedResources) -> BTreeMap<[&'a str; 3], ResourceEndpoint> {
     let mut found = BTreeMap::new();
     for rule in spec.items_at(&["matchConstraints", "resourceRules"]) {
-        let names = |field: &str, name: &str| rule.texts_at(&[field]).any(|listed| listed == name);
-        let mut of_rule = BTreeMap::new();
-        for group in served.groups().filter(|group| names("apiGroups", &group.name)) {
-            for version in group.versions.iter().filter(|version| names("apiVersions", &version.version)) {
-                for (resource, at) in &version.resources {
-                    if names("resources", &resource.names.plural) {
-                        let key =
-                            [group.name.as_str(), version.version.as_str(), resource.names.kind.as_str()];
-                        of_rule.insert(key, ResourceEndpoint::new(Arc::clone(resource), *at));
-                    }
-                }
-            }
-        }
-
+        let of_rule = named_by_rule(rule, served);
         let is_last = of_rule.len() >= KINDS_MAX;
         found.extend(of_rule.into_iter().take(KINDS_MAX));
         if is_last {
             break;
+        }
+    }
+    found
+}
+
+fn named_by_rule<'a>(rule: &Value, served: &'a ServedResources) -> BTreeMap<[&'a str; 3], ResourceEndpoint> {
+    let names = |field: &str, name: &str| rule.texts_at(&[field]).any(|listed| listed == name);
+
+    let mut found = BTreeMap::new();
+    for group in served.groups().filter(|group| names("apiGroups", &group.name)) {
+        for version in group.versions.iter().filter(|version| names("apiVersions", &version.version)) {
+            for (resource, at) in &version.resources {
+                if names("resources", &resource.names.plural) {
+                    let key = [group.name.as_str(), version.version.as_str(), resource.names.kind.as_str()];
+                    found.insert(key, ResourceEndpoint::new(Arc::clone(resource), *at));
+                }
+            }
         }
     }
     found

@@ -38,7 +38,7 @@ pub(super) struct Validation {
 #[derive(Default)]
 struct Outcome {
     failures: Vec<Failure>,
-    /// Values of audit annotations, or their errors, by position.
+    /// Values of audit annotations, or their errors, by position in the policy.
     annotations: Vec<(usize, Result<String, String>)>,
     cost: u64,
 }
@@ -98,6 +98,7 @@ pub(in crate::dynamic) async fn validate(
 ) -> Result<(), Status> {
     let invocations = invocations(candidates, context).await;
     let mut verdict = Verdict::default();
+
     for invocation in &invocations {
         let invocation = match invocation {
             Ok(invocation) => invocation,
@@ -107,6 +108,7 @@ pub(in crate::dynamic) async fn validate(
                 continue;
             }
         };
+
         let versioned = match context.in_version(invocation.endpoint).await {
             Ok(versioned) => versioned,
             Err(status) => {
@@ -120,7 +122,7 @@ pub(in crate::dynamic) async fn validate(
         let policy = invocation.policy;
         let mut step = invocation.step(context.request, VALIDATING_STAGE);
         let inputs = invocation.inputs(context, &versioned)?;
-        let begun = Instant::now();
+        let started = Instant::now();
         let run = || evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget());
         let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
             Ok(false) => {
@@ -133,7 +135,7 @@ pub(in crate::dynamic) async fn validate(
 
         yield_after(outcome.cost).await;
         if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
-            verdict.add(invocation, outcome, context, begun.elapsed(), &mut step);
+            verdict.add(invocation, outcome, context, started.elapsed(), &mut step);
         }
         step.pass(StepVerdict::Allowed);
     }
@@ -144,12 +146,13 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     let whole_namespace = inputs.namespace;
     let inputs = Inputs { namespace: inputs.context.reduced_namespace(), ..inputs };
     let evaluation = inputs.evaluation(BUDGET);
+
     let mut outcome = Outcome::default();
-    let mut false_ones = Vec::new();
+    let mut violated = Vec::new();
     for (position, validation) in policy.validations.iter().enumerate() {
         match evaluation.run(&validation.expression)? {
             Ok(Val::Bool(true)) => {}
-            Ok(_) => false_ones.push((position, validation)),
+            Ok(_) => violated.push((position, validation)),
             Err(message) => outcome.failures.push(Failure::error(position, message)),
         }
     }
@@ -158,28 +161,32 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     // Messages and annotations must not show what an authorizer says.
     let inputs = Inputs { has_authorizer: false, ..inputs };
     let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
-    for (position, validation) in false_ones {
-        outcome.failures.push(match validation.message(&evaluation) {
+    for (position, validation) in violated {
+        let failure = match validation.message(&evaluation) {
             Ok(message) => Failure { position, message, reason: validation.reason, is_error: false },
             Err(OutOfBudget) => {
                 Failure::error(position, format!("failed messageExpression: {OUT_OF_BUDGET}"))
             }
-        });
+        };
+        outcome.failures.push(failure);
     }
     outcome.failures.sort_by_key(|failure| failure.position);
 
     let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET);
-    for (position, (_, expression)) in policy.annotations.iter().enumerate() {
-        let value = annotating.run(expression)?.map(|value| {
-            let text = value.as_str().unwrap_or_default().trim();
-            text[..text.floor_char_boundary(ANNOTATION_MAX)].to_owned()
-        });
+    for (position, annotation) in policy.annotations.iter().enumerate() {
+        let value = annotating.run(&annotation.value)?.map(|value| annotation_text(&value));
         if !value.as_ref().is_ok_and(String::is_empty) {
             outcome.annotations.push((position, value));
         }
     }
+
     outcome.cost += evaluation.spent() + annotating.spent();
     Ok(outcome)
+}
+
+fn annotation_text(value: &Val<'_>) -> String {
+    let text = value.as_str().unwrap_or_default().trim();
+    text[..text.floor_char_boundary(ANNOTATION_MAX)].to_owned()
 }
 
 impl Failure {
@@ -212,7 +219,8 @@ impl<'a> Verdict<'a> {
             validating_policy_checked(&policy.name, &binding.name, action, message, duration)
         };
 
-        let computes_messages = policy.validations.iter().any(|one| one.message_expression.is_some());
+        let computes_messages =
+            policy.validations.iter().any(|validation| validation.message_expression.is_some());
         if computes_messages
             && !outcome.failures.is_empty()
             && !context.request.attributes.namespace.is_empty()
@@ -256,7 +264,7 @@ impl<'a> Verdict<'a> {
         for (position, value) in outcome.annotations {
             match value {
                 Ok(value) => {
-                    let values = self.annotations.entry(&policy.annotations[position].0).or_default();
+                    let values = self.annotations.entry(&policy.annotations[position].key).or_default();
                     if !values.contains(&value) {
                         values.push(value);
                     }
@@ -282,6 +290,7 @@ impl<'a> Verdict<'a> {
         if self.denial.is_some() {
             return;
         }
+
         let binding = binding.map(|binding| format!(" with binding '{}'", binding.name)).unwrap_or_default();
         let message =
             format!("ValidatingAdmissionPolicy '{}'{binding} denied request: {message}", policy.name);
@@ -300,6 +309,7 @@ impl<'a> Verdict<'a> {
             message,
             field: String::new(),
         });
+
         let code = match reason {
             Reason::Forbidden => 403,
             Reason::Unauthorized => 401,

@@ -107,7 +107,8 @@ impl Breaker {
     pub(super) async fn run(&self, server: &impl Probed) {
         loop {
             self.probes_due.notified().await;
-            if self.begin_probing() {
+            let is_due = self.begin_probing();
+            if is_due {
                 self.probe_until_closed(server).await;
                 // Calls that keep failing at once must not cause a probe each.
                 sleep(PROBE_INTERVAL).await;
@@ -128,8 +129,10 @@ impl Breaker {
         let timeout = *self.probe_timeout.lock();
         let probe = |started: Instant| async move { (started, server.probe(timeout).await) };
         let mut probes = FuturesUnordered::new();
+
         let mut ticks = interval(PROBE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         let mut endpoint_change = pin!(server.endpoint_change().await);
         let mut may_probe_early = true;
         let mut first_failure = None;
@@ -149,7 +152,8 @@ impl Breaker {
                 Some((started, result)) = probes.next() => match result {
                     Err(error) if started.elapsed() >= SLOW_FAILURE => {
                         // Probes that overlap may fail for one passing reason.
-                        if started >= *first_failure.get_or_insert_with(Instant::now) {
+                        let first_failed_at = *first_failure.get_or_insert_with(Instant::now);
+                        if started >= first_failed_at {
                             self.open(error);
                         }
                     }

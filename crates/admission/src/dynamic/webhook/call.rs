@@ -38,19 +38,13 @@ impl Failure {
 
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Failure {
-        let (code, cause, why) = match error {
-            CallError::Failed(WebhookError::Rejected { code, reported, .. }) => {
-                (code.as_u16(), Cause::Webhook, reported)
-            }
-            CallError::Failed(error @ WebhookError::TooLarge { .. }) => {
-                (503, Cause::UnsupportedResponse, error.to_string())
-            }
-            CallError::Failed(error) => (503, Cause::Webhook, error.to_string()),
-            CallError::BreakerOpen(last) => {
-                (503, Cause::BreakerOpen, format!("circuit breaker open: {last}"))
-            }
+        let (code, cause) = match &error {
+            CallError::Failed(WebhookError::Rejected { code, .. }) => (code.as_u16(), Cause::Webhook),
+            CallError::Failed(WebhookError::TooLarge { .. }) => (503, Cause::UnsupportedResponse),
+            CallError::Failed(_) => (503, Cause::Webhook),
+            CallError::BreakerOpen(_) => (503, Cause::BreakerOpen),
         };
-        Failure { why: format!("failed to call webhook: {why}"), code, cause }
+        Failure { why: format!("failed to call webhook: {error}"), code, cause }
     }
 }
 
@@ -68,7 +62,7 @@ impl Webhook {
     ) -> Result<Option<Patch>, Status> {
         let request = context.request;
         let name = &self.name;
-        let begun = Instant::now();
+        let started = Instant::now();
         let operation = request.attributes.operation.name();
         if request.attributes.is_dry_run && !self.supports_dry_run {
             self.metrics.failed_internally(operation);
@@ -78,14 +72,14 @@ impl Webhook {
         let failure = match self.send_review(context, versioned).await {
             Ok(response) => {
                 let denial_code = response.denial.as_ref().map(|denial| denial.code);
-                self.metrics.responded(operation, denial_code, begun.elapsed());
+                self.metrics.responded(operation, denial_code, started.elapsed());
                 return response.conclude(name, request);
             }
             Err(failure) => failure,
         };
 
         let is_ignored = self.ignores_failures && failure.cause != Cause::UnsupportedResponse;
-        self.metrics.failed(operation, failure.code, is_ignored, begun.elapsed());
+        self.metrics.failed(operation, failure.code, is_ignored, started.elapsed());
         if request.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             return Err(Status::timeout("request did not complete within requested timeout", 0));
         }
@@ -97,6 +91,7 @@ impl Webhook {
         let phase = if self.is_mutating { "mutation" } else { "validating" };
         let key = format!("failed-open.{phase}.webhook.admission.k8s.io/{call}");
         request.annotations.add(&key, || name.as_str());
+
         if failure.cause == Cause::BreakerOpen {
             request.warnings.add(format!("admission webhook {name:?} was skipped: circuit breaker open"));
         } else {
@@ -127,6 +122,7 @@ impl Webhook {
         let _call = usage.as_ref().map(|usage| usage.slowest_webhook.call(&self.name));
         let body = || review::request(version, &uid, context, versioned);
         let response = server.call(body, timeout).await?;
+
         if response.starts_with(PROTOBUF_PREFIX) {
             let why = "failed to call webhook: the response is protobuf, but JSON was requested".to_owned();
             return Err(Failure { why, code: 503, cause: Cause::UnsupportedResponse });

@@ -54,10 +54,12 @@ struct Connection {
 }
 
 /// Call without a response.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum CallError {
+    #[error(transparent)]
     Failed(WebhookError),
     /// It was not made. With the error of the last probe.
+    #[error("circuit breaker open: {0}")]
     BreakerOpen(String),
 }
 
@@ -89,6 +91,7 @@ impl Clients {
                 ));
             }
         };
+
         Ok(Clients { services: Arc::clone(services), users, has_breakers, servers: Mutex::default() })
     }
 

@@ -26,6 +26,8 @@ use review::Patch;
 use std::sync::Arc;
 use std::time::Duration;
 
+const DEFAULT_TIMEOUT_SECONDS: u64 = 10;
+
 /// One webhook of a configuration.
 #[derive(Debug)]
 pub(super) struct Webhook {
@@ -49,11 +51,11 @@ pub(super) struct Webhook {
 /// State of the circuit breaker of a webhook.
 #[derive(Clone, Debug)]
 pub struct WebhookState {
-    /// Name of its configuration.
+    /// Name of its MutatingWebhookConfiguration or ValidatingWebhookConfiguration.
     pub configuration: Str,
-    /// Name of the webhook.
+    /// Unique only within its configuration.
     pub name: Str,
-    /// Whether it is a mutating one.
+    /// False for a validating webhook.
     pub is_mutating: bool,
     /// Whether its failure policy is Ignore.
     pub ignores_failures: bool,
@@ -69,29 +71,41 @@ impl Webhook {
         clients: &Clients,
     ) -> Vec<Arc<Webhook>> {
         let compiler = Compiler::new(false);
-        let read = |webhook: &Value| {
-            let name = webhook.text_at(&["name"]);
-            let mut versions = webhook.texts_at(&["admissionReviewVersions"]);
-            let timeout =
-                Duration::from_secs(webhook["timeoutSeconds"].as_int().map_or(10, i64::unsigned_abs));
-            Arc::new(Webhook {
-                name: name.into(),
-                configuration: configuration.name().into(),
-                is_mutating: phase == AdmissionPhase::Admit,
-                resources: MatchResources::of_webhook(webhook),
-                conditions: Expression::conditions(&compiler, webhook),
-                ignores_failures: webhook.text_at(&["failurePolicy"]) == "Ignore",
-                supports_dry_run: matches!(webhook.text_at(&["sideEffects"]), "None" | "NoneOnDryRun"),
-                is_reinvocable: webhook.text_at(&["reinvocationPolicy"]) == "IfNeeded",
-                timeout,
-                review_version: versions
-                    .find_map(|version| review::VERSIONS.into_iter().find(|supported| *supported == version)),
-                server: clients.server(&webhook["clientConfig"], timeout),
-                metrics: WebhookMetrics::new(name, phase),
-                condition_metrics: ConditionMetrics::of_webhook(name, phase),
-            })
-        };
-        configuration.items_at(&["webhooks"]).iter().map(read).collect()
+        let compile =
+            |webhook| Arc::new(Webhook::new(webhook, configuration.name(), phase, &compiler, clients));
+        configuration.items_at(&["webhooks"]).iter().map(compile).collect()
+    }
+
+    fn new(
+        webhook: &Value,
+        configuration: &str,
+        phase: AdmissionPhase,
+        compiler: &Compiler,
+        clients: &Clients,
+    ) -> Webhook {
+        let name = webhook.text_at(&["name"]);
+        let seconds = webhook["timeoutSeconds"].as_int().map_or(DEFAULT_TIMEOUT_SECONDS, i64::unsigned_abs);
+        let timeout = Duration::from_secs(seconds);
+
+        let as_supported =
+            |version: &str| review::VERSIONS.into_iter().find(|supported| *supported == version);
+        let review_version = webhook.texts_at(&["admissionReviewVersions"]).find_map(as_supported);
+
+        Webhook {
+            name: name.into(),
+            configuration: configuration.into(),
+            is_mutating: phase == AdmissionPhase::Admit,
+            resources: MatchResources::of_webhook(webhook),
+            conditions: Expression::conditions(compiler, webhook),
+            ignores_failures: webhook.text_at(&["failurePolicy"]) == "Ignore",
+            supports_dry_run: matches!(webhook.text_at(&["sideEffects"]), "None" | "NoneOnDryRun"),
+            is_reinvocable: webhook.text_at(&["reinvocationPolicy"]) == "IfNeeded",
+            timeout,
+            review_version,
+            server: clients.server(&webhook["clientConfig"], timeout),
+            metrics: WebhookMetrics::new(name, phase),
+            condition_metrics: ConditionMetrics::of_webhook(name, phase),
+        }
     }
 
     pub(super) fn state(&self) -> WebhookState {
@@ -128,6 +142,7 @@ pub(super) async fn mutate(
 ) -> Result<(), Status> {
     let request = context.request;
     rounds.webhooks.begin(context.object());
+
     for candidate in candidates {
         if !rounds.webhooks.is_due(&candidate.position) {
             continue;
@@ -143,6 +158,7 @@ pub(super) async fn mutate(
         if let Err(status) = &patched {
             step.fault(Verdict::Rejected, &status.message);
         }
+
         // Before the defaults: a patch that removes one is a change.
         let is_changed = match &patched {
             Ok(Some(object)) => rounds.patch_truncates_time() || !versioned.is_same(object),
@@ -164,6 +180,7 @@ pub(super) async fn mutate(
             rounds.webhooks.invoked(candidate.position);
         }
     }
+
     rounds.webhooks.end(context.object());
     Ok(())
 }
@@ -198,13 +215,15 @@ pub(super) async fn validate(
     let mut matching = Vec::new();
     for candidate in candidates {
         if let Some(versioned) = matched(candidate, context).await? {
-            matching.push((&candidate.webhook, versioned, format!("round_0_index_{}", matching.len())));
+            let call = format!("round_0_index_{}", matching.len());
+            matching.push((&candidate.webhook, versioned, call));
         }
     }
 
     let calls =
         matching.iter().map(|(webhook, versioned, call)| call_validating(webhook, context, versioned, call));
-    join_all(calls).await.into_iter().collect()
+    let outcomes = join_all(calls).await;
+    outcomes.into_iter().collect()
 }
 
 async fn call_validating(
@@ -246,6 +265,7 @@ async fn select(
         // kube-apiserver wraps it twice for a mutating webhook.
         if webhook.is_mutating { Status::internal(status.message) } else { status }
     })?;
+
     match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
         Ok(true) => Ok(Some(versioned)),
         Ok(false) => Ok(None),

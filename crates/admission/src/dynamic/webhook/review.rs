@@ -46,6 +46,7 @@ pub(super) fn request(
         members.insert("object", versioned.object.clone());
         members.insert("oldObject", versioned.old.clone());
     }
+
     let review = Value::from([
         ("kind", KIND.into()),
         ("apiVersion", format!("{GROUP}/{version}").into()),
@@ -73,6 +74,7 @@ impl Response {
             encoded => Patch::read(encoded)
                 .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?,
         };
+
         let patch_type = document.text_at(&["patchType"]);
         if patch.is_some() && version == "v1" && patch_type != "JSONPatch" {
             return Err(format!("unsupported patch type {}", go_quote(patch_type)));
@@ -166,7 +168,8 @@ fn decoded(body: &[u8]) -> Result<Value, String> {
         decode::type_meta_of(&document).map_err(no_kind)?;
         decode::value(document, schema)
     };
-    Ok(decoded.map_err(|error| error.to_string())?.value)
+    let decoded = decoded.map_err(|error| error.to_string())?;
+    Ok(decoded.value)
 }
 
 fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result<(), String> {
@@ -190,21 +193,30 @@ fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result
     }
 
     let has_patch = !response.text_at(&["patch"]).is_empty();
-    let why = match (is_mutating, has_patch, response["patchType"].as_str()) {
-        (true, true, None) => "webhook returned response.patch but not response.patchType",
-        (true, false, Some(_)) => "webhook returned response.patchType but not response.patch",
-        (true, true, Some("")) => "webhook returned invalid response.patchType of \"\"",
-        (false, true, _) => "validating webhook may not return response.patch",
-        (false, false, Some(_)) => "validating webhook may not return response.patchType",
-        _ => return Ok(()),
-    };
-    Err(why.to_owned())
+    let patch_type = response["patchType"].as_str();
+    match patch_problem(is_mutating, has_patch, patch_type) {
+        Some(why) => Err(why.to_owned()),
+        None => Ok(()),
+    }
+}
+
+/// A mutating webhook returns a patch with its type, or neither. A validating one returns neither.
+fn patch_problem(is_mutating: bool, has_patch: bool, patch_type: Option<&str>) -> Option<&'static str> {
+    match patch_type {
+        _ if !is_mutating && has_patch => Some("validating webhook may not return response.patch"),
+        Some(_) if !is_mutating => Some("validating webhook may not return response.patchType"),
+        None if has_patch => Some("webhook returned response.patch but not response.patchType"),
+        Some(_) if !has_patch => Some("webhook returned response.patchType but not response.patch"),
+        Some("") => Some("webhook returned invalid response.patchType of \"\""),
+        None | Some(_) => None,
+    }
 }
 
 /// Upstream: errors.ToStatusErr
 fn denial(webhook: &str, result: &Value) -> Status {
     let status = Status::from_document(result);
     let denied = format!("admission webhook {webhook:?} denied the request");
+
     let why: &str = if status.message.is_empty() { &status.foreign_reason } else { &status.message };
     let message =
         if why.is_empty() { format!("{denied} without explanation") } else { format!("{denied}: {why}") };

@@ -67,6 +67,7 @@ impl ExtensionParams {
         if !reference.name.is_empty() {
             return Ok(Vec::from_iter(store.objects.get(&first).cloned()));
         }
+
         let selector = reference.selector.as_ref()?;
         let all = store.objects.range(first..).map(|(_, object)| object);
         let in_namespace = all.take_while(|object| object.namespace() == namespace);
@@ -76,6 +77,7 @@ impl ExtensionParams {
     /// The store of the informer for `client`, which is started unless it runs.
     fn store(&self, client: &ExtensionClient) -> watch::Receiver<Store> {
         let mut running = self.0.lock();
+
         running.take_if(|informer| !informer.client.is_same(client));
         running.get_or_insert_with(|| Informer::start(client)).store.clone()
     }
@@ -84,11 +86,12 @@ impl ExtensionParams {
 impl Informer {
     fn start(client: &ExtensionClient) -> Informer {
         let (sender, store) = watch::channel(Store::default());
-        let own = client.clone();
+        let owned = client.clone();
+
         let mut task = JoinSet::new();
-        task.spawn(
-            async move { own.run_informer(|event| sender.send_modify(|store| store.apply(event))).await },
-        );
+        task.spawn(async move {
+            owned.run_informer(|event| sender.send_modify(|store| store.apply(event))).await;
+        });
         Informer { client: client.clone(), store, _task: task }
     }
 }
@@ -98,7 +101,7 @@ impl Store {
         let key = |object: &Value| (Str::from(object.namespace()), Str::from(object.name()));
         match event {
             ExtensionEvent::Changed(object) => {
-                drop(self.objects.insert(key(object), Arc::new(object.clone())))
+                self.objects.insert(key(object), Arc::new(object.clone()));
             }
             ExtensionEvent::Deleted(object) => {
                 self.objects.remove(&key(object));

@@ -58,14 +58,20 @@ impl ParamRef {
         is_namespaced: bool,
         request_namespace: &'a str,
     ) -> Result<Option<&'a str>, &'static str> {
-        match (is_namespaced, self.namespace.as_str(), request_namespace) {
-            (false, "", _) => Ok(None),
-            (false, _, _) => Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`"),
-            (true, "", "") => {
-                Err("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources")
+        if !is_namespaced {
+            if !self.namespace.is_empty() {
+                return Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
             }
-            (true, "", namespace) | (true, namespace, _) => Ok(Some(namespace)),
+            return Ok(None);
         }
+
+        let namespace = if self.namespace.is_empty() { request_namespace } else { self.namespace.as_str() };
+        if namespace.is_empty() {
+            return Err(
+                "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources",
+            );
+        }
+        Ok(Some(namespace))
     }
 }
 
@@ -200,5 +206,6 @@ async fn entries(
     // The webhook may change labels.
     let stored = listed.iter().cloned().collect();
     let converted = context.request.conversions.entries(&endpoint.resource, endpoint.version(), stored).await;
-    Ok(converted.map_err(|status| status.message)?.iter().filter(is_selected).cloned().collect())
+    let converted = converted.map_err(|status| status.message)?;
+    Ok(converted.iter().filter(is_selected).cloned().collect())
 }
