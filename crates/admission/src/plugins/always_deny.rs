@@ -3,7 +3,7 @@
 use crate::{Attributes, Lister, Mutates, Rejection};
 use pintle_meta::Value;
 
-/// AlwaysDeny plugin.
+/// For tests of clients. Upstream: deny.alwaysDeny
 #[derive(Debug)]
 pub(crate) struct AlwaysDeny;
 

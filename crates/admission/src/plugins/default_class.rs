@@ -71,10 +71,12 @@ impl ClassField {
         object: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if attributes.creates_object()
-            && !self.has_class(object)
-            && let Some(class) = self.default_class(&lister.all(self.classes)?)
-        {
+        if !attributes.creates_object() || self.has_class(object) {
+            return Ok(());
+        }
+
+        let classes = lister.all(self.classes)?;
+        if let Some(class) = self.default_class(&classes) {
             set_at(attributes.schema, object, &self.path, class.name());
         }
         Ok(())
@@ -91,6 +93,7 @@ impl ClassField {
             let annotation = |name: &&str| class.annotations()?.get(name)?.as_str();
             self.is_default.iter().any(|name| annotation(name) == Some("true"))
         };
+
         // All timestamps have one format and time zone, so they can be compared as strings.
         let newest = |class: &&Arc<Value>| {
             (Reverse(class.meta_text("creationTimestamp").to_owned()), class.name().to_owned())
@@ -121,6 +124,7 @@ mod tests {
                 &class("c", "2026-01-01T10:00:00Z", "storageclass.beta.kubernetes.io/is-default-class"),
             )
             .with(WatchedResource::StorageClasses, &class("d", "2026-01-01T10:00:00Z", annotation));
+
         for (claim, wanted) in [
             (r#"{"spec":{}}"#, Some("c")),
             (r#"{"spec":{"storageClassName":""}}"#, Some("")),
@@ -130,13 +134,14 @@ mod tests {
                 None,
             ),
         ] {
-            let made =
+            let mutated =
                 TestRequest::create("v1/PersistentVolumeClaim", claim).mutated(&DefaultStorageClass, &lister);
-            assert_eq!(made.unwrap()["spec"]["storageClassName"].as_str(), wanted, "{claim}");
+            assert_eq!(mutated.unwrap()["spec"]["storageClassName"].as_str(), wanted, "{claim}");
         }
+
         let none = TestRequest::create("v1/PersistentVolumeClaim", r#"{"spec":{}}"#);
-        let made = none.mutated(&DefaultStorageClass, &FakeLister::default()).unwrap();
-        assert!(made["spec"]["storageClassName"].is_null());
+        let mutated = none.mutated(&DefaultStorageClass, &FakeLister::default()).unwrap();
+        assert!(mutated["spec"]["storageClassName"].is_null());
     }
 
     #[test]
@@ -145,7 +150,7 @@ mod tests {
             WatchedResource::IngressClasses,
             &class("i", "2026-01-01T00:00:00Z", "ingressclass.kubernetes.io/is-default-class"),
         );
-        let made = |ingress| {
+        let mutated = |ingress| {
             let request = TestRequest::create("networking.k8s.io/v1/Ingress", ingress);
             request
                 .mutated(&DefaultIngressClass, &lister)
@@ -153,9 +158,10 @@ mod tests {
                 .text_at(&["spec", "ingressClassName"])
                 .to_owned()
         };
-        assert_eq!(made(r#"{"spec":{}}"#), "i");
+
+        assert_eq!(mutated(r#"{"spec":{}}"#), "i");
         assert_eq!(
-            made(r#"{"metadata":{"annotations":{"kubernetes.io/ingress.class":"old"}},"spec":{}}"#),
+            mutated(r#"{"metadata":{"annotations":{"kubernetes.io/ingress.class":"old"}},"spec":{}}"#),
             ""
         );
     }

@@ -20,7 +20,7 @@ const TYPES: [&str; 4] = ["Namespace", "Server", "SourceAndObject", "User"];
 /// Default number of buckets of a limit.
 const CACHE_SIZE: NonZero<usize> = NonZero::new(4096).expect("it is not zero");
 
-/// EventRateLimit plugin.
+/// Upstream: eventratelimit.Plugin
 #[derive(Debug)]
 pub(crate) struct EventRateLimit {
     limits: Vec<Limit>,
@@ -29,50 +29,57 @@ pub(crate) struct EventRateLimit {
 
 #[derive(Debug)]
 struct Limit {
-    ty: String,
+    limit_type: String,
     per_second: f64,
     burst: f64,
-    /// Tokens at a time, by the hash of their key: keys have texts of any length.
-    buckets: Mutex<LruCache<u64, (f64, Instant)>>,
+    /// By the hash of their key: keys have texts of any length.
+    buckets: Mutex<LruCache<u64, TokenBucket>>,
+}
+
+#[derive(Debug)]
+struct TokenBucket {
+    tokens: f64,
+    refilled_at: Instant,
 }
 
 impl EventRateLimit {
     pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, String> {
         let configuration = settings.decode_leniently(KIND, "EventRateLimitConfiguration")?;
-        let limits = configuration.items_at(&["limits"]);
-        if limits.is_empty() {
+        let configured = configuration.items_at(&["limits"]);
+        if configured.is_empty() {
             return Err("limits must not be empty; set them in the file of --admission-control-config-file"
                 .to_owned());
         }
-        let limits = limits
-            .iter()
-            .enumerate()
-            .map(|(at, limit)| Limit::new(at, limit).map_err(|error| error.to_string()));
-        Ok(EventRateLimit { limits: limits.collect::<Result<_, _>>()?, hasher: RandomState::new() })
+
+        let mut limits = Vec::new();
+        for (at, limit) in configured.iter().enumerate() {
+            limits.push(Limit::new(at, limit).map_err(|error| error.to_string())?);
+        }
+        Ok(EventRateLimit { limits, hasher: RandomState::new() })
     }
 }
 
 impl Limit {
     fn new(at: usize, limit: &Value) -> Result<Limit, Box<FieldError>> {
         let path = |field: &str| format!("limits[{at}].{field}");
-        let number = |field: &str, least: u32, why: &str| {
-            let number = u32::try_from(limit[field].as_int().unwrap_or_default())
-                .ok()
-                .filter(|number| *number >= least);
-            number.ok_or_else(|| Box::new(FieldError::invalid(path(field), &limit[field], why)))
-        };
+        let number =
+            |field: &str, min: u32, why: &str| match u32::try_from(limit[field].as_int().unwrap_or_default())
+            {
+                Ok(number) if number >= min => Ok(number),
+                _ => Err(Box::new(FieldError::invalid(path(field), &limit[field], why))),
+            };
 
-        let ty = limit.text_at(&["type"]);
-        if !TYPES.contains(&ty) {
+        let limit_type = limit.text_at(&["type"]);
+        if !TYPES.contains(&limit_type) {
             return Err(Box::new(FieldError::not_supported(path("type"), &limit["type"], &TYPES)));
         }
 
-        let size =
-            NonZero::new(number("cacheSize", 0, "must not be negative")? as usize).unwrap_or(CACHE_SIZE);
+        let size = number("cacheSize", 0, "must not be negative")?;
         let mut buckets = LruCache::unbounded();
-        buckets.resize(size);
+        buckets.resize(NonZero::new(size as usize).unwrap_or(CACHE_SIZE));
+
         Ok(Limit {
-            ty: ty.to_owned(),
+            limit_type: limit_type.to_owned(),
             burst: number("burst", 1, "must be positive")?.into(),
             per_second: number("qps", 1, "must be positive")?.into(),
             buckets: Mutex::new(buckets),
@@ -80,7 +87,7 @@ impl Limit {
     }
 
     fn key(&self, attributes: &Attributes<'_>, event: &Value) -> String {
-        match self.ty.as_str() {
+        match self.limit_type.as_str() {
             "Namespace" => attributes.namespace.to_owned(),
             "User" => attributes.user.name.clone(),
             "SourceAndObject" => {
@@ -95,15 +102,16 @@ impl Limit {
     /// Takes a token, if the bucket has one.
     fn take(&self, key: u64, now: Instant) -> bool {
         let mut buckets = self.buckets.lock();
-        let (tokens, at) = buckets.get_or_insert_mut(key, || (self.burst, now));
-        *tokens =
-            self.burst.min(*tokens + now.saturating_duration_since(*at).as_secs_f64() * self.per_second);
-        *at = now.max(*at);
+        let bucket = buckets.get_or_insert_mut(key, || TokenBucket { tokens: self.burst, refilled_at: now });
 
-        if *tokens < 1.0 {
+        let elapsed = now.saturating_duration_since(bucket.refilled_at);
+        bucket.tokens = self.burst.min(bucket.tokens + elapsed.as_secs_f64() * self.per_second);
+        bucket.refilled_at = now.max(bucket.refilled_at);
+
+        if bucket.tokens < 1.0 {
             return false;
         }
-        *tokens -= 1.0;
+        bucket.tokens -= 1.0;
         true
     }
 }
@@ -119,8 +127,9 @@ impl Validates for EventRateLimit {
         let mut errors = Vec::new();
         for limit in &self.limits {
             let key = limit.key(attributes, event);
-            if !limit.take(self.hasher.hash_one(&key), now) {
-                errors.push(format!("limit reached on type {} for key {key}", limit.ty));
+            let is_allowed = limit.take(self.hasher.hash_one(&key), now);
+            if !is_allowed {
+                errors.push(format!("limit reached on type {} for key {key}", limit.limit_type));
             }
         }
         if errors.is_empty() {
@@ -151,8 +160,10 @@ mod tests {
                 .in_namespace(namespace)
                 .validated(&plugin, &FakeLister::default())
         };
+
         assert!(write("a").is_ok() && write("a").is_ok() && write("b").is_ok());
         assert_eq!(write("a").unwrap_err(), "Too many requests: limit reached on type Namespace for key a");
+
         tokio::time::advance(Duration::from_secs(1)).await;
         assert!(write("a").is_ok() && write("a").is_err());
     }

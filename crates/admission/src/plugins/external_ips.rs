@@ -7,7 +7,7 @@ use std::collections::HashSet;
 
 const ADDRESSES: [&str; 2] = ["spec", "externalIPs"];
 
-/// DenyServiceExternalIPs plugin.
+/// Upstream: denyserviceexternalips.externalIPsDenierPlugin
 #[derive(Debug)]
 pub(crate) struct DenyServiceExternalIps;
 
@@ -34,7 +34,9 @@ mod tests {
         };
         let is_allowed =
             |request: TestRequest| request.validated(&DenyServiceExternalIps, &FakeLister::default()).is_ok();
-        let (one, two) = (service(r#""1.1.1.1""#), service(r#""1.1.1.1","2.2.2.2""#));
+        let one = service(r#""1.1.1.1""#);
+        let two = service(r#""1.1.1.1","2.2.2.2""#);
+
         assert!(is_allowed(TestRequest::create("v1/Service", &service(""))));
         assert!(!is_allowed(TestRequest::create("v1/Service", &one)));
         assert!(is_allowed(TestRequest::update("v1/Service", &two, &one)));

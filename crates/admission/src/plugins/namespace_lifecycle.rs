@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// Namespaces that can't be deleted.
 const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
 
-/// NamespaceLifecycle plugin.
+/// Upstream: lifecycle.Lifecycle
 #[derive(Debug)]
 pub(crate) struct NamespaceLifecycle;
 
@@ -33,6 +33,7 @@ impl Mutates for NamespaceLifecycle {
         if is_namespace || attributes.namespace.is_empty() || is_access_review(attributes) {
             return Ok(());
         }
+
         let namespace = namespace_of(attributes, lister)?;
         if attributes.is_create() && namespace.text_at(&["status", "phase"]) == "Terminating" {
             return Err(terminating(attributes, object));
@@ -41,7 +42,7 @@ impl Mutates for NamespaceLifecycle {
     }
 }
 
-/// NamespaceExists plugin.
+/// Upstream: exists.Exists
 #[derive(Debug)]
 pub(crate) struct NamespaceExists;
 
@@ -97,13 +98,14 @@ mod tests {
         let create = |namespace| TestRequest::create("v1/ConfigMap", object).in_namespace(namespace);
         let update = |namespace| TestRequest::update("v1/ConfigMap", object, object).in_namespace(namespace);
         let rejected = |request: TestRequest| request.mutated(&NamespaceLifecycle, &lister).map(drop);
+
         assert_eq!(rejected(create("here")), Ok(()));
         assert_eq!(rejected(update("going")), Ok(()));
         assert_eq!(rejected(create("gone")), Err("namespaces \"gone\" not found".to_owned()));
         assert_eq!(rejected(update("gone")), Err("namespaces \"gone\" not found".to_owned()));
-        let words = "configmaps \"a\" is forbidden: unable to create new content in namespace going because it is \
+        let message = "configmaps \"a\" is forbidden: unable to create new content in namespace going because it is \
                      being terminated";
-        assert_eq!(rejected(create("going")), Err(words.to_owned()));
+        assert_eq!(rejected(create("going")), Err(message.to_owned()));
         assert_eq!(rejected(TestRequest::delete("v1/ConfigMap", object).in_namespace("gone")), Ok(()));
     }
 
@@ -115,10 +117,11 @@ mod tests {
                 .mutated(&NamespaceLifecycle, &FakeLister::default())
                 .map(drop)
         };
+
         assert_eq!(delete("kube-node-lease"), Ok(()));
         for name in IMMORTAL {
-            let words = format!("namespaces {name:?} is forbidden: this namespace may not be deleted");
-            assert_eq!(delete(name), Err(words));
+            let message = format!("namespaces {name:?} is forbidden: this namespace may not be deleted");
+            assert_eq!(delete(name), Err(message));
         }
     }
 }

@@ -6,7 +6,7 @@ use pintle_auth::{Decision, Evaluation};
 use pintle_meta::{Object, Value};
 use std::collections::HashSet;
 
-/// OwnerReferencesPermissionEnforcement plugin.
+/// Upstream: gc.gcPermissionsEnforcement
 #[derive(Debug)]
 pub(crate) struct OwnerReferencesPermissionEnforcement;
 
@@ -18,67 +18,96 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let owners = object.owner_references();
-        let before = attributes.old().map_or(&[][..], Object::owner_references);
+        let old_owners = attributes.old().map(Object::owner_references).unwrap_or_default();
         // The status of a pod can't change its owners.
         let is_pod_status = attributes.is_about("", "pods") && attributes.subresource == "status";
-        if matches!(attributes.operation, Operation::Delete { .. }) || is_pod_status || owners == before {
+        if matches!(attributes.operation, Operation::Delete { .. }) || is_pod_status || owners == old_owners {
             return Ok(());
         }
 
-        let require = |evaluation: Evaluation, what: &str| {
-            if evaluation.decision == Decision::Allow {
-                return Ok(());
-            }
-            let error = evaluation.error.as_deref().unwrap_or("<nil>");
-            Err(attributes.forbid(object, format!("cannot set {what}: {}, {error}", evaluation.reason)))
-        };
         if !attributes.is_create() {
-            require(lister.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
+            let evaluation = lister.evaluate(&deletion(attributes))?;
+            require(attributes, object, &evaluation, "an ownerRef on a resource you can't delete")?;
         }
 
-        let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
-        let blocked: HashSet<&str> =
-            before.iter().filter(is_blocking).map(|owner| owner.text_at(&["uid"])).collect();
-        let mut added = owners
-            .iter()
-            .filter(is_blocking)
-            .filter(|owner| !blocked.contains(owner.text_at(&["uid"])))
-            .peekable();
-        // A user who may finalize anything may also name kinds that are not served yet.
-        if added.peek().is_none()
-            || lister.evaluate(&finalizing("*", "*", "*", "", "*"))?.decision == Decision::Allow
-        {
+        let blocking = newly_blocking(owners, old_owners);
+        if blocking.is_empty() {
             return Ok(());
         }
 
-        // All checks are requested in one run of the plugins, because each run takes linear time.
-        let mut interruption = None;
-        for owner in added {
-            let api_version = owner.api_version();
-            let kind = owner.kind();
-            let Some(endpoint) = owner.group_version_kind().and_then(|kind| lister.resource_of(&kind)) else {
-                let why = format!(
-                    "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for \
-                     APIVersion {api_version} Kind {kind}: no matches for kind {kind:?} in version \
-                     {api_version:?}"
-                );
-                return Err(interruption.unwrap_or_else(|| attributes.forbid(object, why)));
-            };
-
-            let resource = &endpoint.resource;
-            let version = &endpoint.version().name;
-            let namespace = if endpoint.is_namespaced() { attributes.namespace } else { "" };
-            let name = owner.text_at(&["name"]);
-            let check = finalizing(&resource.group, version, &resource.names.plural, namespace, name);
-            let what =
-                "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
-            match lister.evaluate(&check) {
-                Ok(evaluation) => require(evaluation, what)?,
-                Err(rejection) => interruption = Some(rejection),
-            }
+        // A user who may finalize anything may also name kinds that are not served yet.
+        let for_anything = lister.evaluate(&finalizing("*", "*", "*", "", "*"))?;
+        if for_anything.decision == Decision::Allow {
+            return Ok(());
         }
-        interruption.map_or(Ok(()), Err)
+        check_finalizers(attributes, object, &blocking, lister)
     }
+}
+
+/// The references with `blockOwnerDeletion` that did not have it before.
+fn newly_blocking<'a>(owners: &'a [Value], old_owners: &[Value]) -> Vec<&'a Value> {
+    let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
+    let blocked: HashSet<&str> =
+        old_owners.iter().filter(is_blocking).map(|owner| owner.text_at(&["uid"])).collect();
+
+    owners.iter().filter(is_blocking).filter(|owner| !blocked.contains(owner.text_at(&["uid"]))).collect()
+}
+
+/// Checks that the user may update the finalizers of each of `owners`.
+fn check_finalizers(
+    attributes: &Attributes<'_>,
+    object: &Value,
+    owners: &[&Value],
+    lister: &dyn Lister,
+) -> Result<(), Rejection> {
+    // All checks are requested in one run of the plugins, because each run takes linear time.
+    let mut interruption = None;
+    for owner in owners {
+        let Some(endpoint) = owner.group_version_kind().and_then(|kind| lister.resource_of(&kind)) else {
+            return Err(interruption.unwrap_or_else(|| attributes.forbid(object, unknown_kind(owner))));
+        };
+
+        let resource = &endpoint.resource;
+        let version = &endpoint.version().name;
+        let namespace = if endpoint.is_namespaced() { attributes.namespace } else { "" };
+        let name = owner.text_at(&["name"]);
+        let check = finalizing(&resource.group, version, &resource.names.plural, namespace, name);
+
+        let what = "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
+        match lister.evaluate(&check) {
+            Ok(evaluation) => require(attributes, object, &evaluation, what)?,
+            Err(rejection) => interruption = Some(rejection),
+        }
+    }
+
+    match interruption {
+        Some(rejection) => Err(rejection),
+        None => Ok(()),
+    }
+}
+
+/// 403 unless `evaluation` allows the action. `what` follows "cannot set".
+fn require(
+    attributes: &Attributes<'_>,
+    object: &Value,
+    evaluation: &Evaluation,
+    what: &str,
+) -> Result<(), Rejection> {
+    if evaluation.decision == Decision::Allow {
+        return Ok(());
+    }
+
+    let error = evaluation.error.as_deref().unwrap_or("<nil>");
+    Err(attributes.forbid(object, format!("cannot set {what}: {}, {error}", evaluation.reason)))
+}
+
+fn unknown_kind(owner: &Value) -> String {
+    let api_version = owner.api_version();
+    let kind = owner.kind();
+    format!(
+        "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion \
+         {api_version} Kind {kind}: no matches for kind {kind:?} in version {api_version:?}"
+    )
 }
 
 fn deletion(attributes: &Attributes<'_>) -> AccessCheck {

@@ -74,9 +74,10 @@ impl Validates for JobValidation {
         job: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let (Operation::Update { old }, "") = (attributes.operation, attributes.subresource) else {
+        let Operation::Update { old } = attributes.operation else { return Ok(()) };
+        if !attributes.subresource.is_empty() {
             return Ok(());
-        };
+        }
         if !is_active(attributes) || job["spec"]["parallelism"] == old["spec"]["parallelism"] {
             return Ok(());
         }
@@ -89,10 +90,12 @@ impl Validates for JobValidation {
                 groups
             }
         };
+
         let Some(gang) = groups.iter().find(|group| !group["spec"]["schedulingPolicy"]["gang"].is_null())
         else {
             return Ok(());
         };
+
         let why = format!(
             "cannot change parallelism for a Job referencing gang-scheduled PodGroup {}",
             go_quote(gang.name())

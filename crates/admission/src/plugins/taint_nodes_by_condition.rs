@@ -7,11 +7,10 @@ use pintle_meta::Value;
 
 /// Key of the taint. The node lifecycle controller removes it.
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
-/// Effect of the taint.
 const NO_SCHEDULE: &str = "NoSchedule";
 const TAINTS: [&str; 2] = ["spec", "taints"];
 
-/// TaintNodesByCondition plugin.
+/// Upstream: nodetaint.Plugin
 #[derive(Debug)]
 pub(crate) struct TaintNodesByCondition {
     taint: Value,
@@ -29,6 +28,7 @@ impl Mutates for TaintNodesByCondition {
         if !attributes.creates_object() {
             return Ok(());
         }
+
         let is_not_ready =
             |taint: &Value| taint.text_at(&["key"]) == NOT_READY && taint.text_at(&["effect"]) == NO_SCHEDULE;
         if !node.items_at(&TAINTS).iter().any(is_not_ready) {

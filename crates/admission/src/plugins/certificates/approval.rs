@@ -4,7 +4,7 @@ use super::{SignerRight, authorize};
 use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 
-/// CertificateApproval plugin.
+/// Upstream: approval.Plugin
 #[derive(Debug)]
 pub(crate) struct CertificateApproval;
 
@@ -15,17 +15,13 @@ impl Validates for CertificateApproval {
         object: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let ("approval", Operation::Update { old }) = (attributes.subresource, attributes.operation) else {
+        let Operation::Update { old } = attributes.operation else { return Ok(()) };
+        if attributes.subresource != "approval" {
             return Ok(());
-        };
-        let signer = old.text_at(&["spec", "signerName"]);
-        authorize(
-            attributes,
-            object,
-            lister,
-            SignerRight { verb: "approve", action: "approve requests with" },
-            signer,
-        )
+        }
+
+        let right = SignerRight { verb: "approve", action: "approve requests with" };
+        authorize(attributes, object, lister, right, old.text_at(&["spec", "signerName"]))
     }
 }
 
@@ -42,6 +38,7 @@ mod tests {
         };
         let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to approve \
             requests with signerName \"a.com/x\"";
+
         for (allowed, outcome) in [
             ("approve signers a.com/x", Ok(())),
             ("approve signers a.com/*", Ok(())),

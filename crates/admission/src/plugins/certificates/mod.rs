@@ -35,11 +35,12 @@ fn is_authorized(lister: &dyn Lister, verb: &'static str, signer: &str) -> Resul
         };
         Ok::<_, Rejection>(lister.evaluate(&check)?.decision == Decision::Allow)
     };
+
     let domain = signer.split('/').next().unwrap_or_default();
     Ok(is_allowed(signer.to_owned())? || is_allowed(format!("{domain}/*"))?)
 }
 
-/// Right for a signer.
+/// What a user must be allowed to do with a signer.
 struct SignerRight {
     verb: &'static str,
     /// The right in the words of the message.
@@ -57,6 +58,7 @@ fn authorize(
     if is_authorized(lister, right.verb, signer)? {
         return Ok(());
     }
+
     let why = format!("user not permitted to {} signerName {}", right.action, go_quote(signer));
     Err(attributes.forbid(object, why))
 }

@@ -5,7 +5,7 @@ use super::{SignerRight, authorize};
 use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 
-/// CertificateSigning plugin.
+/// Upstream: signing.Plugin
 #[derive(Debug)]
 pub(crate) struct CertificateSigning;
 
@@ -16,9 +16,11 @@ impl Validates for CertificateSigning {
         object: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let ("status", Operation::Update { old }) = (attributes.subresource, attributes.operation) else {
+        let Operation::Update { old } = attributes.operation else { return Ok(()) };
+        if attributes.subresource != "status" {
             return Ok(());
-        };
+        }
+
         let is_equal = |field: &str| {
             let value =
                 |object: &Value| object.at(&["status", field]).filter(|value| !value.is_empty()).cloned();
@@ -27,14 +29,9 @@ impl Validates for CertificateSigning {
         if is_equal("certificate") && is_equal("conditions") {
             return Ok(());
         }
-        let signer = old.text_at(&["spec", "signerName"]);
-        authorize(
-            attributes,
-            object,
-            lister,
-            SignerRight { verb: "sign", action: "sign requests with" },
-            signer,
-        )
+
+        let right = SignerRight { verb: "sign", action: "sign requests with" };
+        authorize(attributes, object, lister, right, old.text_at(&["spec", "signerName"]))
     }
 }
 
@@ -53,6 +50,7 @@ mod tests {
         };
         let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to sign \
             requests with signerName \"a.com/x\"";
+
         for status in [r#""certificate":"YQ==""#, r#""conditions":[{"type":"Failed","status":"True"}]"#] {
             let request = || TestRequest::update(kind, &csr(""), &csr(status)).through("status");
             let stranger = FakeLister::default().allowing("approve signers a.com/x");
@@ -61,9 +59,11 @@ mod tests {
                 Err(rejected.to_owned()),
                 "{status}"
             );
+
             let signer = FakeLister::default().allowing("sign signers a.com/x");
             assert_eq!(request().validated(&CertificateSigning, &signer), Ok(()), "{status}");
         }
+
         let unchanged = TestRequest::update(kind, &csr(""), &csr(r#""conditions":[]"#)).through("status");
         assert_eq!(unchanged.validated(&CertificateSigning, &FakeLister::default()), Ok(()));
     }

@@ -9,7 +9,7 @@ use pintle_meta::Value;
 /// Signer of certificates for clients of the API server.
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 
-/// CertificateSubjectRestriction plugin.
+/// Upstream: subjectrestriction.Plugin
 #[derive(Debug)]
 pub(crate) struct CertificateSubjectRestriction;
 
@@ -19,6 +19,7 @@ impl Validates for CertificateSubjectRestriction {
         if !attributes.creates_object() || !is_client {
             return Ok(());
         }
+
         let subject = request_subject(object)
             .map_err(|error| attributes.forbid(object, format!("failed to parse CSR: {error}")))?;
         if subject.organizations.iter().any(|group| group == MASTERS) {
@@ -44,6 +45,7 @@ mod tests {
         };
         let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: use of \
             kubernetes.io/kube-apiserver-client signer with system:masters group is not allowed";
+
         assert_eq!(validate(CLIENT_SIGNER, MASTERS), Err(rejected.to_owned()));
         assert_eq!(validate(CLIENT_SIGNER, "dev"), Ok(()));
         assert_eq!(validate("a.com/x", MASTERS), Ok(()));

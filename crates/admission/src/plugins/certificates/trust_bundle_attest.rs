@@ -5,7 +5,7 @@ use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 use pintle_schema::object_meta::changes_only_garbage_collection;
 
-/// ClusterTrustBundleAttest plugin.
+/// Upstream: ctbattest.Plugin
 #[derive(Debug)]
 pub(crate) struct ClusterTrustBundleAttest;
 
@@ -25,6 +25,7 @@ impl Validates for ClusterTrustBundleAttest {
         if !is_write || signer.is_empty() {
             return Ok(());
         }
+
         authorize(attributes, object, lister, SignerRight { verb: "attest", action: "attest for" }, signer)
     }
 }
@@ -48,9 +49,11 @@ mod tests {
             request.validated(&ClusterTrustBundleAttest, &FakeLister::default().allowing(allowed))
         };
         let create = |signer: &str| TestRequest::create(kind, &bundle(signer, "", "a"));
+
         assert_eq!(validate(create("a.com/x"), "attest signers a.com/x"), Ok(()));
         assert_eq!(validate(create("a.com/x"), "sign signers a.com/x"), Err(rejected.to_owned()));
         assert_eq!(validate(create(""), ""), Ok(()));
+
         let old = bundle("a.com/x", "", "a");
         let finalizer = bundle("a.com/x", r#","finalizers":["a.com/f"]"#, "a");
         assert_eq!(validate(TestRequest::update(kind, &old, &finalizer), ""), Ok(()));

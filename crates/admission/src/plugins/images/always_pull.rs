@@ -38,7 +38,7 @@ const LISTS: [ImageList; 4] = [
     },
 ];
 
-/// AlwaysPullImages plugin.
+/// Upstream: alwayspullimages.AlwaysPullImages
 #[derive(Debug)]
 pub(crate) struct AlwaysPullImages;
 
@@ -47,6 +47,7 @@ impl Mutates for AlwaysPullImages {
         if !has_new_images(attributes, pod) {
             return Ok(());
         }
+
         for list in LISTS {
             for item in items_mut(pod, &["spec", list.name]) {
                 if item.at(list.policy).is_some() {
@@ -75,6 +76,7 @@ impl Validates for AlwaysPullImages {
                 }
             }
         }
+
         // kube-apiserver loses the code of these errors when it joins them.
         if errors.is_empty() { Ok(()) } else { Err(Status::unclassified(aggregate(errors)).into()) }
     }
@@ -103,6 +105,7 @@ mod tests {
         let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a","image":"a:1"}],
             "volumes":[{"name":"e"},{"name":"i","image":{"reference":"b:1"}}]}}"#;
         let lister = FakeLister::default();
+
         let mutated = TestRequest::create("v1/Pod", pod).mutated(&AlwaysPullImages, &lister).unwrap();
         assert_eq!(mutated.items_at(&["spec", "containers"])[0].text_at(&["imagePullPolicy"]), "Always");
         let volumes = mutated.items_at(&["spec", "volumes"]);
@@ -110,6 +113,7 @@ mod tests {
             (&volumes[0]["image"], volumes[1].text_at(&["image", "pullPolicy"])),
             (&Value::Null, "Always")
         );
+
         let error = TestRequest::create("v1/Pod", pod).validated(&AlwaysPullImages, &lister).unwrap_err();
         assert!(
             error.contains(r#"spec.containers[0].imagePullPolicy: Unsupported value: "IfNotPresent""#),

@@ -20,7 +20,7 @@ const CACHE_SIZE: usize = 1024;
 /// Maximum size of a response that is cached, in bytes.
 const CACHED_MAX: usize = 16 * 1024;
 
-/// ImagePolicyWebhook plugin.
+/// Upstream: imagepolicy.Plugin
 #[derive(Debug)]
 pub(crate) struct ImagePolicyWebhook {
     backend: Arc<Backend>,
@@ -45,32 +45,32 @@ impl ImagePolicyWebhook {
         if file.is_empty() {
             return Err("imagePolicy.kubeConfigFile is missing; set it in the file of --admission-control-config-file".to_owned());
         }
+
         // 0 selects the default, and -1 turns a setting off.
-        let number = |field: &str, default: u64, most: u64| match policy[field] {
+        let number = |field: &str, default: u64, max: u64| match policy[field] {
             Value::Null | Value::Int(0) => Ok(default),
             Value::Int(-1) => Ok(0),
-            Value::Int(number) if number > 0 && number.unsigned_abs() <= most => Ok(number.unsigned_abs()),
-            _ => Err(format!("imagePolicy.{field} must be -1, or a number from 1 to {most}")),
+            Value::Int(number) if number > 0 && number.unsigned_abs() <= max => Ok(number.unsigned_abs()),
+            _ => Err(format!("imagePolicy.{field} must be -1, or a number from 1 to {max}")),
         };
         if !matches!(policy["defaultAllow"], Value::Null | Value::Bool(_)) {
             return Err("imagePolicy.defaultAllow must be true or false".to_owned());
         }
+
+        let initial = Duration::from_millis(number("retryBackoff", 500, 300_000)?);
+        let allow_ttl = Duration::from_secs(number("allowTTL", 300, 1800)?);
+        let deny_ttl = Duration::from_secs(number("denyTTL", 30, 1800)?);
+        let client = Kubeconfig::read(Path::new(file)).and_then(WebhookClient::new);
+
         let backend = Backend {
-            backoff: WebhookRetry {
-                initial: Duration::from_millis(number("retryBackoff", 500, 300_000)?),
-                ..WebhookRetry::default()
-            },
-            allow_ttl: Duration::from_secs(number("allowTTL", 300, 1800)?),
-            deny_ttl: Duration::from_secs(number("denyTTL", 30, 1800)?),
-            client: Kubeconfig::read(Path::new(file))
-                .and_then(WebhookClient::new)
-                .map_err(|error| error.to_string())?,
+            client: client.map_err(|error| error.to_string())?,
+            backoff: WebhookRetry { initial, ..WebhookRetry::default() },
+            allow_ttl,
+            deny_ttl,
             responses: TtlCache::new(CACHE_SIZE),
         };
-        Ok(ImagePolicyWebhook {
-            backend: Arc::new(backend),
-            default_allow: policy["defaultAllow"] == Value::Bool(true),
-        })
+        let default_allow = policy["defaultAllow"] == Value::Bool(true);
+        Ok(ImagePolicyWebhook { backend: Arc::new(backend), default_allow })
     }
 }
 
@@ -82,7 +82,9 @@ fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, String> {
             settings.warn(&format!("unknown field \"imagePolicy.{name}\""));
             continue;
         };
-        if policy.insert(field, value.clone()).is_some() {
+
+        let previous = policy.insert(field, value.clone());
+        if previous.is_some() {
             settings.warn(&format!("imagePolicy.{field} is set in two spellings; {name} counts"));
         }
     }
@@ -96,6 +98,7 @@ impl Backend {
         if let Some(status) = self.responses.get(&key) {
             return Ok(status);
         }
+
         let review = Value::from([
             ("kind", "ImageReview".into()),
             ("apiVersion", "imagepolicy.k8s.io/v1alpha1".into()),
@@ -103,8 +106,10 @@ impl Backend {
             ("spec", spec),
             ("status", Value::from([("allowed", false.into())])),
         ]);
+
         let response = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await;
         let status = response.map_err(|error| error.to_string())?["status"].clone();
+
         if to_json(&status).len() <= CACHED_MAX {
             let ttl = if status["allowed"] == Value::Bool(true) { self.allow_ttl } else { self.deny_ttl };
             self.responses.insert(key, status.clone(), ttl);
@@ -126,14 +131,15 @@ impl Validates for ImagePolicyWebhook {
             (Operation::Update { .. }, "ephemeralcontainers") => &["ephemeralContainers"],
             _ => return Ok(()),
         };
-        let spec = question(attributes, pod, lists);
+
         let annotate = |key: &str, value: &str| {
-            lister.report(Finding::Annotation(
-                format!("{ANNOTATION_PREFIX}{key}").into(),
-                value.to_owned().into(),
-            ));
+            let key = format!("{ANNOTATION_PREFIX}{key}");
+            lister.report(Finding::Annotation(key.into(), value.to_owned().into()));
         };
-        let status = match lister.call(&spec, &|| Arc::clone(&self.backend).review(spec.clone()).boxed())? {
+
+        let spec = review_spec(attributes, pod, lists);
+        let start_review = || Arc::clone(&self.backend).review(spec.clone()).boxed();
+        let status = match lister.call(&spec, &start_review)? {
             Ok(status) => status,
             Err(error) if self.default_allow => {
                 tracing::warn!(%error, "image policy webhook failed; allowing the pod");
@@ -142,28 +148,32 @@ impl Validates for ImagePolicyWebhook {
             }
             Err(error) => return Err(attributes.forbid(pod, error)),
         };
+
         for (key, value) in status["auditAnnotations"].as_map().into_iter().flat_map(Map::iter) {
             annotate(key, value.as_str().unwrap_or_default());
         }
-        match status.text_at(&["reason"]) {
-            _ if status["allowed"] == Value::Bool(true) => Ok(()),
-            "" => Err(attributes.forbid(pod, "one or more images rejected by webhook backend")),
-            reason => Err(attributes
-                .forbid(pod, format!("image policy webhook backend denied one or more images: {reason}"))),
+        if status["allowed"] == Value::Bool(true) {
+            return Ok(());
         }
+
+        let why = match status.text_at(&["reason"]) {
+            "" => "one or more images rejected by webhook backend".to_owned(),
+            reason => format!("image policy webhook backend denied one or more images: {reason}"),
+        };
+        Err(attributes.forbid(pod, why))
     }
 }
 
 /// `spec` of the ImageReview for these lists of containers.
-fn question(attributes: &Attributes<'_>, pod: &Value, lists: &[&str]) -> Value {
+fn review_spec(attributes: &Attributes<'_>, pod: &Value, lists: &[&str]) -> Value {
     let containers = lists.iter().flat_map(|list| pod.items_at(&["spec", list]));
-    let mut spec = Map::new();
-    spec.insert(
-        "containers",
-        containers.map(|container| Value::from([("image", container["image"].clone())])).collect::<Value>(),
-    );
+    let images: Value =
+        containers.map(|container| Value::from([("image", container["image"].clone())])).collect();
     let mut annotations = pod.annotations().cloned().unwrap_or_default();
     annotations.retain(|key, _| key.contains(".image-policy.k8s.io/"));
+
+    let mut spec = Map::new();
+    spec.insert("containers", images);
     if !annotations.is_empty() {
         spec.insert("annotations", annotations);
     }

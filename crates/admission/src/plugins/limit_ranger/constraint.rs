@@ -11,8 +11,8 @@ const MILLI_MAX: i64 = i64::MAX / 1000;
 /// Item of a LimitRange.
 #[derive(Debug)]
 pub(super) struct Constraint<'a> {
-    /// Type: `Container`, `Pod` or `PersistentVolumeClaim`.
-    of: &'a str,
+    /// `Container`, `Pod` or `PersistentVolumeClaim`.
+    limit_type: &'a str,
     min: BTreeMap<Str, Quantity>,
     max: BTreeMap<Str, Quantity>,
     ratio: BTreeMap<Str, Quantity>,
@@ -21,7 +21,7 @@ pub(super) struct Constraint<'a> {
 impl<'a> Constraint<'a> {
     pub(super) fn of(limit: &'a Value) -> Constraint<'a> {
         Constraint {
-            of: limit.text_at(&["type"]),
+            limit_type: limit.text_at(&["type"]),
             min: quantities(&limit["min"]),
             max: quantities(&limit["max"]),
             ratio: quantities(&limit["maxLimitRequestRatio"]),
@@ -55,6 +55,7 @@ impl<'a> Constraint<'a> {
                 problems.push(format!("{bound}.  No request is specified"));
                 continue;
             };
+
             let [requested, most] = comparable([request, max]);
             if requested > most {
                 problems.push(format!("{bound}, but request is {request}"));
@@ -63,7 +64,7 @@ impl<'a> Constraint<'a> {
     }
 
     fn bound(&self, which: &str, name: &str, bound: &Quantity) -> String {
-        format!("{which} {name} usage per {} is {bound}", self.of)
+        format!("{which} {name} usage per {} is {bound}", self.limit_type)
     }
 
     fn below(
@@ -75,13 +76,18 @@ impl<'a> Constraint<'a> {
     ) -> Option<String> {
         let bound = || self.bound("minimum", name, min);
         let Some(request) = request else { return Some(format!("{}.  No request is specified", bound())) };
+
         let zero = Quantity::default();
         let [requested, limited, least] = comparable([request, limit.unwrap_or(&zero), min]);
-        match limit {
-            _ if requested < least => Some(format!("{}, but request is {request}", bound())),
-            Some(limit) if limited < least => Some(format!("{}, but limit is {limit}", bound())),
-            _ => None,
+        if requested < least {
+            return Some(format!("{}, but request is {request}", bound()));
         }
+        if let Some(limit) = limit
+            && limited < least
+        {
+            return Some(format!("{}, but limit is {limit}", bound()));
+        }
+        None
     }
 
     fn above(
@@ -93,13 +99,18 @@ impl<'a> Constraint<'a> {
     ) -> Option<String> {
         let bound = || self.bound("maximum", name, max);
         let Some(limit) = limit else { return Some(format!("{}.  No limit is specified", bound())) };
+
         let zero = Quantity::default();
         let [requested, limited, most] = comparable([request.unwrap_or(&zero), limit, max]);
-        match request {
-            _ if limited > most => Some(format!("{}, but limit is {limit}", bound())),
-            Some(request) if requested > most => Some(format!("{}, but request is {request}", bound())),
-            _ => None,
+        if limited > most {
+            return Some(format!("{}, but limit is {limit}", bound()));
         }
+        if let Some(request) = request
+            && requested > most
+        {
+            return Some(format!("{}, but request is {request}", bound()));
+        }
+        None
     }
 
     fn ratio_above(
@@ -111,6 +122,7 @@ impl<'a> Constraint<'a> {
     ) -> Option<String> {
         let zero = Quantity::default();
         let [requested, limited, _] = comparable([request.unwrap_or(&zero), limit.unwrap_or(&zero), max]);
+
         let why = if requested == 0 {
             "no request is specified or request is 0".to_owned()
         } else if limited == 0 {
@@ -128,7 +140,7 @@ impl<'a> Constraint<'a> {
             }
             format!("provided ratio is {ratio:.6}")
         };
-        Some(format!("{name} max limit to request ratio per {} is {max}, but {why}", self.of))
+        Some(format!("{name} max limit to request ratio per {} is {max}, but {why}", self.limit_type))
     }
 }
 

@@ -8,25 +8,40 @@ use pintle_schema::Struct;
 /// Annotation that lists the defaults that were set.
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
-/// Field of a LimitRange item, the field of a container that it sets, and its word in the annotation, in the
-/// annotation's order.
-const DEFAULTS: [(&str, &str, &str); 2] =
-    [("defaultRequest", "requests", "request"), ("default", "limits", "limit")];
+/// Default requests, or default limits, of a LimitRange.
+struct Defaults {
+    amounts: Map,
+    /// Member of the `resources` of a container.
+    member: &'static str,
+    /// Its name in the annotation.
+    word: &'static str,
+}
 
 /// Sets the default requests and limits of `range` on the containers of `pod`.
 pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
-    let given = DEFAULTS.map(|(from, member, word)| (container_defaults(range, from), member, word));
-    let mut messages = Vec::new();
+    // In the order of the annotation.
+    let all_defaults = [
+        Defaults {
+            amounts: container_defaults(range, "defaultRequest"),
+            member: "requests",
+            word: "request",
+        },
+        Defaults { amounts: container_defaults(range, "default"), member: "limits", word: "limit" },
+    ];
+    let lacks_any = |container: &Value| {
+        all_defaults
+            .iter()
+            .any(|defaults| missing(container, defaults.member, &defaults.amounts).next().is_some())
+    };
 
+    let mut messages = Vec::new();
     for (list, kind) in CONTAINERS {
-        let lacks_any = |container: &Value| {
-            given.iter().any(|(amounts, member, _)| missing(container, member, amounts).next().is_some())
-        };
         if !pod.items_at(&["spec", list]).iter().any(lacks_any) {
             continue;
         }
+
         for container in items_mut(pod, &["spec", list]) {
-            for (amounts, member, word) in &given {
+            for Defaults { amounts, member, word } in &all_defaults {
                 let names = add(container, member, amounts);
                 if !names.is_empty() {
                     let name = container.text_at(&["name"]);
@@ -44,10 +59,10 @@ pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
 
 /// Defaults of all items of type `Container`. If several set one resource, the last one wins.
 fn container_defaults(range: &Value, from: &str) -> Map {
+    let is_for_containers = |limit: &&Value| limit.text_at(&["type"]) == "Container";
+
     let mut given = Map::new();
-    for limit in
-        range.items_at(&["spec", "limits"]).iter().filter(|limit| limit.text_at(&["type"]) == "Container")
-    {
+    for limit in range.items_at(&["spec", "limits"]).iter().filter(is_for_containers) {
         let amounts = limit.get(from).and_then(Value::as_map).into_iter().flat_map(Map::iter);
         given.extend(amounts.map(|(name, amount)| (name.clone(), amount.clone())));
     }
@@ -69,6 +84,7 @@ fn add(container: &mut Value, member: &str, amounts: &Map) -> Vec<Str> {
     let added: Vec<(Str, Value)> =
         missing(container, member, amounts).map(|(name, amount)| (name.clone(), amount.clone())).collect();
     let names = added.iter().map(|(name, _)| name.clone()).collect();
+
     if !added.is_empty() {
         let mut all =
             container.at(&["resources", member]).and_then(Value::as_map).cloned().unwrap_or_default();

@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// Container lists of a pod, and the word for one container in errors and annotations.
 const CONTAINERS: [(&str, &str); 2] = [("containers", "container"), ("initContainers", "init container")];
 
-/// LimitRanger plugin.
+/// Upstream: limitranger.LimitRanger
 #[derive(Debug)]
 pub(crate) struct LimitRanger;
 
@@ -71,22 +71,24 @@ fn ranges(attributes: &Attributes<'_>, lister: &dyn Lister) -> Result<Vec<Arc<Va
 
 fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &mut Vec<String>) {
     let constraint = Constraint::of(limit);
-    match (limit.text_at(&["type"]), attributes.is_about("", "pods")) {
-        ("Container", true) => {
+    let is_pod = attributes.is_about("", "pods");
+
+    match limit.text_at(&["type"]) {
+        "Container" if is_pod => {
             for container in CONTAINERS.iter().flat_map(|(list, _)| object.items_at(&["spec", list])) {
                 constraint.check(&Amounts::of(&container["resources"]), problems);
             }
         }
-        ("Pod", true) if attributes.gates.is_enabled(Gate::PodLevelResources) => {
+        "Pod" if is_pod && attributes.gates.is_enabled(Gate::PodLevelResources) => {
             constraint.check(&Amounts::of_pod(object), problems);
         }
-        ("Pod", true) => {
+        "Pod" if is_pod => {
             // A stored pod may have pod-level resources without the gate.
             let mut pod = object.clone();
             pod.take_at(&["spec", "resources"]);
             constraint.check(&Amounts::of_pod(&pod), problems);
         }
-        ("PersistentVolumeClaim", false) => {
+        "PersistentVolumeClaim" if !is_pod => {
             constraint.check_requests(&Amounts::of(&object["spec"]["resources"]), problems);
         }
         _ => {}

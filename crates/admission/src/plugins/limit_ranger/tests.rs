@@ -1,3 +1,5 @@
+//! Defaults and bounds of LimitRanges, with kube-apiserver's messages.
+
 use super::*;
 use crate::testing::{FakeLister, TestRequest};
 
@@ -25,15 +27,18 @@ fn containers_get_default_requests_and_limits() {
     let request =
         pod(r#""containers":[{"name":"a","resources":{"requests":{"cpu":"1"},"limits":{"cpu":"2"}}}],
            "initContainers":[{"name":"i"}]"#);
-    let made = request.mutated(&LimitRanger, &lister).unwrap();
+
+    let mutated = request.mutated(&LimitRanger, &lister).unwrap();
     assert_eq!(
-        made.text_at(&["metadata", "annotations", "kubernetes.io/limit-ranger"]),
+        mutated.text_at(&["metadata", "annotations", "kubernetes.io/limit-ranger"]),
         "LimitRanger plugin set: memory limit for container a; cpu request for init container i; \
          cpu, memory limit for init container i"
     );
-    let resources = &made.items_at(&["spec", "containers"])[0]["resources"];
+
+    let resources = &mutated.items_at(&["spec", "containers"])[0]["resources"];
     let wanted = br#"{"limits":{"cpu":"2","memory":"64Mi"},"requests":{"cpu":"1"}}"#;
     assert_eq!(*resources, pintle_meta::value::parse(wanted).unwrap());
+
     let full = pod(
         r#""containers":[{"name":"a","resources":{"requests":{"cpu":"1"},"limits":{"cpu":"1","memory":"1"}}}]"#,
     );
@@ -47,6 +52,7 @@ fn containers_outside_limits_are_rejected() {
             r#""containers":[{{"name":"c","resources":{{"requests":{{{requests}}},"limits":{{{limits}}}}}}}]"#
         ))
     };
+
     for (requests, limits, bounds, wanted) in [
         (r#""cpu":"100m""#, "", r#""min":{"cpu":"0.1"}"#, ""),
         (
@@ -112,6 +118,7 @@ fn pod_limits_apply_to_total_of_containers() {
     let range = r#"{"type":"Pod","max":{"cpu":"3"}}"#;
     let limits = |cpu: &str| format!(r#"{{"name":"c","resources":{{"limits":{{"cpu":"{cpu}"}}}}}}"#);
     let two = format!(r#""containers":[{},{}]"#, limits("2"), limits("1500m"));
+
     assert_eq!(rejected(&pod(&two), range), "maximum cpu usage per Pod is 3, but limit is 3500m");
     let pod_level = format!(r#""resources":{{"limits":{{"cpu":"3"}}}},{two}"#);
     assert_eq!(rejected(&pod(&pod_level), range), "maximum cpu usage per Pod is 3, but request is 3500m");
@@ -124,6 +131,7 @@ fn claim_limits_apply_to_requested_storage() {
         format!(r#"{{"metadata":{{"name":"c"}},"spec":{spec}}}"#)
     };
     let range = r#"{"type":"PersistentVolumeClaim","min":{"storage":"1Gi"},"max":{"storage":"2Gi"}}"#;
+
     for (size, wanted) in [
         ("1Gi", ""),
         ("1Mi", "minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 1Mi"),
@@ -140,6 +148,7 @@ fn pod_updates_are_checked_only_on_resize() {
     let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c"}]}}"#;
     let range = r#"{"type":"Container","min":{"cpu":"1"}}"#;
     let update = || TestRequest::update("v1/Pod", pod, pod);
+
     assert_eq!(rejected(&update(), range), "");
     assert_eq!(rejected(&update().through("status"), range), "");
     let wanted = "minimum cpu usage per Container is 1.  No request is specified";

@@ -51,13 +51,23 @@ const PROJECTED: [(&str, &str); 5] = [
     ("podCertificate", "podcertificates"),
 ];
 
+/// Volume that could reference an object.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UnknownVolume {
+    /// The two spaces are those of kube-apiserver.
+    #[error("unknown volume type for volume  {}", go_quote(.0))]
+    Type(String),
+    #[error("unknown source for projected volume {}", go_quote(.0))]
+    ProjectedSource(String),
+}
+
 /// Describes the first reference of a pod to an object.
 ///
 /// Upstream: pod.HasAPIObjectReference
 ///
 /// # Errors
 /// For a volume of an unknown type, which could reference one.
-pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, String> {
+pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, UnknownVolume> {
     if !pod.text_at(&["spec", "serviceAccountName"]).is_empty() {
         return Ok(Some("serviceaccounts"));
     }
@@ -79,7 +89,7 @@ pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, String> {
     Ok(None)
 }
 
-fn volume_reference(volume: &Value) -> Result<Option<&'static str>, String> {
+fn volume_reference(volume: &Value) -> Result<Option<&'static str>, UnknownVolume> {
     if LOCAL_VOLUMES.iter().any(|source| has(volume, source)) {
         return Ok(None);
     }
@@ -87,16 +97,17 @@ fn volume_reference(volume: &Value) -> Result<Option<&'static str>, String> {
         return Ok(Some(resource));
     }
 
-    let name = go_quote(volume.text_at(&["name"]));
+    let name = volume.text_at(&["name"]);
     if !has(volume, "projected") {
-        return Err(format!("unknown volume type for volume  {name}"));
+        return Err(UnknownVolume::Type(name.to_owned()));
     }
+
     for source in volume.items_at(&["projected", "sources"]) {
         if let Some((_, resource)) = PROJECTED.iter().find(|(kind, _)| has(source, kind)) {
             return Ok(Some(resource));
         }
         if !has(source, "downwardAPI") {
-            return Err(format!("unknown source for projected volume {name}"));
+            return Err(UnknownVolume::ProjectedSource(name.to_owned()));
         }
     }
     Ok(None)
@@ -114,7 +125,8 @@ mod tests {
     use pintle_schema::types::Type;
 
     fn of(spec: &str) -> Result<Option<&'static str>, String> {
-        find(&parse(format!(r#"{{"spec":{{{spec}}}}}"#).as_bytes()).unwrap())
+        let pod = parse(format!(r#"{{"spec":{{{spec}}}}}"#).as_bytes()).unwrap();
+        find(&pod).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -148,6 +160,7 @@ mod tests {
             let fields = fields.filter(|field| matches!(field.ty, Type::Struct(_)) && field.name != other);
             fields.map(|field| field.name.to_string()).collect()
         };
+
         assert!(!definition("io.k8s.api.core.v1.Volume").fields().is_empty());
         for volume in names("io.k8s.api.core.v1.Volume", "projected") {
             let is_known =

@@ -56,6 +56,7 @@ impl Mutates for NodeRestriction {
         if matches!(attributes.operation, Operation::Connect) {
             return Ok(());
         }
+
         let request = NodeRequest { node, attributes, object, lister };
         if node.is_empty() {
             let user = go_quote(&attributes.user.name);
@@ -69,20 +70,22 @@ impl NodeRequest<'_> {
     fn check(&self) -> Result<(), Rejection> {
         let resource = &self.attributes.resource;
         match (resource.group.as_str(), resource.resource.as_str()) {
-            ("", "pods") => self.pod(),
-            ("", "nodes") => self.node_object(),
-            ("", "persistentvolumeclaims") if self.attributes.subresource == "status" => self.claim_status(),
-            ("", "persistentvolumeclaims") => self.forbid("may only update PVC status"),
-            ("", "serviceaccounts") if self.is_create_through("token") => self.token(),
-            ("certificates.k8s.io", "podcertificaterequests") => self.pod_certificate_request(),
-            ("certificates.k8s.io", "certificatesigningrequests") if self.is_create_through("") => {
-                self.certificate_request()
+            ("", "pods") => self.admit_pod(),
+            ("", "nodes") => self.admit_node(),
+            ("", "persistentvolumeclaims") if self.attributes.subresource == "status" => {
+                self.admit_claim_status()
             }
-            ("coordination.k8s.io", "leases") => self.lease(),
+            ("", "persistentvolumeclaims") => self.forbid("may only update PVC status"),
+            ("", "serviceaccounts") if self.is_create_through("token") => self.admit_token(),
+            ("certificates.k8s.io", "podcertificaterequests") => self.admit_pod_certificate_request(),
+            ("certificates.k8s.io", "certificatesigningrequests") if self.is_create_through("") => {
+                self.admit_certificate_request()
+            }
+            ("coordination.k8s.io", "leases") => self.admit_lease(),
             ("storage.k8s.io", "csinodes") if self.name() != self.node => {
                 self.forbid("can only access CSINode with the same name as the requesting node")
             }
-            ("resource.k8s.io", "resourceslices") => self.resource_slice(),
+            ("resource.k8s.io", "resourceslices") => self.admit_resource_slice(),
             _ => Ok(()),
         }
     }
@@ -107,10 +110,11 @@ impl NodeRequest<'_> {
     }
 
     /// Upstream: noderestriction.Plugin.admitPVCStatus
-    fn claim_status(&self) -> Result<(), Rejection> {
+    fn admit_claim_status(&self) -> Result<(), Rejection> {
         let Operation::Update { old } = self.attributes.operation else {
             return self.unexpected_operation("");
         };
+
         let comparable = |claim: &Value| {
             let mut claim = claim.clone();
             for path in &CLAIM_FIELDS {
@@ -118,10 +122,12 @@ impl NodeRequest<'_> {
             }
             claim
         };
+
         let changed = changed_fields(&comparable(old), &comparable(self.object));
         if changed.is_empty() {
             return Ok(());
         }
+
         self.forbid(format!(
             "node {} is not allowed to update fields other than status.quantity and status.conditions: {}",
             go_quote(self.node),
@@ -130,7 +136,7 @@ impl NodeRequest<'_> {
     }
 
     /// Upstream: noderestriction.Plugin.admitLease
-    fn lease(&self) -> Result<(), Rejection> {
+    fn admit_lease(&self) -> Result<(), Rejection> {
         if self.attributes.namespace != NODE_LEASES {
             return self.forbid(format!("can only access leases in the \"{NODE_LEASES}\" system namespace"));
         }
@@ -143,7 +149,7 @@ impl NodeRequest<'_> {
     /// The Node authorizer checks updates, and the selector of a collection that is deleted.
     ///
     /// Upstream: noderestriction.Plugin.admitResourceSlice
-    fn resource_slice(&self) -> Result<(), Rejection> {
+    fn admit_resource_slice(&self) -> Result<(), Rejection> {
         let (slice, verb) = match self.attributes.operation {
             Operation::Create => (self.object, "create"),
             Operation::Delete { old } => (old, "delete"),
@@ -156,15 +162,17 @@ impl NodeRequest<'_> {
     }
 
     /// Upstream: noderestriction.Plugin.admitCSR
-    fn certificate_request(&self) -> Result<(), Rejection> {
+    fn admit_certificate_request(&self) -> Result<(), Rejection> {
         if self.attributes.gates.is_enabled(Gate::AllowInsecureKubeletCertificateSigningRequests) {
             return Ok(());
         }
+
         let signer = self.object.text_at(&["spec", "signerName"]);
         if !matches!(signer, "kubernetes.io/kubelet-serving" | "kubernetes.io/kube-apiserver-client-kubelet")
         {
             return Ok(());
         }
+
         match request_subject(self.object) {
             Err(error) => self.forbid(format!("unable to parse csr: {error}")),
             Ok(subject) if subject.common_name == self.attributes.user.name => Ok(()),
@@ -173,7 +181,7 @@ impl NodeRequest<'_> {
     }
 }
 
-/// Paths of two members that differ between two objects: `metadata.labels`.
+/// Paths of the second-level fields that differ between two objects, such as `metadata.labels`.
 fn changed_fields(old: &Value, new: &Value) -> Vec<String> {
     let mut paths = Vec::new();
     for (section, members) in [old, new].into_iter().filter_map(Value::as_map).flat_map(Map::iter) {
@@ -207,8 +215,9 @@ fn is_same(old: &Value, new: &Value) -> bool {
             old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| is_same(old, new))
         }
         (Value::Map(before), Value::Map(after)) if old != new => {
-            before.len() == after.len()
-                && before.iter().zip(after.iter()).all(|(old, new)| old.0 == new.0 && is_same(old.1, new.1))
+            let is_same_member =
+                |((old_name, old), (new_name, new))| old_name == new_name && is_same(old, new);
+            before.len() == after.len() && before.iter().zip(after.iter()).all(is_same_member)
         }
         _ => old == new,
     }

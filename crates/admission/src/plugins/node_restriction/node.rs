@@ -25,23 +25,25 @@ const KUBELET_LABELS: [&str; 11] = [
 
 impl NodeRequest<'_> {
     /// Upstream: noderestriction.Plugin.admitNode
-    pub(super) fn node_object(&self) -> Result<(), Rejection> {
+    pub(super) fn admit_node(&self) -> Result<(), Rejection> {
         if self.name() != self.node {
             let name = go_quote(self.name());
             return self.forbid_node(&format!("is not allowed to modify node {name}"));
         }
+
         match self.attributes.operation {
-            Operation::Create => self.new_node(),
-            Operation::Update { old } => self.updated_node(old),
+            Operation::Create => self.admit_node_create(),
+            Operation::Update { old } => self.admit_node_update(old),
             // The Node authorizer does not allow it.
             Operation::Delete { .. } | Operation::Connect => Ok(()),
         }
     }
 
-    fn new_node(&self) -> Result<(), Rejection> {
+    fn admit_node_create(&self) -> Result<(), Rejection> {
         if has_config_source(self.object) {
             return self.forbid_node("is not allowed to create pods with a non-nil configSource");
         }
+
         let labels = forbidden_labels(self.object, &Value::Null);
         if !labels.is_empty() {
             return self.forbid_node(&format!("is not allowed to set the following labels: {labels}"));
@@ -49,7 +51,7 @@ impl NodeRequest<'_> {
         Ok(())
     }
 
-    fn updated_node(&self, old: &Value) -> Result<(), Rejection> {
+    fn admit_node_update(&self, old: &Value) -> Result<(), Rejection> {
         let changes = |path: &[&str]| !is_equal(old, self.object, path);
         if has_config_source(self.object) && changes(&["spec", "configSource"]) {
             return self.forbid_node("is not allowed to update configSource to a new non-nil configSource");
@@ -78,12 +80,16 @@ fn has_config_source(node: &Value) -> bool {
 ///
 /// Upstream: noderestriction.Plugin.getForbiddenLabels
 fn forbidden_labels(node: &Value, old: &Value) -> String {
-    let value = |labels: Option<&Map>, key: &str| labels.and_then(|labels| labels.get(key)).cloned();
-    let labels = [node.labels(), old.labels()];
+    let labels = node.labels();
+    let old_labels = old.labels();
     let keys: BTreeSet<&str> =
-        labels.iter().flatten().flat_map(|labels| labels.keys()).map(|key| &**key).collect();
-    let is_changed = |key: &&str| value(labels[0], key) != value(labels[1], key);
-    keys.into_iter().filter(is_changed).filter(|key| is_forbidden(key)).collect::<Vec<_>>().join(", ")
+        labels.into_iter().chain(old_labels).flat_map(Map::keys).map(|key| &**key).collect();
+
+    let is_changed = |key: &str| {
+        labels.and_then(|labels| labels.get(key)) != old_labels.and_then(|labels| labels.get(key))
+    };
+    let forbidden: Vec<&str> = keys.into_iter().filter(|key| is_changed(key) && is_forbidden(key)).collect();
+    forbidden.join(", ")
 }
 
 fn is_forbidden(label: &str) -> bool {
@@ -94,6 +100,7 @@ fn is_forbidden(label: &str) -> bool {
     let is_of_kubelet = || {
         KUBELET_LABELS.contains(&label) || is_below("kubelet.kubernetes.io") || is_below("node.kubernetes.io")
     };
+
     is_below("node-restriction.kubernetes.io")
         || ((is_below("kubernetes.io") || is_below("k8s.io")) && !is_of_kubelet())
 }

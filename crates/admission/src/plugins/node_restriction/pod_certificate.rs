@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 impl NodeRequest<'_> {
     /// Upstream: noderestriction.Plugin.admitPodCertificateRequest
-    pub(super) fn pod_certificate_request(&self) -> Result<(), Rejection> {
+    pub(super) fn admit_pod_certificate_request(&self) -> Result<(), Rejection> {
         if !self.attributes.gates.is_enabled(Gate::PodCertificateRequest) {
             return self.forbid("PodCertificateRequest feature gate is disabled");
         }
@@ -23,13 +23,13 @@ impl NodeRequest<'_> {
         }
 
         let pod = go_quote(&format!("{}/{}", self.attributes.namespace, self.requested("podName")));
-        self.requested_node(&pod)?;
-        self.requested_pod(&pod)?;
-        self.requested_service_account(&pod)
+        self.check_requested_node(&pod)?;
+        self.check_requested_pod(&pod)?;
+        self.check_requested_service_account(&pod)
     }
 
     /// `quoted_pod` is the namespace and name of the pod, for errors.
-    fn requested_node(&self, quoted_pod: &str) -> Result<(), Rejection> {
+    fn check_requested_node(&self, quoted_pod: &str) -> Result<(), Rejection> {
         let name = self.requested("nodeName");
         if name != self.node {
             return self.forbid(format!(
@@ -39,7 +39,8 @@ impl NodeRequest<'_> {
             ));
         }
 
-        let node = self.named(WatchedResource::Nodes, name, &format!("node {}", go_quote(name)), "node")?;
+        let node =
+            self.get_named(WatchedResource::Nodes, name, &format!("node {}", go_quote(name)), "node")?;
         let uid = self.requested("nodeUID");
         if uid != node.uid() {
             return Err(retryable(format!(
@@ -51,13 +52,10 @@ impl NodeRequest<'_> {
         Ok(())
     }
 
-    fn requested_pod(&self, quoted_pod: &str) -> Result<(), Rejection> {
-        let pod = self.named(
-            WatchedResource::Pods,
-            self.requested("podName"),
-            &format!("pod {quoted_pod}"),
-            "pod",
-        )?;
+    fn check_requested_pod(&self, quoted_pod: &str) -> Result<(), Rejection> {
+        let described = format!("pod {quoted_pod}");
+        let pod = self.get_named(WatchedResource::Pods, self.requested("podName"), &described, "pod")?;
+
         let uid = self.requested("podUID");
         if uid != pod.uid() {
             return Err(retryable(format!(
@@ -90,11 +88,11 @@ impl NodeRequest<'_> {
         Ok(())
     }
 
-    fn requested_service_account(&self, quoted_pod: &str) -> Result<(), Rejection> {
+    fn check_requested_service_account(&self, quoted_pod: &str) -> Result<(), Rejection> {
         let name = self.requested("serviceAccountName");
         let described =
             format!("service account {}", go_quote(&format!("{}/{name}", self.attributes.namespace)));
-        let account = self.named(WatchedResource::ServiceAccounts, name, &described, "serviceaccount")?;
+        let account = self.get_named(WatchedResource::ServiceAccounts, name, &described, "serviceaccount")?;
 
         let uid = self.requested("serviceAccountUID");
         if uid != account.uid() {
@@ -113,7 +111,7 @@ impl NodeRequest<'_> {
     }
 
     /// An object that the request names. `described` and `singular` are its words in the error.
-    fn named(
+    fn get_named(
         &self,
         kind: WatchedResource,
         name: &str,

@@ -18,9 +18,9 @@ const STATUS_FIELDS: [(&[&str], &str); 3] = [
 ];
 
 impl NodeRequest<'_> {
-    pub(super) fn pod(&self) -> Result<(), Rejection> {
+    pub(super) fn admit_pod(&self) -> Result<(), Rejection> {
         match (self.attributes.subresource, self.attributes.operation) {
-            ("", Operation::Create) => self.mirror_pod(),
+            ("", Operation::Create) => self.admit_mirror_pod(),
             ("", Operation::Delete { old }) if self.runs(old) => Ok(()),
             ("", Operation::Delete { .. }) => {
                 self.forbid_node("can only delete pods with spec.nodeName set to itself")
@@ -29,8 +29,8 @@ impl NodeRequest<'_> {
                 let node = go_quote(self.node);
                 self.unexpected_operation(&format!(", node {node} can only create and delete mirror pods"))
             }
-            ("status", Operation::Update { old }) => self.pod_status(old),
-            ("eviction", Operation::Create) => self.eviction(),
+            ("status", Operation::Update { old }) => self.admit_pod_status(old),
+            ("eviction", Operation::Create) => self.admit_eviction(),
             ("status" | "eviction", _) => self.unexpected_operation(""),
             (other, _) => self.forbid(format!(
                 "unexpected pod subresource {}, only 'status' and 'eviction' are allowed",
@@ -49,7 +49,7 @@ impl NodeRequest<'_> {
     }
 
     /// Upstream: noderestriction.Plugin.admitPodCreate
-    fn mirror_pod(&self) -> Result<(), Rejection> {
+    fn admit_mirror_pod(&self) -> Result<(), Rejection> {
         let pod = self.object;
         if !pod.annotations().is_some_and(|annotations| annotations.contains_key(MIRROR)) {
             let node = go_quote(self.node);
@@ -66,7 +66,8 @@ impl NodeRequest<'_> {
             [owner] => owner,
             _ => return self.forbid_node("can only create pods with a single owner reference set to itself"),
         };
-        self.owner(owner)?;
+        self.check_owner(owner)?;
+
         match api_reference::find(pod) {
             Err(error) => self.forbid(format!("error checking mirror pod for API references: {error}")),
             Ok(Some(resource)) => self.forbid_node(&format!("can not create pods that reference {resource}")),
@@ -75,10 +76,11 @@ impl NodeRequest<'_> {
     }
 
     /// Checks that the owner of a mirror pod is this node, and not an earlier one with its name.
-    fn owner(&self, owner: &Value) -> Result<(), Rejection> {
+    fn check_owner(&self, owner: &Value) -> Result<(), Rejection> {
         let is_true = |field: &str| owner.get(field).and_then(Value::as_bool) == Some(true);
         let text = |field: &str| owner.text_at(&[field]);
-        if (text("apiVersion"), text("kind"), text("name")) != ("v1", "Node", self.node) {
+
+        if text("apiVersion") != "v1" || text("kind") != "Node" || text("name") != self.node {
             return self.forbid_node("can only create pods with an owner reference set to itself");
         }
         if !is_true("controller") {
@@ -102,20 +104,27 @@ impl NodeRequest<'_> {
     }
 
     /// Upstream: noderestriction.Plugin.admitPodStatus
-    fn pod_status(&self, old: &Value) -> Result<(), Rejection> {
+    fn admit_pod_status(&self, old: &Value) -> Result<(), Rejection> {
         if !self.runs(old) {
             return self.forbid_node("can only update pod status for pods with spec.nodeName set to itself");
         }
-        let changed = STATUS_FIELDS.iter().find(|(path, _)| !is_equal(old, self.object, path));
-        changed.map_or(Ok(()), |(_, why)| self.forbid_node(why))
+
+        for (path, why) in STATUS_FIELDS {
+            if !is_equal(old, self.object, path) {
+                return self.forbid_node(why);
+            }
+        }
+        Ok(())
     }
 
     /// Upstream: noderestriction.Plugin.admitPodEviction
-    fn eviction(&self) -> Result<(), Rejection> {
+    fn admit_eviction(&self) -> Result<(), Rejection> {
         if self.name().is_empty() {
             return self.forbid("could not determine pod from request data");
         }
-        if self.runs(&*self.existing_pod(self.name())?) {
+
+        let pod = self.existing_pod(self.name())?;
+        if self.runs(&pod) {
             return Ok(());
         }
         self.forbid(format!("node {} can only evict pods with spec.nodeName set to itself", self.node))

@@ -1,3 +1,5 @@
+//! What the kubelet of the node `n1` may and may not write.
+
 use super::*;
 use crate::WatchedResource;
 use crate::testing::{FakeLister, TestRequest, certificate_request};
@@ -24,6 +26,7 @@ fn only_kubelets_are_restricted() {
     let admit = |name: &str, group: &str| {
         other().by(name, group).mutated(&NodeRestriction, &FakeLister::default()).map(drop)
     };
+
     assert_eq!(admit("bob", "dev"), Ok(()));
     assert_eq!(admit("system:node:n1", "dev"), Ok(()));
     let rejected = forbidden("nodes \"n2\"", "node \"n1\" is not allowed to modify node \"n2\"");
@@ -44,6 +47,7 @@ fn kubelets_create_only_mirror_pods_owned_by_their_node() {
     let recreated = owner("n1", "old-uid", r#","controller":true"#);
     let here = r#""nodeName":"n1""#;
     let lister = FakeLister::default().with(WatchedResource::Nodes, NODE);
+
     for (metadata, spec, why) in [
         (owned(&controller), here, ""),
         (
@@ -91,6 +95,7 @@ fn kubelets_create_only_mirror_pods_owned_by_their_node() {
         let wanted = if why.is_empty() { Ok(()) } else { forbidden("pods \"p\"", why) };
         assert_eq!(created, wanted, "{metadata} {spec}");
     }
+
     let unregistered =
         admit(TestRequest::create("v1/Pod", &pod(&owned(&controller), here)), &FakeLister::default());
     assert_eq!(unregistered, Err("node \"n1\" not found".to_owned()));
@@ -98,10 +103,12 @@ fn kubelets_create_only_mirror_pods_owned_by_their_node() {
 
 #[test]
 fn kubelets_change_only_pods_of_their_node() {
-    let (here, there) = (pod("", r#""nodeName":"n1""#), pod("", r#""nodeName":"n2""#));
+    let here = pod("", r#""nodeName":"n1""#);
+    let there = pod("", r#""nodeName":"n2""#);
     let lister = FakeLister::default().with(WatchedResource::Pods, &here);
     let elsewhere = FakeLister::default().with(WatchedResource::Pods, &there);
     let rejected = |why: &str| forbidden("pods \"p\"", why);
+
     assert_eq!(admit(TestRequest::delete("v1/Pod", &here), &lister), Ok(()));
     assert_eq!(
         admit(TestRequest::delete("v1/Pod", &there), &lister),
@@ -111,13 +118,16 @@ fn kubelets_change_only_pods_of_their_node() {
         admit(TestRequest::update("v1/Pod", &here, &here), &lister),
         rejected("unexpected operation \"UPDATE\", node \"n1\" can only create and delete mirror pods")
     );
+
     let status = |old: &str, new: &str| TestRequest::update("v1/Pod", old, new).through("status");
     assert_eq!(
         admit(status(&there, &there), &lister),
         rejected("node \"n1\" can only update pod status for pods with spec.nodeName set to itself")
     );
+
     let running = here.replace("\"spec\"", r#""status":{"phase":"Running"},"spec""#);
     assert_eq!(admit(status(&here, &running), &lister), Ok(()));
+
     for (new, why) in [
         (pod(r#","labels":{"a":"b"}"#, r#""nodeName":"n1""#), "node \"n1\" cannot update labels through pod status"),
         (
@@ -134,6 +144,7 @@ fn kubelets_change_only_pods_of_their_node() {
     ] {
         assert_eq!(admit(status(&here, &new), &lister), rejected(why), "{new}");
     }
+
     let evict = || TestRequest::create("v1/Pod", r#"{"metadata":{"name":"p"}}"#).through("eviction");
     assert_eq!(admit(evict(), &lister), Ok(()));
     assert_eq!(
@@ -141,6 +152,7 @@ fn kubelets_change_only_pods_of_their_node() {
         rejected("node n1 can only evict pods with spec.nodeName set to itself")
     );
     assert_eq!(admit(evict(), &FakeLister::default()), Err("pod \"p\" not found".to_owned()));
+
     assert_eq!(
         admit(TestRequest::create("v1/Pod", &here).through("binding"), &lister),
         rejected("unexpected pod subresource \"binding\", only 'status' and 'eviction' are allowed")
@@ -158,13 +170,13 @@ fn kubelets_do_not_decide_what_runs_on_their_node() {
         let old = node(r#","labels":{"kubernetes.io/x":"1"}"#, "");
         admit(TestRequest::update("v1/Node", &old, &node(metadata, spec)), &FakeLister::default())
     };
-    let (labels, taints) = (
-        r#","labels":{"kubernetes.io/x":"1","role":"a"}"#,
-        r#""taints":[{"key":"a","effect":"NoSchedule"}]"#,
-    );
+    let labels = r#","labels":{"kubernetes.io/x":"1","role":"a"}"#;
+    let taints = r#""taints":[{"key":"a","effect":"NoSchedule"}]"#;
     let source = r#""configSource":{"configMap":{"namespace":"a","name":"b","kubeletConfigKey":"c"}}"#;
+
     assert_eq!(create(r#","labels":{"role":"a","kubernetes.io/os":"linux"}"#, taints), Ok(()));
     assert_eq!(update(labels, ""), Ok(()));
+
     let rejected = |why: &str| forbidden("nodes \"n1\"", why);
     let restricted = r#","labels":{"node-restriction.kubernetes.io/a":"b","a.k8s.io/x":"1"}"#;
     assert_eq!(
@@ -182,6 +194,7 @@ fn kubelets_do_not_decide_what_runs_on_their_node() {
         rejected("node \"n1\" is not allowed to update configSource to a new non-nil configSource")
     );
     assert_eq!(update(labels, taints), rejected("node \"n1\" is not allowed to modify taints"));
+
     // CVE-2025-5187
     let owned = format!(
         r#"{labels},"ownerReferences":[{{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"1"}}]"#
@@ -202,6 +215,7 @@ fn kubelets_update_only_capacity_and_conditions_of_claims() {
         let request = TestRequest::update("v1/PersistentVolumeClaim", &old, &claim(metadata, status));
         admit(request.through("status"), &FakeLister::default())
     };
+
     let resized = r#""phase":"Bound","capacity":{"storage":"2Gi"},"conditions":[{"type":"Resizing","status":"True"}],
         "allocatedResources":{"storage":"2Gi"},"allocatedResourceStatuses":{"storage":"NodeResizeInProgress"}"#;
     assert_eq!(update(r#","resourceVersion":"7""#, resized), Ok(()));
@@ -213,6 +227,7 @@ fn kubelets_update_only_capacity_and_conditions_of_claims() {
              metadata.labels, status.phase"
         )
     );
+
     let whole = TestRequest::create("v1/PersistentVolumeClaim", &claim("", ""));
     assert_eq!(
         admit(whole, &FakeLister::default()),
@@ -253,6 +268,7 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     let lease = |name: &str| {
         TestRequest::create("coordination.k8s.io/v1/Lease", &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#))
     };
+
     assert_eq!(admit(lease("n1").in_namespace("kube-node-lease"), &lister), Ok(()));
     assert_eq!(
         admit(lease("n2").in_namespace("kube-node-lease"), &lister),
@@ -268,6 +284,7 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
             "can only access leases in the \"kube-node-lease\" system namespace"
         )
     );
+
     let csi = |name: &str| {
         let object = format!(r#"{{"metadata":{{"name":"{name}"}},"spec":{{"drivers":[]}}}}"#);
         admit(TestRequest::create("storage.k8s.io/v1/CSINode", &object), &lister)
@@ -275,6 +292,7 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     assert_eq!(csi("n1"), Ok(()));
     let rejected = "can only access CSINode with the same name as the requesting node";
     assert_eq!(csi("n2"), forbidden("csinodes.storage.k8s.io \"n2\"", rejected));
+
     let slice = |node: &str| {
         format!(
             r#"{{"metadata":{{"name":"s"}},"spec":{{"driver":"d","nodeName":"{node}","pool":{{"name":"p","generation":1,
@@ -284,6 +302,7 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     let kind = "resource.k8s.io/v1/ResourceSlice";
     assert_eq!(admit(TestRequest::create(kind, &slice("n1")), &lister), Ok(()));
     assert_eq!(admit(TestRequest::delete(kind, &slice("n1")), &lister), Ok(()));
+
     let rejected = |verb: &str| {
         let why = format!("can only {verb} ResourceSlice with the same NodeName as the requesting node");
         forbidden("resourceslices.resource.k8s.io \"s\"", &why)
@@ -300,12 +319,14 @@ fn kubelets_request_certificates_in_their_name() {
         admit(TestRequest::create(kind, &request), &FakeLister::default())
     };
     let rejected = |why: &str| forbidden("certificatesigningrequests.certificates.k8s.io \"c\"", why);
+
     for signer in ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"] {
         assert_eq!(create(signer, "system:node:n1"), Ok(()));
         let other = rejected("can only create a node CSR with CN=system:node:n1");
         assert_eq!(create(signer, "system:node:n2"), other);
     }
     assert_eq!(create("example.com/signer", "system:node:n2"), Ok(()));
+
     let invalid =
         r#"{"metadata":{"name":"c"},"spec":{"request":"YQ==","signerName":"kubernetes.io/kubelet-serving"}}"#;
     let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
@@ -344,6 +365,7 @@ fn request_token(binding: &str, audiences: &str, volumes: &str, allowed: &str) -
             WatchedResource::CsiDrivers,
             r#"{"metadata":{"name":"ebs.csi.aws.com"},"spec":{"tokenRequests":[{"audience":"aws"}]}}"#,
         );
+
     let document = format!(r#"{{"spec":{{"audiences":[{audiences}],"boundObjectRef":{{{binding}}}}}}}"#);
     let account = TestRequest::create("v1/ServiceAccount", r#"{"metadata":{"name":"sa"}}"#);
     admit(account.post("token", "sa", "authentication.k8s.io/v1/TokenRequest", &document), &lister)
@@ -354,6 +376,7 @@ fn kubelets_get_tokens_only_for_pods_of_their_node() {
     let rejected = |why: &str| forbidden("serviceaccounts \"sa\"", why);
     let bound = r#""apiVersion":"v1","kind":"Pod","name":"p""#;
     let token = r#"{"name":"t","projected":{"sources":[{"serviceAccountToken":{"path":"t"}}]}}"#;
+
     for (binding, outcome) in [
         (format!(r#"{bound},"uid":"pod-uid""#), Ok(())),
         (String::new(), rejected("node requested token not bound to a pod")),
@@ -385,6 +408,7 @@ fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
              this audience"
         ))
     };
+
     for (audiences, volume, allowed, outcome) in [
         (
             r#""a""#,

@@ -21,12 +21,32 @@ const MIGRATED: [(&str, &str); 7] = [
     ("vsphereVolume", "csi.vsphere.vmware.com"),
 ];
 
+/// Why the CSI driver of a volume is unknown.
+enum LookupError {
+    /// An object does not exist. Another volume may still allow the audience.
+    NotFound(String),
+    /// The lister has failed.
+    Lister(Rejection),
+}
+
+impl LookupError {
+    fn not_found(group: &str, kind: &str, name: &str) -> LookupError {
+        LookupError::NotFound(Status::not_found(&GroupResource::new(group, kind), name).message)
+    }
+}
+
+impl From<Rejection> for LookupError {
+    fn from(rejection: Rejection) -> LookupError {
+        LookupError::Lister(rejection)
+    }
+}
+
 impl NodeRequest<'_> {
     /// Upstream: noderestriction.Plugin.admitServiceAccount
-    pub(super) fn token(&self) -> Result<(), Rejection> {
+    pub(super) fn admit_token(&self) -> Result<(), Rejection> {
         let bound = |field: &str| self.object.text_at(&["spec", "boundObjectRef", field]);
         let name = bound("name");
-        if (bound("apiVersion"), bound("kind")) != ("v1", "Pod") || name.is_empty() {
+        if bound("apiVersion") != "v1" || bound("kind") != "Pod" || name.is_empty() {
             return self.forbid("node requested token not bound to a pod");
         }
         let uid = bound("uid");
@@ -53,21 +73,22 @@ impl NodeRequest<'_> {
             [audience] => audience.as_str().unwrap_or_default(),
             _ => return self.forbid("node may only request 0 or 1 audiences"),
         };
-        self.audience(&pod, audience)
+        self.check_audience(&pod, audience)
     }
 
     /// Checks that the pod uses the audience, or that the kubelet may request it for any pod.
     ///
     /// Upstream: noderestriction.Plugin.validateNodeServiceAccountAudience
-    fn audience(&self, pod: &Value, audience: &str) -> Result<(), Rejection> {
+    fn check_audience(&self, pod: &Value, audience: &str) -> Result<(), Rejection> {
         let quoted = go_quote(audience);
 
         let mut errors: Vec<String> = Vec::new();
         for volume in pod.items_at(&["spec", "volumes"]) {
-            match self.volume_uses(pod, volume, audience)? {
+            match self.volume_uses(pod, volume, audience) {
                 Ok(true) => return Ok(()),
                 Ok(false) => {}
-                Err(error) => errors.push(error),
+                Err(LookupError::NotFound(message)) => errors.push(message),
+                Err(LookupError::Lister(rejection)) => return Err(rejection),
             }
         }
         if !errors.is_empty() {
@@ -99,58 +120,51 @@ impl NodeRequest<'_> {
     }
 
     /// Whether a volume of the pod uses tokens for the audience: it projects one, or its CSI driver gets one.
-    /// The inner error is that of a missing object.
     ///
     /// Upstream: noderestriction.Plugin.podReferencesAudience
-    fn volume_uses(
-        &self,
-        pod: &Value,
-        volume: &Value,
-        audience: &str,
-    ) -> Result<Result<bool, String>, Rejection> {
+    fn volume_uses(&self, pod: &Value, volume: &Value, audience: &str) -> Result<bool, LookupError> {
         let is_token = |source: &Value| {
             let token = source.get("serviceAccountToken").filter(|token| !token.is_null());
             token.is_some_and(|token| token.text_at(&["audience"]) == audience)
         };
         if volume.items_at(&["projected", "sources"]).iter().any(is_token) {
-            return Ok(Ok(true));
+            return Ok(true);
         }
 
         let has = |path: &[&str]| volume.at(path).is_some_and(|value| !value.is_null());
-        let driver = if has(&["ephemeral", "volumeClaimTemplate"]) {
+        let driver_name = if has(&["ephemeral", "volumeClaimTemplate"]) {
             self.driver_of_claim(&format!("{}-{}", pod.name(), volume.text_at(&["name"])))?
         } else if has(&["persistentVolumeClaim"]) {
             self.driver_of_claim(volume.text_at(&["persistentVolumeClaim", "claimName"]))?
         } else {
-            Ok(driver(volume))
+            driver(volume)
         };
+        if driver_name.is_empty() {
+            return Ok(false);
+        }
 
-        let name = match driver {
-            Ok(name) if name.is_empty() => return Ok(Ok(false)),
-            Ok(name) => name,
-            Err(error) => return Ok(Err(error)),
+        let Some(driver) = self.lister.get(WatchedResource::CsiDrivers, &driver_name)? else {
+            return Err(LookupError::not_found("storage.k8s.io", "csidriver", &driver_name));
         };
-        let Some(driver) = self.lister.get(WatchedResource::CsiDrivers, &name)? else {
-            return Ok(Err(missing("storage.k8s.io", "csidriver", &name)));
-        };
-        let mut tokens = driver.items_at(&["spec", "tokenRequests"]).iter();
-        Ok(Ok(tokens.any(|token| token.text_at(&["audience"]) == audience)))
+        let token_requests = driver.items_at(&["spec", "tokenRequests"]);
+        Ok(token_requests.iter().any(|token| token.text_at(&["audience"]) == audience))
     }
 
     /// CSI driver of the volume of a claim.
     ///
     /// Upstream: noderestriction.Plugin.getCSIFromPVC
-    fn driver_of_claim(&self, name: &str) -> Result<Result<String, String>, Rejection> {
+    fn driver_of_claim(&self, name: &str) -> Result<String, LookupError> {
         let Some(claim) = self.lister.get(WatchedResource::PersistentVolumeClaims, name)? else {
-            return Ok(Err(missing("", "persistentvolumeclaim", name)));
+            return Err(LookupError::not_found("", "persistentvolumeclaim", name));
         };
+
         let name = claim.text_at(&["spec", "volumeName"]);
         let volume =
             if name.is_empty() { None } else { self.lister.get(WatchedResource::PersistentVolumes, name)? };
-        Ok(match volume {
+        match volume {
             Some(volume) => Ok(driver(&volume["spec"])),
-            None => Err(missing("", "persistentvolume", name)),
-        })
+            None => Err(LookupError::not_found("", "persistentvolume", name)),
+        }
     }
 }
 
@@ -161,8 +175,4 @@ fn driver(source: &Value) -> String {
         "" => migrated().map_or("", |(_, driver)| driver).to_owned(),
         driver => driver.to_owned(),
     }
-}
-
-fn missing(group: &str, kind: &str, name: &str) -> String {
-    Status::not_found(&GroupResource::new(group, kind), name).message
 }

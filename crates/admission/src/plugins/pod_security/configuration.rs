@@ -19,6 +19,7 @@ impl PodSecurity {
             Some([]) => Value::Null,
             _ => settings.decode(&[KIND], KIND.kind)?,
         };
+
         let mut defaults = Policy::default();
         for mode in Mode::ALL {
             let level = default(&configuration, mode.as_str(), Level::parse)?;
@@ -63,9 +64,8 @@ fn exemptions(
     let mut names = Vec::new();
     for (at, name) in configuration.texts_at(&["exemptions", field]).enumerate() {
         if let Some(why) = check(name).first() {
-            return Err(
-                FieldError::invalid(format!("exemptions.{field}[{at}]"), &name.into(), why).to_string()
-            );
+            let error = FieldError::invalid(format!("exemptions.{field}[{at}]"), &name.into(), why);
+            return Err(error.to_string());
         }
         names.push(name.to_owned());
     }

@@ -18,7 +18,7 @@ const ENFORCED: &str = "pod-security.kubernetes.io/enforce-policy";
 /// Subresources of pods that can't change what the standards check.
 const IGNORED: [&str; 8] = ["exec", "attach", "binding", "eviction", "log", "portforward", "proxy", "status"];
 
-/// PodSecurity plugin.
+/// Settings from the PodSecurityConfiguration.
 #[derive(Debug, Default)]
 pub(crate) struct PodSecurity {
     /// Policy of namespaces without labels.
@@ -57,6 +57,7 @@ impl Validates for PodSecurity {
         if attributes.is_about("", "namespaces") {
             return self.validate_namespace(attributes, object, lister);
         }
+
         let recorder = PodSecurityRecorder {
             is_create: attributes.is_create(),
             is_pod,
@@ -76,7 +77,8 @@ impl PodSecurity {
             return check.exempt("user");
         }
 
-        let (policy, errors) = self.defaults.of_namespace(&*namespace_of(attributes, check.lister)?);
+        let namespace = namespace_of(attributes, check.lister)?;
+        let (policy, errors) = self.defaults.of_namespace(&namespace);
         if errors.is_empty() && policy.is_privileged() {
             if check.is_pod {
                 check.annotate(ENFORCED, "privileged:latest");
@@ -86,11 +88,14 @@ impl PodSecurity {
         }
 
         let pod = if check.is_pod { object } else { template(object) };
-        // Existing pods can still get labels, finalizers and a deadline.
-        if pod.is_null() || (check.is_pod && attributes.old().is_some_and(|old| images(old).eq(images(pod))))
-        {
+        if pod.is_null() {
             return Ok(());
         }
+        // Existing pods can still get labels, finalizers and a deadline.
+        if check.is_pod && attributes.old().is_some_and(|old| images(old).eq(images(pod))) {
+            return Ok(());
+        }
+
         if has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])) {
             return check.exempt("runtimeClass");
         }
@@ -109,12 +114,13 @@ impl PodCheck<'_> {
             self.lister.report(Finding::Count(self.recorder.error()));
         }
 
-        let violated = |mode: Mode| {
+        let check_mode = |mode: Mode| {
             let standard = policy.get(mode);
             let found = violations(standard, pod);
             if mode == Mode::Enforce || !found.is_empty() {
                 self.count(mode, standard, found.is_empty());
             }
+
             if found.is_empty() {
                 None
             } else {
@@ -122,16 +128,16 @@ impl PodCheck<'_> {
             }
         };
 
-        if let Some(text) = violated(Mode::Audit) {
+        if let Some(text) = check_mode(Mode::Audit) {
             self.annotate("pod-security.kubernetes.io/audit-violations", format!("would violate {text}"));
         }
         if self.is_pod {
             self.annotate(ENFORCED, policy.get(Mode::Enforce).to_string());
-            if let Some(text) = violated(Mode::Enforce) {
+            if let Some(text) = check_mode(Mode::Enforce) {
                 return Err(self.attributes.forbid(pod, format!("violates {text}")));
             }
         }
-        if let Some(text) = violated(Mode::Warn) {
+        if let Some(text) = check_mode(Mode::Warn) {
             self.lister.report(Finding::Warning(format!("would violate {text}")));
         }
         Ok(())

@@ -10,6 +10,12 @@ use std::collections::HashMap;
 /// Number of existing pods that are checked.
 const PODS_MAX: usize = 3000;
 
+/// Pods that violate a standard for the same reasons.
+struct Violators<'a> {
+    first: &'a str,
+    others: usize,
+}
+
 impl PodSecurity {
     /// Upstream: admission.Admission.ValidateNamespace
     pub(super) fn validate_namespace(
@@ -35,8 +41,10 @@ impl PodSecurity {
                 Vec::from_iter(self.ignored_labels(namespace, &policy))
             }
             Some(_) => self.violating_pods(namespace.name(), enforced, lister)?,
+            // A new namespace has no pods.
             None => Vec::new(),
         };
+
         for warning in warnings {
             lister.report(Finding::Warning(warning));
         }
@@ -48,6 +56,7 @@ impl PodSecurity {
         if policy.is_privileged() || policy.is_equivalent(&self.defaults) {
             return None;
         }
+
         let is_chosen = |mode: &Mode| {
             policy.get(*mode).level != Level::Privileged && mode.labels(namespace) != (None, None)
         };
@@ -56,6 +65,7 @@ impl PodSecurity {
             .filter(is_chosen)
             .map(|mode| format!("{}={}", mode.as_str(), policy.get(mode)))
             .collect();
+
         Some(format!(
             "namespace {:?} is exempt from Pod Security, and the policy ({}) will be ignored",
             namespace.name(),
@@ -71,26 +81,27 @@ impl PodSecurity {
         lister: &dyn Lister,
     ) -> Result<Vec<String>, Rejection> {
         let (pods, total) = lister.first(WatchedResource::Pods, PODS_MAX)?;
-        // The first pod with each list of reasons, and the number of the others.
-        let mut groups: HashMap<String, (&str, usize)> = HashMap::new();
+
+        let mut groups: HashMap<String, Violators<'_>> = HashMap::new();
         for pod in &pods {
             if has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])) {
                 continue;
             }
+
             let reasons: Vec<&str> =
                 violations(standard, pod).iter().map(|violation| violation.reason).collect();
             if !reasons.is_empty() {
                 groups
                     .entry(reasons.join(", "))
-                    .and_modify(|(_, others)| *others += 1)
-                    .or_insert((pod.name(), 0));
+                    .and_modify(|group| group.others += 1)
+                    .or_insert(Violators { first: pod.name(), others: 0 });
             }
         }
 
-        let describe = |(reasons, (name, others)): (String, (&str, usize))| match others {
-            0 => format!("{name}: {reasons}"),
-            1 => format!("{name} (and 1 other pod): {reasons}"),
-            _ => format!("{name} (and {others} other pods): {reasons}"),
+        let describe = |(reasons, Violators { first, others }): (String, Violators<'_>)| match others {
+            0 => format!("{first}: {reasons}"),
+            1 => format!("{first} (and 1 other pod): {reasons}"),
+            _ => format!("{first} (and {others} other pods): {reasons}"),
         };
         let mut warnings: Vec<String> = groups.into_iter().map(describe).collect();
         warnings.sort();

@@ -7,7 +7,7 @@ const HOSTNAME: &str = "kubernetes.io/hostname";
 const TERMS: [&str; 4] =
     ["spec", "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution"];
 
-/// LimitPodHardAntiAffinityTopology plugin.
+/// Upstream: antiaffinity.Plugin
 #[derive(Debug)]
 pub(crate) struct LimitPodHardAntiAffinityTopology;
 

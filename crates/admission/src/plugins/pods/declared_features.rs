@@ -8,7 +8,6 @@ use pintle_catalog::amounts::quantities;
 use pintle_config::Gate;
 use pintle_meta::{Object, Value};
 
-/// NodeDeclaredFeatureValidator plugin.
 #[derive(Debug)]
 pub(crate) struct NodeDeclaredFeatureValidator;
 
@@ -22,14 +21,16 @@ impl Validates for NodeDeclaredFeatureValidator {
         if !attributes.gates.is_enabled(Gate::NodeDeclaredFeatures) {
             return Ok(());
         }
-        let (Operation::Update { old }, "" | "resize") = (attributes.operation, attributes.subresource)
-        else {
+        let Operation::Update { old } = attributes.operation else { return Ok(()) };
+        if !matches!(attributes.subresource, "" | "resize") {
             return Ok(());
-        };
+        }
+
         let name = pod.text_at(&["spec", "nodeName"]);
         if name.is_empty() || pod.generation() == old.generation() {
             return Ok(());
         }
+
         let mut needed = needed_features(&pod["spec"], &old["spec"]);
         if needed.is_empty() {
             return Ok(());
@@ -45,10 +46,8 @@ impl Validates for NodeDeclaredFeatureValidator {
         }
 
         let features = needed.join(", ");
-        Err(attributes.forbid(
-            pod,
-            format!("pod update requires features {features} which are not available on node {name:?}"),
-        ))
+        let why = format!("pod update requires features {features} which are not available on node {name:?}");
+        Err(attributes.forbid(pod, why))
     }
 }
 
@@ -92,6 +91,7 @@ mod tests {
                 .through("resize")
                 .validated(&NodeDeclaredFeatureValidator, &lister)
         };
+
         assert_eq!(resize(r#""InPlacePodLevelResourcesVerticalScaling""#), Ok(()));
         assert!(
             resize("")

@@ -10,7 +10,7 @@ use pintle_meta::Value;
 /// Taint effect that evicts pods.
 const NO_EXECUTE: &str = "NoExecute";
 
-/// DefaultTolerationSeconds plugin.
+/// Upstream: defaulttolerationseconds.Plugin
 #[derive(Debug)]
 pub(crate) struct DefaultTolerationSeconds {
     /// Tolerations by the key of their taint.
@@ -42,12 +42,12 @@ impl Mutates for DefaultTolerationSeconds {
             return Ok(());
         }
 
-        let have = pod.items_at(&TOLERATIONS);
-        let lacks = |(key, _): &&(&str, Value)| !have.iter().any(|toleration| covers(toleration, key));
+        let present = pod.items_at(&TOLERATIONS);
+        let lacks = |(key, _): &&(&str, Value)| !present.iter().any(|toleration| covers(toleration, key));
         let missing: Vec<Value> =
             self.tolerations.iter().filter(lacks).map(|(_, toleration)| toleration.clone()).collect();
         if !missing.is_empty() {
-            let all: Value = have.iter().cloned().chain(missing).collect();
+            let all: Value = present.iter().cloned().chain(missing).collect();
             set_at(attributes.schema, pod, &TOLERATIONS, all);
         }
         Ok(())
@@ -71,6 +71,7 @@ mod tests {
     fn missing_tolerations_are_added_with_default_seconds() {
         let config = AdmissionConfig { not_ready_toleration_seconds: 5, ..AdmissionConfig::default() };
         let plugin = DefaultTolerationSeconds::new(&config);
+
         for (tolerations, wanted) in [
             ("", "not-ready:5 unreachable:300"),
             (r#"{"operator":"Exists"}"#, ":0"),
@@ -83,6 +84,7 @@ mod tests {
             let request =
                 TestRequest::create("v1/Pod", &format!(r#"{{"spec":{{"tolerations":[{tolerations}]}}}}"#));
             let pod = request.mutated(&plugin, &FakeLister::default()).unwrap();
+
             let text = |toleration: &Value| {
                 let seconds = toleration["tolerationSeconds"].as_int().unwrap_or_default();
                 format!(
@@ -90,8 +92,8 @@ mod tests {
                     toleration.text_at(&["key"]).trim_start_matches("node.kubernetes.io/")
                 )
             };
-            let have: Vec<String> = pod.items_at(&TOLERATIONS).iter().map(text).collect();
-            assert_eq!(have.join(" "), wanted);
+            let present: Vec<String> = pod.items_at(&TOLERATIONS).iter().map(text).collect();
+            assert_eq!(present.join(" "), wanted);
         }
     }
 }

@@ -7,7 +7,7 @@ use pintle_catalog::fields::set_at;
 use pintle_meta::{Map, Value};
 use std::collections::BTreeSet;
 
-/// ExtendedResourceToleration plugin.
+/// Upstream: extendedresourcetoleration.plugin
 #[derive(Debug)]
 pub(crate) struct ExtendedResourceToleration;
 

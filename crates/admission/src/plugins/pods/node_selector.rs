@@ -13,7 +13,7 @@ const SETTINGS: &str = "podNodeSelectorPluginConfig";
 /// Key of the selector for namespaces without the annotation.
 const CLUSTER_DEFAULT: &str = "clusterDefaultNodeSelector";
 
-/// PodNodeSelector plugin.
+/// Upstream: podnodeselector.Plugin
 #[derive(Debug)]
 pub(crate) struct PodNodeSelector {
     /// Labels that pods may select, by namespace; and [`CLUSTER_DEFAULT`].
@@ -30,6 +30,7 @@ impl PodNodeSelector {
                     "{SETTINGS}.{key} is neither {CLUSTER_DEFAULT} nor the name of a namespace"
                 ));
             }
+
             let parsed = match selector {
                 Value::Null => Ok(Map::new()),
                 Value::String(text) => labels(text),
@@ -49,11 +50,11 @@ impl PodNodeSelector {
         merges: bool,
     ) -> Result<Map, Rejection> {
         let forbid = |why: &str| Rejection::from(Status::forbidden(&attributes.resource, pod.name(), why));
-        let of_namespace =
-            match namespace_of(attributes, lister)?.at(&["metadata", "annotations", ANNOTATION]) {
-                Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
-                None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
-            };
+        let namespace = namespace_of(attributes, lister)?;
+        let of_namespace = match namespace.at(&["metadata", "annotations", ANNOTATION]) {
+            Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
+            None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
+        };
 
         let mut selector = pod["spec"]["nodeSelector"].as_map().cloned().unwrap_or_default();
         for (key, value) in of_namespace.iter() {
@@ -63,16 +64,19 @@ impl PodNodeSelector {
                         "pod node label selector conflicts with its namespace node label selector",
                     ));
                 }
-                None if merges => drop(selector.insert(key.clone(), value.clone())),
+                None if merges => {
+                    selector.insert(key.clone(), value.clone());
+                }
                 _ => {}
             }
         }
 
         let allowed = self.configured.get(attributes.namespace).filter(|allowed| !allowed.is_empty());
-        if allowed.is_some_and(|allowed| selector.iter().any(|(key, value)| allowed.get(key) != Some(value)))
-        {
+        let is_beyond = |allowed: &Map| selector.iter().any(|(key, value)| allowed.get(key) != Some(value));
+        if allowed.is_some_and(is_beyond) {
             return Err(forbid("pod node label selector labels conflict with its namespace whitelist"));
         }
+
         selector.sort();
         Ok(selector)
     }
@@ -119,6 +123,7 @@ fn labels(text: &str) -> Result<Map, String> {
         let [key, value] = parts[..] else { return Err(format!("invalid selector: [{}]", parts.join(" "))) };
         let key = key.trim();
         let value = value.trim();
+
         if let Some(why) = names::qualified_name(key).into_iter().chain(names::label_value(value)).next() {
             return Err(format!("invalid selector {label:?}: {why}"));
         }

@@ -12,11 +12,11 @@ const PRIORITY: [&str; 2] = ["spec", "priority"];
 const PREEMPTION: [&str; 2] = ["spec", "preemptionPolicy"];
 
 /// Priority of a pod without a class if there is no default class.
-const NONE: i64 = 0;
+const DEFAULT_PRIORITY: i64 = 0;
 /// Preemption policy of such a pod.
-const PREEMPT: &str = "PreemptLowerPriority";
+const DEFAULT_PREEMPTION: &str = "PreemptLowerPriority";
 
-/// Priority plugin.
+/// Upstream: priority.Plugin
 #[derive(Debug)]
 pub(crate) struct Priority;
 
@@ -32,9 +32,11 @@ impl Mutates for Priority {
         if is_new_group && attributes.gates.is_enabled(Gate::WorkloadAwarePreemption) {
             return resolve_group(attributes, pod, lister);
         }
+
         if !attributes.is_about("", "pods") || !attributes.subresource.is_empty() {
             return Ok(());
         }
+
         match attributes.operation {
             Operation::Create => resolve(attributes, pod, lister),
             Operation::Update { old } => {
@@ -62,9 +64,12 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) ->
     let name = pod.text_at(&CLASS);
     let class = class_of(attributes, pod, lister)?;
 
-    let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
-    let policy = class.as_ref().map_or(PREEMPT, |class| class.text_at(&["preemptionPolicy"]));
-    if let Some(given) = pod.at(&PRIORITY).and_then(Value::as_int).filter(|given| *given != value) {
+    let value = class.as_ref().map_or(DEFAULT_PRIORITY, |class| class["value"].as_int().unwrap_or_default());
+    let policy = class.as_ref().map_or(DEFAULT_PREEMPTION, |class| class.text_at(&["preemptionPolicy"]));
+
+    if let Some(given) = pod.at(&PRIORITY).and_then(Value::as_int)
+        && given != value
+    {
         let why = format!(
             "the integer value of priority ({given}) must not be provided in pod spec; priority admission \
              controller computed {value} from the given PriorityClass name"
@@ -101,8 +106,10 @@ fn resolve_group(
     lister: &dyn Lister,
 ) -> Result<(), Rejection> {
     let class = class_of(attributes, group, lister)?;
-    let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
-    if let Some(given) = group.at(&PRIORITY).and_then(Value::as_int).filter(|given| *given != value) {
+    let value = class.as_ref().map_or(DEFAULT_PRIORITY, |class| class["value"].as_int().unwrap_or_default());
+    if let Some(given) = group.at(&PRIORITY).and_then(Value::as_int)
+        && given != value
+    {
         let why = format!(
             "priority set in the pod group ({given}) must match the priority computed ({value}) based on the \
              priority class set in the spec"
@@ -127,6 +134,7 @@ fn class_of(
     if name.is_empty() {
         return default_class(lister);
     }
+
     match lister.get(WatchedResource::PriorityClasses, name)? {
         None => Err(attributes.forbid(object, format!("no PriorityClass with name {name} was found"))),
         found => Ok(found),
@@ -153,6 +161,7 @@ impl Validates for Priority {
         if !is_class || !is_written || object["globalDefault"] != Value::Bool(true) {
             return Ok(());
         }
+
         match default_class(lister)? {
             Some(other) if attributes.is_create() || other.name() != object.name() => {
                 let name = other.name();
@@ -192,13 +201,15 @@ mod tests {
 
     #[test]
     fn create_sets_priority_and_policy_from_class() {
-        let made = |class: &str, value, policy: &str| Ok((class.to_owned(), value, policy.to_owned()));
-        assert_eq!(resolved(&FakeLister::default(), ""), made("", 0, PREEMPT));
-        assert_eq!(resolved(&classes(), ""), made("low", 3, PREEMPT));
+        let expected = |class: &str, value, policy: &str| Ok((class.to_owned(), value, policy.to_owned()));
+
+        assert_eq!(resolved(&FakeLister::default(), ""), expected("", 0, DEFAULT_PREEMPTION));
+        assert_eq!(resolved(&classes(), ""), expected("low", 3, DEFAULT_PREEMPTION));
         assert_eq!(
             resolved(&classes(), r#""priorityClassName":"high","priority":9"#),
-            made("high", 9, "Never")
+            expected("high", 9, "Never")
         );
+
         for (spec, why) in [
             (r#""priorityClassName":"x""#, "no PriorityClass with name x was found"),
             (
@@ -219,26 +230,28 @@ mod tests {
     #[test]
     fn update_without_priority_keeps_it() {
         let old = r#"{"spec":{"priority":9,"preemptionPolicy":"Never"}}"#;
-        let made =
+        let updated =
             |pod| TestRequest::update("v1/Pod", old, pod).mutated(&Priority, &FakeLister::default()).unwrap();
-        let pod = made(r#"{"spec":{}}"#);
+
+        let pod = updated(r#"{"spec":{}}"#);
         assert_eq!((&pod["spec"]["priority"], pod.text_at(&PREEMPTION)), (&Value::Int(9), "Never"));
-        assert_eq!(made(r#"{"spec":{"priority":1}}"#)["spec"]["priority"], Value::Int(1));
+        assert_eq!(updated(r#"{"spec":{"priority":1}}"#)["spec"]["priority"], Value::Int(1));
     }
 
     #[test]
     fn second_default_class_is_rejected() {
         const KIND: &str = "scheduling.k8s.io/v1/PriorityClass";
         let class = |name: &str| format!(r#"{{"metadata":{{"name":"{name}"}},"globalDefault":true}}"#);
-        let words = |name: &str| {
+        let message = |name: &str| {
             format!(
                 "priorityclasses.scheduling.k8s.io \"{name}\" is forbidden: PriorityClass low is already marked as \
                  default. Only one default can exist"
             )
         };
         let rejected = |request: TestRequest| request.validated(&Priority, &classes());
-        assert_eq!(rejected(TestRequest::create(KIND, &class("new"))), Err(words("new")));
-        assert_eq!(rejected(TestRequest::update(KIND, &class("high"), &class("high"))), Err(words("high")));
+
+        assert_eq!(rejected(TestRequest::create(KIND, &class("new"))), Err(message("new")));
+        assert_eq!(rejected(TestRequest::update(KIND, &class("high"), &class("high"))), Err(message("high")));
         assert_eq!(rejected(TestRequest::update(KIND, &class("low"), &class("low"))), Ok(()));
         assert_eq!(rejected(TestRequest::create(KIND, r#"{"metadata":{"name":"new"}}"#)), Ok(()));
     }

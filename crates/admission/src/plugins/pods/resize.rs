@@ -7,10 +7,8 @@ use pintle_meta::field::go_quote;
 use pintle_meta::status::Cause;
 use pintle_meta::{Object, Quantity, Value};
 
-/// Node label with the operating system.
-const SYSTEM: &str = "kubernetes.io/os";
+const OS_LABEL: &str = "kubernetes.io/os";
 
-/// PodResizeValidator plugin.
 #[derive(Debug)]
 pub(crate) struct PodResizeValidator;
 
@@ -31,27 +29,29 @@ impl Validates for PodResizeValidator {
         let Some(node) = lister.get(WatchedResource::Nodes, name)? else {
             return Err(attributes.forbid(pod, format!("node {} not found", go_quote(name))));
         };
-        let system = node.labels().and_then(|labels| labels.get(SYSTEM)?.as_str()).unwrap_or("linux");
-        if system != "linux" {
+
+        let os = node.labels().and_then(|labels| labels.get(OS_LABEL)?.as_str()).unwrap_or("linux");
+        if os != "linux" {
             let why = format!(
                 "pod resize is only supported on linux nodes, node {} is {}",
                 go_quote(name),
-                go_quote(system)
+                go_quote(os)
             );
-            return Err(because(attributes.forbid(pod, why), "UnsupportedPlatform"));
+            return Err(with_cause(attributes.forbid(pod, why), "UnsupportedPlatform"));
         }
 
-        let lacking = lacking(pod, &node);
-        if lacking.is_empty() {
+        let shortages = shortages(pod, &node);
+        if shortages.is_empty() {
             return Ok(());
         }
-        let why = format!("node didn't have enough allocatable resources: {}", lacking.join("; "));
-        Err(because(attributes.forbid(pod, why), "NodeCapacity"))
+
+        let why = format!("node didn't have enough allocatable resources: {}", shortages.join("; "));
+        Err(with_cause(attributes.forbid(pod, why), "NodeCapacity"))
     }
 }
 
 /// Messages for the resources of which the pod requests more than the node's allocatable amount.
-fn lacking(pod: &Value, node: &Value) -> Vec<String> {
+fn shortages(pod: &Value, node: &Value) -> Vec<String> {
     let requests = Amounts::of_pod(pod).requests;
     let overhead = quantities(&pod["spec"]["overhead"]);
     let allocatable = quantities(&node["status"]["allocatable"]);
@@ -62,22 +62,24 @@ fn lacking(pod: &Value, node: &Value) -> Vec<String> {
         if let Some(overhead) = overhead.get(resource) {
             requested.add(overhead);
         }
-        let most = allocatable.get(resource).cloned().unwrap_or_default();
-        if requested > most {
+
+        let available = allocatable.get(resource).cloned().unwrap_or_default();
+        if requested > available {
             messages.push(format!(
                 "{resource}, requested: {}, allocatable: {}",
                 number(&requested),
-                number(&most)
+                number(&available)
             ));
         }
     };
+
     check("cpu", Quantity::milli_value);
     check("memory", Quantity::value);
     messages
 }
 
 /// Adds a machine-readable cause to the rejection.
-fn because(mut rejection: Rejection, reason: &str) -> Rejection {
+fn with_cause(mut rejection: Rejection, reason: &str) -> Rejection {
     let cause = Cause { reason: reason.into(), message: String::new(), field: String::new() };
     rejection.status.details.get_or_insert_default().causes.push(cause);
     rejection
@@ -106,6 +108,7 @@ mod tests {
             )
         };
         let large = r#""cpu":"1600m","memory":"2Ki""#;
+
         for (generation, node, requests, wanted) in [
             (2, "n", r#""cpu":"1500m","memory":"1Ki""#, None),
             (1, "n", large, None),

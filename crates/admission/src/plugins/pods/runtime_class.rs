@@ -10,7 +10,7 @@ const OVERHEAD: [&str; 2] = ["spec", "overhead"];
 const NODE_SELECTOR: [&str; 2] = ["spec", "nodeSelector"];
 const OTHER_OVERHEAD: &str = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
 
-/// RuntimeClass plugin.
+/// Upstream: runtimeclass.RuntimeClass
 #[derive(Debug)]
 pub(crate) struct RuntimeClass;
 
@@ -22,14 +22,16 @@ impl Mutates for RuntimeClass {
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let Some(class) = class_of(attributes, pod, lister)? else { return Ok(()) };
+
         if let Some(overhead) = overhead_of(&class) {
-            if pod.at(&OVERHEAD).is_some_and(|have| !have.is_null() && !are_equal(have, overhead)) {
+            if pod.at(&OVERHEAD).is_some_and(|present| !present.is_null() && !are_equal(present, overhead)) {
                 return Err(attributes.forbid(pod, OTHER_OVERHEAD));
             }
             if !overhead.is_empty() {
                 set_at(attributes.schema, pod, &OVERHEAD, overhead.clone());
             }
         }
+
         match class.get("scheduling").filter(|scheduling| !scheduling.is_null()) {
             Some(scheduling) => schedule(attributes, pod, scheduling),
             None => Ok(()),
@@ -47,11 +49,12 @@ impl Validates for RuntimeClass {
         if !attributes.creates_object() {
             return Ok(());
         }
+
         let class = class_of(attributes, pod, lister)?;
-        let have = pod.at(&OVERHEAD).unwrap_or(&Value::Null);
+        let present = pod.at(&OVERHEAD).unwrap_or(&Value::Null);
         match class.as_deref().and_then(overhead_of) {
-            Some(overhead) if !are_equal(have, overhead) => Err(attributes.forbid(pod, OTHER_OVERHEAD)),
-            None if !have.is_null() => {
+            Some(overhead) if !are_equal(present, overhead) => Err(attributes.forbid(pod, OTHER_OVERHEAD)),
+            None if !present.is_null() => {
                 let why =
                     "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
                 Err(attributes.forbid(pod, why))
@@ -70,6 +73,7 @@ fn class_of(
     if !attributes.creates_object() {
         return Ok(None);
     }
+
     let Some(name) = pod["spec"]["runtimeClassName"].as_str() else { return Ok(None) };
     match lister.get(WatchedResource::RuntimeClasses, name)? {
         None => Err(attributes.forbid(pod, format!("pod rejected: RuntimeClass {name:?} not found"))),
@@ -89,7 +93,7 @@ fn are_equal(one: &Value, other: &Value) -> bool {
     match (one.as_map(), other.as_map()) {
         (Some(one), Some(other)) => {
             let has = |(name, value): (&Str, &Value)| {
-                other.get(name).is_some_and(|had| amount(had) == amount(value))
+                other.get(name).is_some_and(|other_value| amount(other_value) == amount(value))
             };
             one.len() == other.len() && one.iter().all(has)
         }
@@ -155,6 +159,7 @@ mod tests {
     fn create_merges_overhead_and_scheduling_of_class() {
         let own = r#""runtimeClassName":"r","overhead":{"cpu":"0.1"},"nodeSelector":{"c":"2"},"tolerations":[{"key":"k"}]"#;
         let pod = request(own).mutated(&RuntimeClass, &classes()).unwrap();
+
         let wanted = r#"{"overhead":{"cpu":"100m"},"nodeSelector":{"b":"1","c":"2"},"tolerations":[{"key":"k","operator":"Exists"}]}"#;
         let wanted = pintle_meta::value::parse(wanted.as_bytes()).unwrap();
         for member in ["overhead", "nodeSelector", "tolerations"] {
@@ -167,6 +172,7 @@ mod tests {
         let unequal = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
         let unfounded = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
         let forbidden = |why: &str| Err(format!("pods \"p\" is forbidden: {why}"));
+
         for (spec, why) in [
             (r#""runtimeClassName":"r","overhead":{"cpu":"1"}"#, unequal),
             (r#""runtimeClassName":"x""#, "pod rejected: RuntimeClass \"x\" not found"),
@@ -177,6 +183,7 @@ mod tests {
         ] {
             assert_eq!(request(spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
         }
+
         for (spec, wanted) in [
             (r#""runtimeClassName":"r""#, forbidden(unequal)),
             (r#""runtimeClassName":"plain","overhead":{"cpu":"1"}"#, forbidden(unfounded)),

@@ -21,7 +21,7 @@ const TOLERATION: &str = "io.k8s.api.core.v1.Toleration";
 const DEFAULTS: &str = "scheduler.alpha.kubernetes.io/defaultTolerations";
 const ALLOWED: &str = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
 
-/// PodTolerationRestriction plugin, with the lists for namespaces that have no annotations.
+/// The lists for namespaces that have no annotations.
 #[derive(Debug)]
 pub(crate) struct PodTolerationRestriction {
     defaults: Vec<Value>,
@@ -31,6 +31,7 @@ pub(crate) struct PodTolerationRestriction {
 impl PodTolerationRestriction {
     pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodTolerationRestriction, String> {
         let configuration = settings.decode_leniently(KIND, "PodTolerationRestrictionConfiguration")?;
+
         let read = |field: &str| {
             let ignore = |error: &str| settings.warn(&format!("toleration in {field}: {error}"));
             decoded(&configuration[field], ignore).map_err(|error| format!("{field}: {error}"))
@@ -101,12 +102,14 @@ fn of_namespace(
     key: &str,
 ) -> Result<Option<Vec<Value>>, Rejection> {
     let namespace = namespace_of(attributes, lister)?;
-    let listed = namespace
-        .at(&["metadata", "annotations", key])
-        .and_then(Value::as_str)
-        .map(of_annotation)
-        .transpose();
-    listed.map_err(|error| Status::unclassified(format!("annotation {key} of the namespace: {error}")).into())
+    let Some(text) = namespace.at(&["metadata", "annotations", key]).and_then(Value::as_str) else {
+        return Ok(None);
+    };
+
+    match of_annotation(text) {
+        Ok(tolerations) => Ok(Some(tolerations)),
+        Err(error) => Err(Status::unclassified(format!("annotation {key} of the namespace: {error}")).into()),
+    }
 }
 
 /// Unlike in the settings, names of fields may have any case. Without its key, a toleration would match all

@@ -42,12 +42,14 @@ pub(super) fn includes(wide: &Value, toleration: &Value) -> bool {
     if (differ("key") && !any_key) || (differ("effect") && !text(wide, "effect").is_empty()) {
         return false;
     }
+
     if text(wide, "effect") == "NoExecute"
         && let Some(limit) = wide["tolerationSeconds"].as_int()
         && toleration["tolerationSeconds"].as_int().is_none_or(|seconds| seconds > limit)
     {
         return false;
     }
+
     match text(wide, "operator") {
         "" | "Equal" => text(toleration, "operator") == "Equal" && !differ("value"),
         "Exists" => true,
@@ -71,6 +73,7 @@ mod tests {
         let some = r#"{"key":"a","operator":"Exists"}"#;
         let one = r#"{"key":"a","operator":"Equal","value":"1","effect":"NoExecute","tolerationSeconds":5}"#;
         let short = r#"{"key":"a","operator":"Exists","effect":"NoExecute","tolerationSeconds":3}"#;
+
         for (first, second, wanted) in [
             (vec![one], vec![some], vec![some]),
             (vec![some], vec![one], vec![some]),

@@ -8,7 +8,7 @@ use pintle_meta::{Object, Value};
 /// Labels that are copied.
 const LABELS: [&str; 2] = ["topology.kubernetes.io/region", "topology.kubernetes.io/zone"];
 
-/// PodTopologyLabels plugin.
+/// Upstream: podtopologylabels.Plugin
 #[derive(Debug)]
 pub(crate) struct PodTopologyLabels;
 
@@ -32,6 +32,7 @@ impl Mutates for PodTopologyLabels {
         if node.is_empty() {
             return Ok(());
         }
+
         let Some(node) = lister.get(WatchedResource::Nodes, node)? else { return Ok(()) };
         for key in LABELS {
             if let Some(value) = node.labels().and_then(|labels| labels.get(key)) {
@@ -53,6 +54,7 @@ mod tests {
             WatchedResource::Nodes,
             r#"{"metadata":{"name":"n","labels":{"topology.kubernetes.io/zone":"z","other":"o"}}}"#,
         );
+
         for (pod, wanted) in [
             (r#"{"spec":{"nodeName":"n"}}"#, Some("z")),
             (

@@ -27,7 +27,7 @@ const NAME: [&str; 2] = ["spec", "serviceAccountName"];
 const AUTOMOUNT: &str = "automountServiceAccountToken";
 const PULL_SECRETS: &str = "imagePullSecrets";
 
-/// ServiceAccount plugin.
+/// Upstream: serviceaccount.Plugin
 #[derive(Debug)]
 pub(crate) struct ServiceAccount {
     volume: TokenVolume,
@@ -66,10 +66,13 @@ impl Mutates for ServiceAccount {
         }
 
         let has_secrets = pod.at(&["spec", PULL_SECRETS]).is_some_and(|secrets| !secrets.is_empty());
-        if let Some(secrets) = account.get(PULL_SECRETS).filter(|secrets| !has_secrets && !secrets.is_empty())
+        if !has_secrets
+            && let Some(secrets) = account.get(PULL_SECRETS)
+            && !secrets.is_empty()
         {
             set_at(attributes.schema, pod, &["spec", PULL_SECRETS], secrets.clone());
         }
+
         secrets::check(attributes, pod, &account)
     }
 }
@@ -125,6 +128,7 @@ fn account_of(
         let why = format!("no service account specified for pod {namespace}/{}", pod.name());
         return Err(attributes.forbid(pod, why));
     }
+
     if let Some(account) = lister.get(WatchedResource::ServiceAccounts, name)? {
         return Ok(account);
     }

@@ -9,6 +9,13 @@ const ENFORCE: &str = "kubernetes.io/enforce-mountable-secrets";
 /// Container lists of a pod, and the word for one container in errors.
 const CONTAINERS: [(&str, &str); 2] = [("initContainers", "init container"), ("containers", "container")];
 
+/// A secret that a pod references.
+struct SecretReference<'a> {
+    secret: &'a str,
+    /// Where the pod does that, for errors.
+    location: String,
+}
+
 /// Checks the secrets of a new pod.
 ///
 /// # Errors
@@ -18,17 +25,18 @@ pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -
         return Ok(());
     }
 
-    let volumes = pod.items_at(&["spec", "volumes"]).iter();
-    let volumes =
-        volumes.filter_map(|volume| volume.get("secret").filter(|secret| !secret.is_null())).map(|secret| {
-            let name = secret.text_at(&["secretName"]);
-            (name, format!("volume with secret.secretName=\"{name}\""))
-        });
+    let volumes = pod.items_at(&["spec", "volumes"]).iter().filter_map(named_by_volume);
     let containers = CONTAINERS.iter().flat_map(|(list, kind)| {
         pod.items_at(&["spec", list]).iter().flat_map(move |container| named_by(container, kind))
     });
-    let why = unlisted(volumes.chain(containers), account).or_else(|| unlisted_pull_secret(pod, account));
-    why.map_or(Ok(()), |why| Err(attributes.forbid(pod, why)))
+    if let Some(why) = unlisted(volumes.chain(containers), account) {
+        return Err(attributes.forbid(pod, why));
+    }
+
+    if let Some(why) = unlisted_pull_secret(pod, account) {
+        return Err(attributes.forbid(pod, why));
+    }
+    Ok(())
 }
 
 /// Checks the secrets of ephemeral containers.
@@ -39,9 +47,13 @@ pub(super) fn check_ephemeral(pod: &Value, account: &Value) -> Result<(), Reject
     if !is_enforced(account) {
         return Ok(());
     }
+
     let containers = pod.items_at(&["spec", "ephemeralContainers"]).iter();
     let named = containers.flat_map(|container| named_by(container, "ephemeral container"));
-    unlisted(named, account).map_or(Ok(()), |why| Err(Status::unclassified(why).into()))
+    if let Some(why) = unlisted(named, account) {
+        return Err(Status::unclassified(why).into());
+    }
+    Ok(())
 }
 
 fn is_enforced(account: &Value) -> bool {
@@ -50,22 +62,30 @@ fn is_enforced(account: &Value) -> bool {
     matches!(enforced.and_then(Value::as_str), Some("1" | "t" | "T" | "true" | "TRUE" | "True"))
 }
 
-/// Secrets that a container's environment references, each with its location for errors.
-fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = (&'a str, String)> {
+fn named_by_volume(volume: &Value) -> Option<SecretReference<'_>> {
+    let source = volume.get("secret").filter(|source| !source.is_null())?;
+    let secret = source.text_at(&["secretName"]);
+    Some(SecretReference { secret, location: format!("volume with secret.secretName=\"{secret}\"") })
+}
+
+/// Secrets that a container's environment references.
+fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = SecretReference<'a>> {
     let container_name = container.text_at(&["name"]);
     let variables = container.items_at(&["env"]).iter().filter_map(move |variable| {
         let secret = secret_at(variable, &["valueFrom", "secretKeyRef"])?;
         let name = variable.text_at(&["name"]);
         let location =
             format!("{kind} {container_name} with envVar {name} referencing secret.secretName=\"{secret}\"");
-        Some((secret, location))
+        Some(SecretReference { secret, location })
     });
+
     let whole = container.items_at(&["envFrom"]).iter().filter_map(move |from| {
         let secret = secret_at(from, &["secretRef"])?;
         let location =
             format!("{kind} {container_name} with envFrom referencing secret.secretName=\"{secret}\"");
-        Some((secret, location))
+        Some(SecretReference { secret, location })
     });
+
     variables.chain(whole)
 }
 
@@ -73,9 +93,10 @@ fn secret_at<'a>(object: &'a Value, path: &[&str]) -> Option<&'a str> {
     object.at(path).filter(|reference| !reference.is_null()).map(|reference| reference.text_at(&["name"]))
 }
 
-fn unlisted<'a>(mut named: impl Iterator<Item = (&'a str, String)>, account: &Value) -> Option<String> {
+fn unlisted<'a>(mut named: impl Iterator<Item = SecretReference<'a>>, account: &Value) -> Option<String> {
     let referenced = referenced(account, "secrets");
-    let (_, location) = named.find(|(secret, _)| !referenced.contains(secret))?;
+    let SecretReference { location, .. } = named.find(|reference| !referenced.contains(reference.secret))?;
+
     let account = account.name();
     Some(format!(
         "{location} is not allowed because service account {account} does not reference that secret"
@@ -86,6 +107,7 @@ fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {
     let names = pod.items_at(&["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
     let referenced = referenced(account, "imagePullSecrets");
     let (at, name) = names.enumerate().find(|(_, name)| !referenced.contains(name))?;
+
     let account = account.name();
     Some(format!(
         "imagePullSecrets[{at}].name=\"{name}\" is not allowed because service account {account} does not \

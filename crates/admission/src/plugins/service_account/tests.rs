@@ -1,3 +1,5 @@
+//! Accounts, tokens and secrets of new pods.
+
 use super::*;
 use crate::testing::{FakeLister, TestRequest};
 
@@ -24,7 +26,7 @@ fn request(spec: &str) -> TestRequest {
     TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
 }
 
-fn made(spec: &str) -> Result<Value, String> {
+fn mutated_pod(spec: &str) -> Result<Value, String> {
     request(spec).mutated(&ServiceAccount::new(), &accounts())
 }
 
@@ -34,26 +36,30 @@ fn forbidden(why: &str) -> String {
 
 #[test]
 fn create_sets_account_and_its_pull_secrets() {
-    let pod = made(POD).unwrap();
+    let pod = mutated_pod(POD).unwrap();
     assert_eq!((pod.text_at(&NAME), pod.text_at(&["spec", "serviceAccount"])), (DEFAULT, DEFAULT));
     assert_eq!(pod.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "pull");
-    let own = made(r#""serviceAccountName":"default","imagePullSecrets":[{"name":"own"}]"#).unwrap();
+
+    let own = mutated_pod(r#""serviceAccountName":"default","imagePullSecrets":[{"name":"own"}]"#).unwrap();
     assert_eq!(own.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "own");
-    let words = "error looking up service account ns/ghost: serviceaccount \"ghost\" not found";
-    assert_eq!(made(r#""serviceAccountName":"ghost""#), Err(forbidden(words)));
+
+    let message = "error looking up service account ns/ghost: serviceaccount \"ghost\" not found";
+    assert_eq!(mutated_pod(r#""serviceAccountName":"ghost""#), Err(forbidden(message)));
 }
 
 #[test]
 fn token_is_mounted_unless_path_is_in_use() {
     const PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-    let pod = made(&format!(
+    let pod = mutated_pod(&format!(
         r#""initContainers":[{{"name":"i","volumeMounts":[{{"name":"x","mountPath":"/x"}}]}}],
            "containers":[{{"name":"c"}},{{"name":"d","volumeMounts":[{{"name":"own","mountPath":"{PATH}"}}]}}]"#
     ))
     .unwrap();
+
     let volume = &pod.items_at(&["spec", "volumes"])[0];
     let name = volume.text_at(&["name"]);
     assert!(name.starts_with("kube-api-access-") && name.len() == 21, "{name}");
+
     let mounts = |list, at: usize| {
         let container = &pod.items_at(&["spec", list])[at];
         container.items_at(&["volumeMounts"]).iter().map(|mount| mount.text_at(&["name"])).collect::<Vec<_>>()
@@ -61,14 +67,15 @@ fn token_is_mounted_unless_path_is_in_use() {
     assert_eq!(mounts("initContainers", 0), ["x", name]);
     assert_eq!(mounts("containers", 0), [name]);
     assert_eq!(mounts("containers", 1), ["own"]);
+
     let again =
-        made(&format!(r#""volumes":[{{"name":"kube-api-access-x","emptyDir":{{}}}}],{POD}"#)).unwrap();
+        mutated_pod(&format!(r#""volumes":[{{"name":"kube-api-access-x","emptyDir":{{}}}}],{POD}"#)).unwrap();
     assert_eq!(again.items_at(&["spec", "volumes"]).len(), 1);
 }
 
 #[test]
 fn automount_setting_of_pod_overrides_account() {
-    let volumes = |spec: &str| made(spec).unwrap().items_at(&["spec", "volumes"]).len();
+    let volumes = |spec: &str| mutated_pod(spec).unwrap().items_at(&["spec", "volumes"]).len();
     assert_eq!(volumes(&format!(r#""automountServiceAccountToken":false,{POD}"#)), 0);
     assert_eq!(volumes(&format!(r#""serviceAccountName":"still",{POD}"#)), 0);
     let own = format!(r#""automountServiceAccountToken":true,"serviceAccountName":"still",{POD}"#);
@@ -101,13 +108,15 @@ fn enforced_account_rejects_unlisted_secrets() {
             ),
         ),
     ] {
-        let outcome = made(&format!(r#""serviceAccountName":"strict",{spec}"#)).map(drop);
+        let outcome = mutated_pod(&format!(r#""serviceAccountName":"strict",{spec}"#)).map(drop);
         assert_eq!(outcome, why.map_or(Ok(()), |why| Err(forbidden(&why))), "{spec}");
     }
+
     let pod = r#"{"spec":{"serviceAccountName":"strict","ephemeralContainers":[{"name":"e","envFrom":[{"secretRef":{"name":"other"}}]}]}}"#;
     let request = TestRequest::update("v1/Pod", pod, pod).through("ephemeralcontainers");
-    let words = format!("ephemeral container e with envFrom referencing secret.secretName=\"other\" {tail}");
-    assert_eq!(request.validated(&ServiceAccount::new(), &accounts()), Err(words));
+    let message =
+        format!("ephemeral container e with envFrom referencing secret.secretName=\"other\" {tail}");
+    assert_eq!(request.validated(&ServiceAccount::new(), &accounts()), Err(message));
 }
 
 #[test]

@@ -56,12 +56,15 @@ impl TokenVolume {
             if pod.items_at(&["spec", list]).iter().all(has_mount) {
                 continue;
             }
-            let ty = definition("io.k8s.api.core.v1.Container");
-            for container in
-                items_mut(pod, &["spec", list]).iter_mut().filter(|container| !has_mount(container))
-            {
+
+            let schema_of_container = definition("io.k8s.api.core.v1.Container");
+            for container in items_mut(pod, &["spec", list]) {
+                if has_mount(container) {
+                    continue;
+                }
+
                 let mounts = with_item(container, &[MOUNTS], mount.clone());
-                set_at(ty, container, &[MOUNTS], mounts);
+                set_at(schema_of_container, container, &[MOUNTS], mounts);
                 is_mounted = true;
             }
         }

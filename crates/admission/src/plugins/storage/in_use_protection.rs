@@ -12,7 +12,7 @@ const FINALIZERS: [(&str, &str); 3] = [
     ("volumeattributesclasses", "kubernetes.io/vac-protection"),
 ];
 
-/// StorageObjectInUseProtection plugin.
+/// Upstream: storageobjectinuseprotection.storageProtectionPlugin
 #[derive(Debug)]
 pub(crate) struct StorageObjectInUseProtection;
 
@@ -26,9 +26,10 @@ impl Mutates for StorageObjectInUseProtection {
         if !attributes.creates_object() {
             return Ok(());
         }
+
         let found = FINALIZERS.iter().find(|(plural, _)| attributes.resource.resource == *plural);
         if let Some((_, finalizer)) = found
-            && !object.finalizers().any(|have| have == *finalizer)
+            && !object.finalizers().any(|present| present == *finalizer)
         {
             let all: Value = object.finalizers().chain([*finalizer]).map(Value::from).collect();
             set_at(attributes.schema, object, &["metadata", "finalizers"], all);
@@ -51,8 +52,8 @@ mod tests {
             ("storage.k8s.io/v1/VolumeAttributesClass", "", "kubernetes.io/vac-protection"),
         ] {
             let request = TestRequest::create(kind, &format!(r#"{{"metadata":{{"finalizers":[{had}]}}}}"#));
-            let made = request.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
-            assert_eq!(made.finalizers().collect::<Vec<_>>().join(" "), wanted);
+            let mutated = request.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
+            assert_eq!(mutated.finalizers().collect::<Vec<_>>().join(" "), wanted);
         }
     }
 }

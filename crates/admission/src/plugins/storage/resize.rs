@@ -6,7 +6,7 @@ use pintle_meta::{Object, Quantity, Value};
 /// Deprecated annotation that names the class. It overrides `storageClassName`.
 const ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
 
-/// PersistentVolumeClaimResize plugin.
+/// Upstream: resize.persistentVolumeClaimResize
 #[derive(Debug)]
 pub(crate) struct PersistentVolumeClaimResize;
 
@@ -25,19 +25,24 @@ impl Validates for PersistentVolumeClaimResize {
             return Err(attributes.forbid(claim, "Only bound persistent volume claims can be expanded"));
         }
 
-        let class = class(claim);
-        let grows = !class.is_empty()
-            && class == self::class(old)
-            && lister
-                .get(WatchedResource::StorageClasses, class)?
-                .is_some_and(|class| class["allowVolumeExpansion"] == Value::Bool(true));
-        if grows {
+        if class_allows_expansion(claim, old, lister)? {
             return Ok(());
         }
         let why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the \
                    pvc must support resize";
         Err(attributes.forbid(claim, why))
     }
+}
+
+/// The claim must keep its class.
+fn class_allows_expansion(claim: &Value, old: &Value, lister: &dyn Lister) -> Result<bool, Rejection> {
+    let name = class(claim);
+    if name.is_empty() || name != class(old) {
+        return Ok(false);
+    }
+
+    let class = lister.get(WatchedResource::StorageClasses, name)?;
+    Ok(class.is_some_and(|class| class["allowVolumeExpansion"] == Value::Bool(true)))
 }
 
 fn size(claim: &Value) -> Quantity {
@@ -73,6 +78,7 @@ mod tests {
         let unbound = "Only bound persistent volume claims can be expanded";
         let fixed = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc \
                      must support resize";
+
         for (size, class, phase, wanted) in [
             ("2Gi", "grows", "Bound", ""),
             ("1024Mi", "stays", "Bound", ""),
