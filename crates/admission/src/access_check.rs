@@ -11,7 +11,7 @@ use std::collections::HashMap;
 /// Action that the user of the request must be authorized for, besides the request itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AccessCheck {
-    /// Verb.
+    /// As in the rules of roles: `approve`, `delete`, ...
     pub verb: &'static str,
     /// API group, "" for core.
     pub group: Str,
@@ -47,6 +47,7 @@ impl<'a> AccessChecks<'a> {
         if let Some(evaluation) = self.evaluated.get(check) {
             return Ok(evaluation.clone());
         }
+
         self.pending.borrow_mut().push(check.clone());
         Err(Status::internal("an authorization check has no result yet").into())
     }
@@ -69,6 +70,7 @@ impl<'a> AccessChecks<'a> {
             };
             let evaluation = self.authorization.evaluate(&attributes).await;
             let is_allowed = evaluation.decision == Decision::Allow;
+
             self.evaluated.insert(check, evaluation);
             if !is_allowed {
                 break;

@@ -44,9 +44,9 @@ impl Operation<'_> {
 /// Attributes of a request in admission control. Upstream: admission.Attributes
 #[derive(Clone, Debug)]
 pub struct Attributes<'a> {
-    /// Operation.
+    /// What the request does, with the old object if there is one.
     pub operation: Operation<'a>,
-    /// Resource.
+    /// Group and plural in the URL of the request.
     pub resource: GroupResource,
     /// API version of the request, without the group.
     pub version: &'a str,
@@ -59,23 +59,23 @@ pub struct Attributes<'a> {
     /// Name of the object as the client has sent it; "" for a name that is generated, and for the delete of a
     /// collection.
     pub name: &'a str,
-    /// User of the request.
+    /// The user whom the request acts as, after impersonation.
     pub user: &'a User,
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
     /// Whether this is one of the few writes of the server itself that skip the policies and webhooks of the API.
     pub is_loopback: bool,
-    /// Feature gates of the server.
+    /// Some plugins only act with a gate.
     pub gates: FeatureGates,
 }
 
 impl Attributes<'_> {
-    /// Whether the resource is this one.
+    /// Whether the request is for this resource, or for one of its subresources.
     pub fn is_about(&self, group: &str, plural: &str) -> bool {
         self.resource.resource == plural && self.resource.group == group
     }
 
-    /// Whether the operation is a create.
+    /// Also true for a POST to a subresource, such as an eviction.
     pub fn is_create(&self) -> bool {
         matches!(self.operation, Operation::Create)
     }

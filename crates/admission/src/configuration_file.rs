@@ -14,9 +14,17 @@ const KINDS: [ConfigurationKind; 2] = [
     ConfigurationKind { group: "apiserver.config.k8s.io", versions: &["v1"], kind: "AdmissionConfiguration" },
     ConfigurationKind { group: "apiserver.k8s.io", versions: &["v1alpha1"], kind: "AdmissionConfiguration" },
 ];
-/// Plugins whose settings may be the whole file, each with the key of its settings.
-const UNVERSIONED: [(&str, &str); 2] =
-    [("ImagePolicyWebhook", "imagePolicy"), ("PodNodeSelector", "podNodeSelectorPluginConfig")];
+/// Plugin whose settings may be the whole file.
+struct Unversioned {
+    plugin: &'static str,
+    /// Top-level key of its settings.
+    key: &'static str,
+}
+
+const UNVERSIONED: [Unversioned; 2] = [
+    Unversioned { plugin: "ImagePolicyWebhook", key: "imagePolicy" },
+    Unversioned { plugin: "PodNodeSelector", key: "podNodeSelectorPluginConfig" },
+];
 /// The other plugins that have settings.
 const VERSIONED: [&str; 8] = [
     "EventRateLimit",
@@ -90,6 +98,7 @@ impl<'a> ConfigurationFile<'a> {
         if !self.is_enabled(plugin) {
             return Ok(None);
         }
+
         let started = self.settings_of(plugin).and_then(|settings| start(&settings));
         started.map(Some).map_err(|reason| AdmissionConfigError::Plugin { plugin, reason })
     }
@@ -118,8 +127,9 @@ impl<'a> ConfigurationFile<'a> {
     fn read_entries(&self, path: &Path) -> Result<Vec<Value>, String> {
         let text = read(path)?;
         let document = yaml::first_document(&text).map_err(|error| error.to_string())?.parsed.value;
+
         let has_entries = document.text_at(&["kind"]) == KINDS[0].kind && !document["plugins"].is_null();
-        if has_entries || UNVERSIONED.iter().all(|(_, key)| document.get(key).is_none()) {
+        if has_entries || UNVERSIONED.iter().all(|reader| document.get(reader.key).is_none()) {
             check_single_document(path, &text)?;
             let configuration = kind_of(&KINDS, &text).decode(&text)?;
             return Ok(configuration.items_at(&["plugins"]).to_vec());
@@ -127,12 +137,13 @@ impl<'a> ConfigurationFile<'a> {
 
         // Each of these plugins reads the whole file.
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let readers = UNVERSIONED
-            .into_iter()
-            .filter(|(plugin, key)| self.is_enabled(plugin) || document.get(key).is_some());
-        Ok(readers
-            .map(|(plugin, _)| Value::from([("name", plugin.into()), ("path", name.as_ref().into())]))
-            .collect())
+        let mut entries = Vec::new();
+        for Unversioned { plugin, key } in UNVERSIONED {
+            if self.is_enabled(plugin) || document.get(key).is_some() {
+                entries.push(Value::from([("name", plugin.into()), ("path", name.as_ref().into())]));
+            }
+        }
+        Ok(entries)
     }
 
     /// One text for each entry of which something has no effect, as in kube-apiserver.
@@ -143,7 +154,7 @@ impl<'a> ConfigurationFile<'a> {
             let has_path = !entry.text_at(&["path"]).is_empty();
             let has_configuration = !entry["configuration"].is_null();
             let takes_settings =
-                VERSIONED.contains(&name) || UNVERSIONED.iter().any(|(plugin, _)| *plugin == name);
+                VERSIONED.contains(&name) || UNVERSIONED.iter().any(|reader| reader.plugin == name);
 
             let why = if !PLUGINS.iter().any(|plugin| plugin.name == name) {
                 "the plugin is unknown"
@@ -220,6 +231,7 @@ impl PluginSettings<'_> {
         for duplicate in &document.duplicates {
             self.warn(duplicate);
         }
+
         let Some(fields) = document.value.as_map() else {
             if !document.value.is_null() {
                 self.warn(&format!("a document that is no object with the field {key}"));
@@ -231,17 +243,19 @@ impl PluginSettings<'_> {
         for (name, value) in fields.iter() {
             if !name.eq_ignore_ascii_case(key) {
                 let is_for_other_plugin =
-                    is_shared_file && UNVERSIONED.iter().any(|(_, other)| name.as_str() == *other);
+                    is_shared_file && UNVERSIONED.iter().any(|reader| name.as_str() == reader.key);
                 if !is_for_other_plugin {
                     self.warn(&format!("unknown field {name:?} beside {key}"));
                 }
                 continue;
             }
+
             if !matches!(value, Value::Map(_) | Value::Null) {
                 self.warn(&format!("{key} is not an object"));
             }
             for (name, value) in value.as_map().into_iter().flat_map(Map::iter) {
-                if members.insert(name.clone(), value.clone()).is_some() {
+                let previous = members.insert(name.clone(), value.clone());
+                if previous.is_some() {
                     self.warn(&format!("{key}.{name} is set again; the last value counts"));
                 }
             }
@@ -259,7 +273,9 @@ fn kind_of(kinds: &[ConfigurationKind], text: &[u8]) -> ConfigurationKind {
     // The decoder reports a syntax error.
     let document = yaml::first_document(text).map(|first| first.parsed.value).unwrap_or_default();
     let (group, version) = document.text_at(&["apiVersion"]).split_once('/').unwrap_or_default();
-    *kinds.iter().find(|kind| kind.group == group && kind.versions.contains(&version)).unwrap_or(&kinds[0])
+
+    let matching = kinds.iter().find(|kind| kind.group == group && kind.versions.contains(&version));
+    *matching.unwrap_or(&kinds[0])
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {

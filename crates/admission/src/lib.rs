@@ -68,8 +68,8 @@ pub struct Admission {
     /// `None` if the plugin ResourceQuota is disabled.
     quotas: Option<Arc<Quotas>>,
     provisions_namespaces: bool,
-    /// Durations of the mutating and the validating phase.
-    phases: [AdmissionDurations; 2],
+    mutating_durations: AdmissionDurations,
+    validating_durations: AdmissionDurations,
 }
 
 impl Admission {
@@ -86,13 +86,15 @@ impl Admission {
     ) -> Result<Admission, AdmissionConfigError> {
         let file = ConfigurationFile::read(config)?;
         let dynamic = |phase| DynamicAdmission::new(phase, &file, gates, cache, authorization, services);
+
         Ok(Admission {
             plugins: PluginChains::new(&file, cache, authorization)?,
             mutating: dynamic(Admit)?,
             validating: dynamic(Validate)?,
             quotas: file.start("ResourceQuota", |settings| Quotas::new(settings, cache))?.map(Arc::new),
             provisions_namespaces: file.is_enabled("NamespaceAutoProvision"),
-            phases: [Admit, Validate].map(AdmissionDurations::of_phase),
+            mutating_durations: AdmissionDurations::of_phase(Admit),
+            validating_durations: AdmissionDurations::of_phase(Validate),
         })
     }
 
@@ -101,9 +103,13 @@ impl Admission {
     /// # Errors
     /// The rejection, with kube-apiserver's message; errors of the watch cache and of storage.
     pub async fn mutate(&self, request: &AdmissionRequest<'_>, object: &mut Value) -> Result<(), Status> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let outcome = self.run_mutating(request, object).await;
-        self.phases[0].record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+        self.mutating_durations.record(
+            request.attributes.operation.position(),
+            outcome.is_err(),
+            started.elapsed(),
+        );
         outcome
     }
 
@@ -111,11 +117,14 @@ impl Admission {
     async fn run_mutating(&self, request: &AdmissionRequest<'_>, object: &mut Value) -> Result<(), Status> {
         self.plugins.mutate(request, object).await?;
         let Some(candidates) = self.mutating.candidates(request).await? else { return Ok(()) };
+
         // Boxed, so that writes without policies and webhooks don't reserve memory for this large future.
         Box::pin(async {
             let mut rounds = Reinvocation::new(&request.attributes, object);
             self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
-            if rounds.begin_second_round() {
+
+            let has_second_round = rounds.begin_second_round();
+            if has_second_round {
                 request.trace.report(MUTATING_STAGE, "second round, after changes by policies or webhooks:");
                 self.plugins.mutate(request, object).await?;
                 self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
@@ -136,9 +145,13 @@ impl Admission {
         request: &AdmissionRequest<'_>,
         object: &Value,
     ) -> Result<Option<QuotaCharge>, Status> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let outcome = self.run_validating(request, object).await;
-        self.phases[1].record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+        self.validating_durations.record(
+            request.attributes.operation.position(),
+            outcome.is_err(),
+            started.elapsed(),
+        );
         outcome
     }
 

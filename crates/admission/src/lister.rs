@@ -38,7 +38,8 @@ pub trait Lister {
     /// # Errors
     /// Watch cache and decoding errors.
     fn all(&self, kind: WatchedResource) -> Result<Vec<Arc<Value>>, Rejection> {
-        Ok(self.first(kind, usize::MAX)?.0)
+        let (objects, _) = self.first(kind, usize::MAX)?;
+        Ok(objects)
     }
 
     /// The first `limit` objects by name, and the number of all.
@@ -62,6 +63,6 @@ pub trait Lister {
     /// A rejection that the plugin must return. The call is then awaited, and the plugins run again.
     fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection>;
 
-    /// Reports a finding.
+    /// Adds a warning, an audit annotation or a count. It takes effect if this run of the plugins is the last.
     fn report(&self, finding: Finding);
 }

@@ -44,14 +44,13 @@ impl<'a> ListerSnapshot<'a> {
         authorization: &'a Authorization,
     ) -> ListerSnapshot<'a> {
         let attributes = &request.attributes;
+        let namespace =
+            if attributes.is_about("", "namespaces") { attributes.name } else { attributes.namespace };
+
         ListerSnapshot {
             request,
             watched,
-            namespace: if attributes.is_about("", "namespaces") {
-                attributes.name
-            } else {
-                attributes.namespace
-            },
+            namespace,
             pending: RefCell::default(),
             results: Vec::new(),
             findings: RefCell::default(),
@@ -66,13 +65,16 @@ impl<'a> ListerSnapshot<'a> {
     ///
     /// # Errors
     /// The rejection, if it is final.
-    pub(super) async fn again(&mut self, rejection: Rejection) -> Result<(), Status> {
+    pub(super) async fn prepare_retry(&mut self, rejection: Rejection) -> Result<(), Status> {
         let findings = std::mem::take(self.findings.get_mut());
-        if self.access.evaluate_pending().await {
+
+        let was_interrupted = self.access.evaluate_pending().await;
+        if was_interrupted {
             return Ok(());
         }
         if let Some((request, call)) = self.pending.get_mut().take() {
-            self.results.push((request, call.await));
+            let result = call.await;
+            self.results.push((request, result));
             return Ok(());
         }
 
@@ -83,6 +85,7 @@ impl<'a> ListerSnapshot<'a> {
                 self.trace_sources(&watched);
                 return Err(rejection.status);
             }
+
             self.waits += 1;
             tokio::time::sleep(RETRY_INTERVAL).await;
             watched.extend(self.refreshed.drain(..).map(|(kind, _)| kind));
@@ -127,6 +130,7 @@ impl<'a> ListerSnapshot<'a> {
         if !from_cache.contains(&kind) {
             from_cache.push(kind);
         }
+
         let result = result.now_or_never().unwrap_or(Err(CacheError::NotReady));
         result.map_err(|error| cache_status(error).into())
     }
@@ -160,6 +164,7 @@ impl Lister for ListerSnapshot<'_> {
                 snapshot.iter().take(limit).map(|entry| resource.object(entry)).collect();
             Ok((objects?, snapshot.iter().count()))
         };
+
         if let Some(snapshot) = self.refreshed(kind) {
             return read(snapshot);
         }
@@ -175,6 +180,7 @@ impl Lister for ListerSnapshot<'_> {
         if let Some((_, result)) = self.results.iter().find(|(sent, _)| sent == request) {
             return Ok(result.clone());
         }
+
         *self.pending.borrow_mut() = Some((request.clone(), start()));
         Err(Status::internal("a call has no result yet").into())
     }

@@ -27,9 +27,9 @@ impl<P: ?Sized> MeasuredPlugin<P> {
         attributes: &Attributes<'_>,
         run: impl FnOnce(&P) -> Result<(), Rejection>,
     ) -> Result<(), Rejection> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let outcome = run(&self.plugin);
-        self.durations.record(attributes.operation.position(), outcome.is_err(), begun.elapsed());
+        self.durations.record(attributes.operation.position(), outcome.is_err(), started.elapsed());
         outcome
     }
 }

@@ -26,7 +26,7 @@ pub trait Validates: Debug + Send + Sync {
     /// Checks `object`; null for a delete.
     ///
     /// # Errors
-    /// Why it may not be.
+    /// The rejection.
     fn validate(
         &self,
         attributes: &Attributes<'_>,
@@ -35,7 +35,7 @@ pub trait Validates: Debug + Send + Sync {
     ) -> Result<(), Rejection>;
 }
 
-/// Phases of a plugin.
+/// A started plugin, as the chains of the two phases get it.
 #[derive(Clone, Debug)]
 pub struct PluginPhases {
     pub(super) mutating: Option<Arc<dyn Mutates>>,
@@ -43,17 +43,14 @@ pub struct PluginPhases {
 }
 
 impl PluginPhases {
-    /// Mutating phase only.
     pub(super) fn mutating(plugin: impl Mutates + 'static) -> PluginPhases {
         PluginPhases { mutating: Some(Arc::new(plugin)), validating: None }
     }
 
-    /// Validating phase only.
     pub(super) fn validating(plugin: impl Validates + 'static) -> PluginPhases {
         PluginPhases { mutating: None, validating: Some(Arc::new(plugin)) }
     }
 
-    /// Both phases.
     pub(super) fn both(plugin: impl Mutates + Validates + 'static) -> PluginPhases {
         let plugin = Arc::new(plugin);
         PluginPhases {

@@ -82,7 +82,8 @@ impl PluginChains {
         if plugins.is_empty() {
             return Ok(());
         }
-        let mut lister = self.watched.look(request, &self.authorization).await?;
+
+        let mut lister = self.watched.lister(request, &self.authorization).await?;
         let position = request.trace.position();
         loop {
             request.trace.rewind(position);
@@ -97,13 +98,14 @@ impl PluginChains {
                 step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
                 outcome
             });
+
             match outcome {
                 Ok(()) => {
                     *object = changed;
                     lister.accepted();
                     return Ok(());
                 }
-                Err(rejection) => lister.again(rejection).await?,
+                Err(rejection) => lister.prepare_retry(rejection).await?,
             }
         }
     }
@@ -118,7 +120,8 @@ impl PluginChains {
         if plugins.is_empty() {
             return Ok(());
         }
-        let mut lister = self.watched.look(request, &self.authorization).await?;
+
+        let mut lister = self.watched.lister(request, &self.authorization).await?;
         let position = request.trace.position();
         loop {
             request.trace.rewind(position);
@@ -128,12 +131,13 @@ impl PluginChains {
                 step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
                 outcome
             });
+
             match outcome {
                 Ok(()) => {
                     lister.accepted();
                     return Ok(());
                 }
-                Err(rejection) => lister.again(rejection).await?,
+                Err(rejection) => lister.prepare_retry(rejection).await?,
             }
         }
     }

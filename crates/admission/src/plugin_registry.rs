@@ -26,7 +26,7 @@ pub struct PluginEntry {
     pub name: &'static str,
     /// Whether it is enabled by default.
     pub is_default: bool,
-    about: PluginScope,
+    scope: PluginScope,
     /// `None` for plugins that are no part of the chains.
     start: Option<Start>,
 }
@@ -178,7 +178,7 @@ pub static PLUGINS: [PluginEntry; 41] = [
 ];
 
 const fn on(name: &'static str) -> PluginEntry {
-    PluginEntry { name, is_default: true, about: PluginScope::Only(&[]), start: None }
+    PluginEntry { name, is_default: true, scope: PluginScope::Only(&[]), start: None }
 }
 
 const fn off(name: &'static str) -> PluginEntry {
@@ -186,8 +186,8 @@ const fn off(name: &'static str) -> PluginEntry {
 }
 
 impl PluginEntry {
-    const fn is(self, about: PluginScope, start: Start) -> PluginEntry {
-        PluginEntry { about, start: Some(start), ..self }
+    const fn is(self, scope: PluginScope, start: Start) -> PluginEntry {
+        PluginEntry { scope, start: Some(start), ..self }
     }
 
     /// The plugin, if it is enabled and a part of the chains.
@@ -200,7 +200,7 @@ impl PluginEntry {
 
     /// Resources that the plugin names.
     pub(super) fn named(&self) -> impl Iterator<Item = GroupResource> + use<> {
-        let named = match self.about {
+        let named = match self.scope {
             PluginScope::InNamespacesAnd(named) | PluginScope::Only(named) => named,
             PluginScope::All => &[],
         };
@@ -209,7 +209,7 @@ impl PluginEntry {
 
     /// Whether the plugin belongs to the chain of these resources.
     pub(super) fn is_for(&self, audience: Audience<'_>) -> bool {
-        match (self.about, audience) {
+        match (self.scope, audience) {
             (PluginScope::All, _)
             | (PluginScope::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => true,
             (PluginScope::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
@@ -232,6 +232,7 @@ mod tests {
         };
         let is_on =
             |name: &str, config: &AdmissionConfig| ConfigurationFile::read(config).unwrap().is_enabled(name);
+
         assert!(is_on("Priority", &flags(&[], &[])));
         assert!(is_on("Priority", &flags(&["Priority"], &[])));
         assert!(!is_on("Priority", &flags(&[], &["Priority"])));

@@ -70,20 +70,20 @@ struct NamespaceQuotas {
 /// A quota as it is stored.
 #[derive(Clone, Debug)]
 pub struct StoredQuota {
-    /// Its key.
+    /// Key in storage, with the storage prefix.
     pub key: Bytes,
     /// Revision of its last write.
     pub revision: Revision,
-    /// The object.
+    /// The decoded ResourceQuota, with defaults.
     pub object: Arc<Value>,
-    /// Its stored bytes.
+    /// Its value in storage, decrypted.
     pub bytes: Bytes,
 }
 
 /// A quota with its new usage, as a transaction writes it.
 #[derive(Debug)]
 pub struct EncodedQuota {
-    /// The object.
+    /// The ResourceQuota, still with its old resourceVersion.
     pub object: Value,
     /// The bytes to store.
     pub bytes: Bytes,
@@ -112,12 +112,14 @@ pub struct QuotaReservation<'a> {
 impl Quotas {
     pub(super) fn new(settings: &PluginSettings<'_>, cache: &WatchCache) -> Result<Quotas, String> {
         let configuration = settings.decode(&KINDS, KINDS[0].kind)?;
+
         let mut limited = Vec::new();
         for (at, entry) in configuration.items_at(&["limitedResources"]).iter().enumerate() {
             let resource = entry.text_at(&["resource"]);
             if resource.is_empty() {
                 return Err(format!("limitedResources[{at}].resource: Required value"));
             }
+
             limited.push(LimitedResource {
                 resource: GroupResource::new(entry.text_at(&["apiGroup"]), resource),
                 match_contains: entry.texts_at(&["matchContains"]).map(str::to_owned).collect(),
@@ -150,6 +152,7 @@ impl Quotas {
         if !is_write || attributes.namespace.is_empty() || request.endpoint.storage_prefix().is_none() {
             return Ok(None);
         }
+
         let Some(mut evaluator) = Evaluator::of(&attributes.resource, attributes.gates) else {
             return Ok(None);
         };
@@ -194,6 +197,7 @@ impl Quotas {
             // This read goes to storage if the watch cache is behind.
             Err(_) => self.device_classes.list("", Freshness::Latest).await?,
         };
+
         for entry in classes.iter() {
             extended.add_class(&*self.device_classes.object(entry)?);
         }
@@ -233,6 +237,7 @@ impl Quotas {
                 bytes: entry.value().map_err(Status::internal)?.clone(),
             })
         });
+
         Ok(NamespaceQuotas { revision: listed.revision(), quotas: quotas.collect::<Result<_, Status>>()? })
     }
 
@@ -258,7 +263,9 @@ impl QuotaCharge {
     pub async fn reserve(&self) -> Result<QuotaReservation<'_>, Status> {
         let snapshot = self.quotas.read(&self.namespace, Freshness::Any).await?;
         let mut reservation = QuotaReservation { charge: self, snapshot, charged: Vec::new(), head: None };
-        if reservation.check().is_err() || !reservation.charged.is_empty() {
+
+        let is_settled = reservation.check().is_ok() && reservation.charged.is_empty();
+        if !is_settled {
             Box::pin(reservation.check_in_order(false)).await?;
         }
         Ok(reservation)
@@ -297,8 +304,8 @@ impl QuotaReservation<'_> {
     /// As for [`QuotaCharge::reserve`].
     pub async fn recharge(&mut self, revision: Revision) -> Result<bool, Status> {
         let QuotaCharge { quotas, namespace, .. } = self.charge;
-        let now = match quotas.read(namespace, Freshness::NotOlderThan(revision)).await {
-            Ok(now) => now,
+        let current = match quotas.read(namespace, Freshness::NotOlderThan(revision)).await {
+            Ok(current) => current,
             // This read goes to storage if the watch cache is behind.
             Err(_) => quotas.read(namespace, Freshness::Latest).await?,
         };
@@ -306,11 +313,11 @@ impl QuotaReservation<'_> {
         let versions = |snapshot: &NamespaceQuotas| {
             snapshot.quotas.iter().map(|quota| (quota.key.clone(), quota.revision)).collect::<Vec<_>>()
         };
-        if versions(&now) == versions(&self.snapshot) {
+        if versions(&current) == versions(&self.snapshot) {
             return Ok(false);
         }
 
-        self.snapshot = now;
+        self.snapshot = current;
         self.check_in_order(true).await?;
         Ok(true)
     }
@@ -319,6 +326,7 @@ impl QuotaReservation<'_> {
     /// [`QuotaReservation::charged`].
     pub fn committed(mut self, revision: Revision, written: Vec<EncodedQuota>) {
         let Some(mut head) = self.head.take() else { return };
+
         let schema = &self.charge.quotas.cached.resource().versions[0].schema;
         for ((at, _), EncodedQuota { mut object, bytes }) in self.charged.iter().zip(written) {
             form::set_revision(schema, &mut object, revision.get());
@@ -327,6 +335,7 @@ impl QuotaReservation<'_> {
             quota.object = Arc::new(object);
             quota.bytes = bytes;
         }
+
         *head = NamespaceQuotas { revision, quotas: self.snapshot.quotas };
     }
 
@@ -360,12 +369,15 @@ impl QuotaReservation<'_> {
         let QuotaCharge { quotas, change, .. } = self.charge;
         let objects: Vec<&Value> = self.snapshot.quotas.iter().map(|quota| &*quota.object).collect();
         let schema = &quotas.cached.resource().versions[0].schema;
-        let charged = change.charge(&objects, &quotas.limited)?.into_iter().map(|(at, used)| {
+
+        let charges = change.charge(&objects, &quotas.limited)?;
+
+        self.charged.clear();
+        for (at, used) in charges {
             let mut object = objects[at].clone();
             set_at(schema, &mut object, &["status", "used"], quota::to_document(&used));
-            (at, object)
-        });
-        self.charged = charged.collect();
+            self.charged.push((at, object));
+        }
         Ok(())
     }
 }

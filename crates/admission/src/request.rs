@@ -9,13 +9,13 @@ use pintle_resources::{
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Request in admission control.
+/// What admission control gets of a write or a connection, besides the object.
 pub struct AdmissionRequest<'a> {
     /// What plugins see.
     pub attributes: Attributes<'a>,
     /// Endpoint that the client sent the request to.
     pub endpoint: &'a ResourceEndpoint,
-    /// Options of the operation.
+    /// `options` of AdmissionReviews, and `request.options` in expressions.
     pub options: &'a dyn OperationOptions,
     /// End of the time that the request may take.
     pub deadline: Option<Instant>,
@@ -23,11 +23,11 @@ pub struct AdmissionRequest<'a> {
     pub warnings: &'a Warnings,
     /// Annotations of the audit events.
     pub annotations: &'a AuditAnnotations,
-    /// Trace of the request.
+    /// Each plugin, policy and webhook adds its step to it.
     pub trace: Tracer<'a>,
     /// Whether the audit level allows annotations with parts of the object.
     pub audits_objects: bool,
-    /// Resources that are served.
+    /// For other versions of the resource, and for the kinds of parameters and owners.
     pub served: Arc<ServedResources>,
     /// Converts objects to the version of a policy's or webhook's rule.
     pub conversions: &'a Conversions,

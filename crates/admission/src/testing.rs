@@ -7,13 +7,11 @@ use super::{
 use pintle_auth::Evaluation;
 use pintle_catalog::catalog;
 use pintle_config::{AdmissionConfig, User};
-use pintle_meta::GroupVersionKind;
 use pintle_meta::value::parse;
-use pintle_meta::{GroupVersion, Object, Status, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Scope;
-use pintle_schema::{Resource, Struct};
-use pintle_schema::{decode, form};
+use pintle_schema::{Resource, Struct, decode, form};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use std::sync::Arc;
 
@@ -45,7 +43,8 @@ impl Lister for FakeLister {
 
     fn first(&self, kind: WatchedResource, limit: usize) -> Result<(Vec<Arc<Value>>, usize), Rejection> {
         let of_kind = self.objects.iter().filter(|(of, _)| *of == kind);
-        Ok((of_kind.clone().take(limit).map(|(_, object)| Arc::clone(object)).collect(), of_kind.count()))
+        let objects = of_kind.clone().take(limit).map(|(_, object)| Arc::clone(object)).collect();
+        Ok((objects, of_kind.count()))
     }
 
     fn resource_of(&self, _: &GroupVersionKind) -> Option<ResourceEndpoint> {
@@ -82,6 +81,7 @@ pub(super) fn certificate_request(signer: &str, user: &str, group: &str) -> Stri
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, user);
     params.distinguished_name.push(DnType::OrganizationName, group);
+
     let request = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap();
     let request = pintle_meta::base64::encode(request.as_bytes());
     format!(
@@ -154,20 +154,29 @@ impl TestRequest {
     fn new(kind: &str, old: Option<&str>, object: &str) -> TestRequest {
         let (group_version, kind) = kind.rsplit_once('/').unwrap();
         let group_version = GroupVersion::parse(group_version).unwrap();
+
         let has =
             |resource: &&Arc<Resource>| resource.group == group_version.group && resource.names.kind == kind;
         let resource = catalog().resources().iter().find(has).unwrap();
         let version = resource.version(&group_version.version).unwrap();
+
         let read = |text: &str| {
             let mut object = decode::json(text.as_bytes(), &version.schema).unwrap().value;
             form::default(resource, version, &mut object);
             object
         };
         let namespace = if resource.scope == Scope::Namespaced { "ns" } else { "" };
-        let (namespace, subresource) = (namespace.to_owned(), "");
-        let (old, object, schema) = (old.map(read), read(object), &*version.schema);
-        let user = User::default();
-        TestRequest { resource, subresource, namespace, old, object, schema, name: None, user }
+
+        TestRequest {
+            resource,
+            subresource: "",
+            namespace: namespace.to_owned(),
+            old: old.map(read),
+            object: read(object),
+            schema: &version.schema,
+            name: None,
+            user: User::default(),
+        }
     }
 
     fn attributes(&self) -> Attributes<'_> {
@@ -176,6 +185,7 @@ impl TestRequest {
             Some(old) if self.object.is_null() => Operation::Delete { old },
             Some(old) => Operation::Update { old },
         };
+
         Attributes {
             operation,
             resource: self.resource.group_resource(),
@@ -197,9 +207,10 @@ impl TestRequest {
         let mut object = self.object.clone();
         let outcome = plugin.mutate(&self.attributes(), &mut object, lister);
         outcome.map_err(message)?;
+
         if !object.is_null() {
-            let normal = decode::value(object.clone(), self.schema).unwrap();
-            assert_eq!(to_text(&normal.value), to_text(&object), "the result is not canonical");
+            let canonical = decode::value(object.clone(), self.schema).unwrap();
+            assert_eq!(to_text(&canonical.value), to_text(&object), "the result is not canonical");
         }
         Ok(object)
     }

@@ -24,20 +24,15 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Cluster {
         let storage = Arc::new(Memory::new());
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
+
         let services = ClusterServices::new(&cache, false, &Default::default());
-        let admission = Arc::new(
-            Admission::new(
-                &AdmissionConfig::default(),
-                FeatureGates::default(),
-                &cache,
-                &Arc::default(),
-                &services,
-            )
-            .unwrap(),
-        );
+        let config = AdmissionConfig::default();
+        let admission = Admission::new(&config, FeatureGates::default(), &cache, &Arc::default(), &services);
+        let admission = Arc::new(admission.unwrap());
         let aggregation =
             Arc::new(pintle_resources::Aggregation::new(&Default::default(), &services).unwrap());
         Cluster {
@@ -56,7 +51,8 @@ impl Cluster {
 
     /// Admits a new pod in the namespace `n`. The error is the message of the rejection.
     async fn create_pod(&self) -> Result<(), String> {
-        let resource = catalog().resources().iter().find(|one| one.names.plural == "pods").unwrap();
+        let resource =
+            catalog().resources().iter().find(|candidate| candidate.names.plural == "pods").unwrap();
         let attributes = Attributes {
             operation: Operation::Create,
             gates: pintle_config::FeatureGates::default(),
@@ -70,6 +66,7 @@ impl Cluster {
             is_loopback: false,
             version: "v1",
         };
+
         let request = AdmissionRequest {
             attributes,
             endpoint: &ResourceEndpoint::new(Arc::clone(resource), 0),
@@ -87,6 +84,7 @@ impl Cluster {
             conversions: &self.conversions,
             aggregation: &self.aggregation,
         };
+
         let mut pod = parse(br#"{"metadata":{"name":"p"},"spec":{"containers":[]}}"#).unwrap();
         self.admission.mutate(&request, &mut pod).await.map_err(|status| status.message)
     }
@@ -101,6 +99,7 @@ const ACCOUNT: &str =
 async fn stale_cache_does_not_cause_rejection() {
     let cluster = Cluster::start().await;
     assert_eq!(cluster.create_pod().await, Err("namespaces \"n\" not found".to_owned()));
+
     cluster.put("namespaces/n", ACTIVE).await;
     cluster.put("serviceaccounts/n/default", ACCOUNT).await;
     assert_eq!(cluster.create_pod().await, Ok(()));
@@ -112,9 +111,12 @@ async fn own_writes_are_visible_to_plugins_at_once() {
     cluster.put("namespaces/n", ACTIVE).await;
     cluster.put("serviceaccounts/n/default", ACCOUNT).await;
     assert_eq!(cluster.create_pod().await, Ok(()));
+
     let revision = cluster.put("namespaces/n", &ACTIVE.replace("Active", "Terminating")).await;
-    let namespaces = catalog().resources().iter().find(|one| one.names.plural == "namespaces").unwrap();
+    let namespaces =
+        catalog().resources().iter().find(|candidate| candidate.names.plural == "namespaces").unwrap();
     cluster.admission.wrote(namespaces, revision);
+
     let rejected = cluster.create_pod().await.unwrap_err();
     assert!(rejected.ends_with("in namespace n because it is being terminated"), "{rejected}");
 }
@@ -123,10 +125,12 @@ async fn own_writes_are_visible_to_plugins_at_once() {
 async fn create_waits_for_default_service_account() {
     let cluster = Cluster::start().await;
     cluster.put("namespaces/n", ACTIVE).await;
-    let begun = Instant::now();
+
+    let started = Instant::now();
     let rejected = cluster.create_pod().await.unwrap_err();
     assert!(rejected.ends_with("serviceaccount \"default\" not found"), "{rejected}");
-    assert!(begun.elapsed() > Duration::from_secs(1) && begun.elapsed() < Duration::from_secs(3));
+    assert!(started.elapsed() > Duration::from_secs(1) && started.elapsed() < Duration::from_secs(3));
+
     let controller = async {
         sleep(Duration::from_millis(500)).await;
         cluster.put("serviceaccounts/n/default", ACCOUNT).await;

@@ -114,10 +114,10 @@ impl WatchedResources {
 
     /// Records a write of this server.
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
-        let is_it = |(_, group, plural): &&(WatchedResource, &str, &str)| {
+        let is_written = |(_, group, plural): &&(WatchedResource, &str, &str)| {
             resource.names.plural == *plural && resource.group == *group
         };
-        let Some((kind, ..)) = RESOURCES.iter().find(is_it) else { return };
+        let Some((kind, ..)) = RESOURCES.iter().find(is_written) else { return };
         if NOT_AWAITED.contains(kind) {
             return;
         }
@@ -132,7 +132,7 @@ impl WatchedResources {
     ///
     /// # Errors
     /// 429 while the cache loads.
-    pub(super) async fn look<'a>(
+    pub(super) async fn lister<'a>(
         &'a self,
         request: &'a AdmissionRequest<'a>,
         authorization: &'a Authorization,
