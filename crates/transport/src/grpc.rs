@@ -31,7 +31,7 @@ impl GrpcClient {
         GrpcClient(endpoint().connect_with_connector_lazy(Connector(socket.to_owned())))
     }
 
-    /// Client that is connected.
+    /// Unlike [`new`](Self::new), this fails at once if nobody listens on the socket.
     pub(crate) async fn connect(socket: &Path) -> Result<GrpcClient, tonic::transport::Error> {
         endpoint().connect_with_connector(Connector(socket.to_owned())).await.map(GrpcClient)
     }
@@ -47,7 +47,8 @@ impl GrpcClient {
     {
         let mut client = self.ready().await?;
         let method = PathAndQuery::from_static(method);
-        Ok(client.unary(Request::new(request), method, ProstCodec::default()).await?.into_inner())
+        let response = client.unary(Request::new(request), method, ProstCodec::default()).await?;
+        Ok(response.into_inner())
     }
 
     /// Calls a method with a stream in each direction. Returns when the server has sent its headers, which may
@@ -59,7 +60,8 @@ impl GrpcClient {
     ) -> Result<Streaming<M>, Status> {
         let mut client = self.ready().await?;
         let method = PathAndQuery::from_static(method);
-        Ok(client.streaming(Request::new(requests), method, ProstCodec::default()).await?.into_inner())
+        let response = client.streaming(Request::new(requests), method, ProstCodec::default()).await?;
+        Ok(response.into_inner())
     }
 
     async fn ready(&self) -> Result<Grpc<Channel>, Status> {

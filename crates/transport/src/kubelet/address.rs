@@ -8,7 +8,7 @@ use std::net::IpAddr;
 /// Declared feature of kubelets that serve exec, attach and port-forward over WebSockets.
 const SPEAKS_WEBSOCKETS: &str = "ExtendWebSocketsToKubelet";
 
-/// Address of a kubelet.
+/// Where the API of a kubelet is, and what it can do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubeletAddress {
     /// Host name or IP address.
@@ -26,28 +26,27 @@ impl Kubelets {
     /// # Errors
     /// The message of kube-apiserver, when the node has no valid address of these types.
     pub fn address_of(&self, node: &Value) -> Result<KubeletAddress, String> {
-        let list = |path: &[&str]| node.at(path).and_then(Value::as_list).into_iter().flatten();
-        let addresses = || list(&["status", "addresses"]);
-        let of_type = |ty: &String| addresses().find(|address| address.text_at(&["type"]) == ty.as_str());
-        let Some(found) = self.address_types.iter().find_map(of_type) else {
-            let known = addresses().map(|address| {
+        let addresses = node.items_at(&["status", "addresses"]);
+        let of_type =
+            |wanted: &String| addresses.iter().find(|address| address.text_at(&["type"]) == wanted.as_str());
+        let Some(preferred) = self.address_types.iter().find_map(of_type) else {
+            let describe = |address: &Value| {
                 format!("{{{} {}}}", address.text_at(&["type"]), address.text_at(&["address"]))
-            });
-            let known: Vec<String> = known.collect();
+            };
+            let known: Vec<String> = addresses.iter().map(describe).collect();
             return Err(format!("no preferred addresses found; known addresses: [{}]", known.join(" ")));
         };
-        let host = found.text_at(&["address"]);
+
+        let host = preferred.text_at(&["address"]);
         if !is_host(host) {
             return Err(format!("dial tcp: lookup {host}: no such host"));
         }
+
         let port = node.at(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]).and_then(Value::as_int);
         let port = port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0);
-        Ok(KubeletAddress {
-            host: host.to_owned(),
-            port: port.unwrap_or(self.port),
-            speaks_websockets: list(&["status", "declaredFeatures"])
-                .any(|feature| feature.as_str() == Some(SPEAKS_WEBSOCKETS)),
-        })
+        let speaks_websockets =
+            node.texts_at(&["status", "declaredFeatures"]).any(|feature| feature == SPEAKS_WEBSOCKETS);
+        Ok(KubeletAddress { host: host.to_owned(), port: port.unwrap_or(self.port), speaks_websockets })
     }
 }
 
@@ -80,6 +79,7 @@ mod tests {
             let node = parse(format!(r#"{{"status":{status}}}"#).as_bytes()).unwrap();
             kubelets.address_of(&node).map(|address| (address.authority(), address.speaks_websockets))
         };
+
         let addresses =
             r#"[{"type":"ExternalIP","address":"1.1.1.1"},{"type":"InternalIP","address":"fd00::1"}]"#;
         assert_eq!(
@@ -97,6 +97,7 @@ mod tests {
             address(r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"}]}"#),
             Err("no preferred addresses found; known addresses: [{ExternalIP 1.1.1.1}]".to_owned())
         );
+
         for host in ["", "10.0.0.1/api/v1/secrets?", "a@10.0.0.1", "10.0.0.1:443", "a b"] {
             let rejected = address(&format!(r#"{{"addresses":[{{"type":"Hostname","address":"{host}"}}]}}"#));
             assert_eq!(rejected, Err(format!("dial tcp: lookup {host}: no such host")));

@@ -11,7 +11,6 @@ use crate::server::Body;
 use hyper::body::Incoming;
 use pintle_config::{Egress, EgressSelector, KubeletClient, Network};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};
-use std::path::PathBuf;
 
 /// Maximum number of idle connections to one address.
 const IDLE_CONNECTIONS_MAX: usize = 8;
@@ -55,32 +54,35 @@ impl Kubelets {
     /// # Errors
     /// [`TlsError`] naming the file and the reason.
     pub fn load(settings: &KubeletClient, egress: &EgressSelector) -> Result<Kubelets, TlsError> {
-        let client = |has_identity: bool, ca: Option<PathBuf>, reach, egress: &Egress| {
-            let mut files = ClientFiles { ca: ca.map(Into::into), ..ClientFiles::default() };
-            if has_identity && let Some((certificate, key)) = settings.identity.clone() {
+        let with_identity = || {
+            let mut files = ClientFiles::default();
+            if let Some((certificate, key)) = settings.identity.clone() {
                 files.certificate = Some(certificate.into());
                 files.key = Some(key.into());
             }
+            files
+        };
+        let with_identity_and_ca =
+            || ClientFiles { ca: settings.ca.clone().map(Into::into), ..with_identity() };
 
+        let client = |files: ClientFiles, allowed: AllowedAddresses, egress: &Egress| {
             // Upgraded streams need a connection of their own, which only HTTP/1.1 provides.
             let tls = ClientTls::load(files, DefaultTrust::SkipVerify, "http/1.1")?;
+            let dialer = Dialer::new(tls, settings.timeout, allowed).with_egress(egress.clone());
             let options =
                 HttpOptions { idle_connections_max: Some(IDLE_CONNECTIONS_MAX), ..HttpOptions::default() };
-            Ok(HttpClient::new(
-                Dialer::new(tls, settings.timeout, reach).with_egress(egress.clone()),
-                options,
-            ))
+            Ok(HttpClient::new(dialer, options))
         };
         let cluster = egress.to(Network::Cluster);
 
         Ok(Kubelets {
             address_types: settings.address_types.clone(),
             port: settings.port,
-            kubelet: client(true, settings.ca.clone(), AllowedAddresses::Anywhere, &cluster)?,
-            any_kubelet: client(true, None, AllowedAddresses::Anywhere, &cluster)?,
-            proxied_kubelet: client(true, settings.ca.clone(), AllowedAddresses::Proxyable, &cluster)?,
-            pod: client(false, None, AllowedAddresses::Proxyable, &cluster)?,
-            component: client(false, None, AllowedAddresses::Anywhere, &Egress::Direct)?,
+            kubelet: client(with_identity_and_ca(), AllowedAddresses::Anywhere, &cluster)?,
+            any_kubelet: client(with_identity(), AllowedAddresses::Anywhere, &cluster)?,
+            proxied_kubelet: client(with_identity_and_ca(), AllowedAddresses::Proxyable, &cluster)?,
+            pod: client(ClientFiles::default(), AllowedAddresses::Proxyable, &cluster)?,
+            component: client(ClientFiles::default(), AllowedAddresses::Anywhere, &Egress::Direct)?,
         })
     }
 
@@ -90,10 +92,10 @@ impl Kubelets {
     /// [`Unreachable`], when there is no response.
     pub async fn send(
         &self,
-        peer: Backend,
+        backend: Backend,
         request: http::Request<Body>,
     ) -> Result<http::Response<Incoming>, Unreachable> {
-        let client = match peer {
+        let client = match backend {
             Backend::Kubelet => &self.kubelet,
             Backend::AnyKubelet => &self.any_kubelet,
             Backend::ProxiedKubelet => &self.proxied_kubelet,
@@ -122,9 +124,11 @@ mod tests {
             assert_ne!(read, 0);
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.unwrap();
         };
+
         let kubelets = Kubelets::load(&KubeletClient::default(), &EgressSelector::default()).unwrap();
         let send =
             |backend| kubelets.send(backend, http::Request::get(&url).body(whole(Bytes::new())).unwrap());
+
         assert_eq!(send(Backend::Pod).await.unwrap_err().to_string(), "address not allowed");
         let (response, ()) = tokio::join!(send(Backend::Component), serve);
         assert_eq!(response.unwrap().status(), 204);

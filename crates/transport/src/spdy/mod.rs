@@ -22,8 +22,8 @@ pub const SPDY_PROTOCOL: &str = "SPDY/3.1";
 const VERSION: u16 = 3;
 /// Control bit, which distinguishes control frames from data frames.
 const CONTROL: u32 = 1 << 31;
-/// FLAG_FIN: the last frame that the sender sends on a stream.
-const LAST: u8 = 1;
+/// Marks the last frame that the sender sends on a stream.
+const FLAG_FIN: u8 = 1;
 /// Maximum payload length, in bytes: the length field has 24 bits.
 const LENGTH_MAX: usize = (1 << 24) - 1;
 
