@@ -37,8 +37,8 @@ pub struct Dialer {
     pub(crate) tls: ClientTls,
     /// Name in the server's certificate, if it is not the host of the URL.
     server_name: Option<String>,
-    limit: Duration,
-    reach: AllowedAddresses,
+    dial_timeout: Duration,
+    allowed: AllowedAddresses,
     resolver: Option<Arc<dyn Resolver>>,
     proxies: Arc<Proxies>,
     egress: Egress,
@@ -91,13 +91,13 @@ impl Reused {
 }
 
 impl Dialer {
-    /// Dialer that connects only to addresses in `reach`, within `limit`, through the proxies of the environment.
-    pub fn new(tls: ClientTls, limit: Duration, reach: AllowedAddresses) -> Dialer {
+    /// Dialer that connects only to addresses in `allowed`, within `dial_timeout`, through the proxies of the environment.
+    pub fn new(tls: ClientTls, dial_timeout: Duration, allowed: AllowedAddresses) -> Dialer {
         Dialer {
             tls,
             server_name: None,
-            limit,
-            reach,
+            dial_timeout,
+            allowed,
             resolver: None,
             proxies: Proxies::of_environment(),
             egress: Egress::Direct,
@@ -139,8 +139,11 @@ impl Dialer {
     /// Service need its name in their certificate.
     pub(super) fn for_redirects_from(&self, url: &Uri) -> Dialer {
         let mut dialer = Dialer { tls: self.tls.clone().without_identity(), ..self.clone() };
-        if dialer.resolver.take().is_some() {
-            dialer.server_name.get_or_insert_with(|| host_and_port(url).0);
+
+        let had_resolver = dialer.resolver.take().is_some();
+        if had_resolver && dialer.server_name.is_none() {
+            let (host, _) = host_and_port(url);
+            dialer.server_name = Some(host);
         }
         dialer
     }
@@ -156,60 +159,63 @@ impl Dialer {
     }
 
     /// Opens a connection for the requests to the server of a URL.
-    async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
-        let (host, port) = host_and_port(&to);
+    async fn dial(self, url: Uri) -> io::Result<TokioIo<Stream>> {
+        let (host, port) = host_and_port(&url);
         let host_port = authority(&host, &port.to_string());
+
         let open = async {
-            let address = match self.resolver_for(&to) {
+            let address = match self.resolver_for(&url) {
                 Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
                 None => (host, port),
             };
-            self.open(&to, address).await.map(TokioIo::new)
+            self.open(&url, address).await.map(TokioIo::new)
         };
 
-        let opened = timeout(self.limit, open).await;
+        let opened = timeout(self.dial_timeout, open).await;
         opened.map_err(|_late| io::Error::other(format!("dial tcp {host_port}: i/o timeout")))?
     }
 
     /// Connects to all servers that a request may go to, without a timeout. Succeeds with the first connection.
-    pub async fn probe(&self, to: &Uri) -> io::Result<()> {
-        let addresses = match self.resolver_for(to) {
+    pub async fn probe(&self, url: &Uri) -> io::Result<()> {
+        let addresses = match self.resolver_for(url) {
             Some(resolver) => resolver.resolve_all().await.map_err(io::Error::other)?,
-            None => vec![host_and_port(to)],
+            None => vec![host_and_port(url)],
         };
-        let attempts = addresses.into_iter().map(|address| Box::pin(self.open(to, address)));
+
+        let attempts = addresses.into_iter().map(|address| Box::pin(self.open(url, address)));
         select_ok(attempts).await.map(drop)
     }
 
-    fn resolver_for(&self, to: &Uri) -> Option<&dyn Resolver> {
-        if self.proxies.choose(to).is_some() { None } else { self.resolver.as_deref() }
+    fn resolver_for(&self, url: &Uri) -> Option<&dyn Resolver> {
+        if self.proxies.choose(url).is_some() { None } else { self.resolver.as_deref() }
     }
 
-    async fn open(&self, to: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
+    async fn open(&self, url: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
         black_hole::pass().await;
 
-        let proxy = self.proxies.choose(to);
+        let proxy = self.proxies.choose(url);
         let is_direct = proxy.is_none() && matches!(self.egress, Egress::Direct);
-        if !is_direct && self.reach == AllowedAddresses::Proxyable {
+        if !is_direct && self.allowed == AllowedAddresses::Proxyable {
             // The proxy would connect to any address, also to one in a form such as 0177.0.0.1.
-            self.reach.look_up(&host, port).await?;
+            self.allowed.look_up(&host, port).await?;
         }
 
         let stream = match proxy {
             None => self.connect(&host, port).await?,
-            Some(proxy) if proxy.forwards(to) => {
+            Some(proxy) if proxy.forwards(url) => {
                 let connected = self.for_proxy().call(proxy.url.clone()).await;
                 let connected =
                     connected.map_err(|error| io::Error::other(format!("proxyconnect tcp: {error}")))?;
                 Stream { is_to_proxy: true, ..connected.into_inner() }
             }
-            Some(proxy) => proxy.tunnel(self.for_proxy(), to).await?,
+            Some(proxy) => proxy.tunnel(self.for_proxy(), url).await?,
         };
-        if to.scheme_str() != Some("https") {
+
+        if url.scheme_str() != Some("https") {
             return Ok(stream);
         }
 
-        let (host, _) = host_and_port(to);
+        let (host, _) = host_and_port(url);
         let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), stream).await?;
         Ok(Stream { io: Either::Right(Box::new(tls)), is_to_proxy: false })
     }
@@ -217,7 +223,7 @@ impl Dialer {
     async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
         let address = authority(host, &port.to_string());
         let io = match &self.egress {
-            Egress::Direct => Either::Left(connect_tcp(self.reach, host, port).await?),
+            Egress::Direct => Either::Left(connect_tcp(self.allowed, host, port).await?),
             Egress::ConnectOverTcp(proxy) => Either::Right(egress::connect_over_tcp(proxy, &address).await?),
             Egress::ConnectOverUnix(socket) => {
                 Either::Right(egress::connect_over_unix(socket, &address).await?)
@@ -230,17 +236,17 @@ impl Dialer {
     /// Dialer for the connection to a proxy. As in Go, the same certificates are used for its TLS.
     fn for_proxy(&self) -> Dialer {
         let tls = self.tls.clone().with_protocols(&["http/1.1"]);
-        Dialer::new(tls, self.limit, AllowedAddresses::Anywhere)
+        Dialer::new(tls, self.dial_timeout, AllowedAddresses::Anywhere)
             .with_proxies(Arc::default())
             .with_egress(self.egress.clone())
     }
 }
 
-pub(super) async fn connect_tcp(reach: AllowedAddresses, host: &str, port: u16) -> io::Result<TcpStream> {
-    let tcp = reach.connect(host, port).await?;
+pub(super) async fn connect_tcp(allowed: AllowedAddresses, host: &str, port: u16) -> io::Result<TcpStream> {
+    let tcp = allowed.connect(host, port).await?;
     tcp.set_nodelay(true)?;
     // A followed log may send nothing for days, and ends when its node fails.
-    tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
+    tcp_keepalive::enable(KEEPALIVE_TIME, &tcp);
     Ok(tcp)
 }
 
@@ -286,7 +292,10 @@ async fn connect_to_any(addresses: Vec<SocketAddr>) -> Result<TcpStream, Option<
     let mut last_error = None;
 
     loop {
-        attempts.extend(untried.next().map(connect));
+        if let Some(address) = untried.next() {
+            attempts.push(connect(address));
+        }
+
         tokio::select! {
             result = attempts.next() => match result {
                 Some(Ok(stream)) => return Ok(stream),
@@ -308,8 +317,8 @@ pub fn is_proxyable(address: IpAddr) -> bool {
 
 fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {
     let text = error.to_string();
-    let why = text.split(" (os error").next().unwrap_or_default().to_lowercase();
-    io::Error::other(format!("dial tcp {address}: connect: {why}"))
+    let reason = text.split(" (os error").next().unwrap_or_default().to_lowercase();
+    io::Error::other(format!("dial tcp {address}: connect: {reason}"))
 }
 
 impl Service<Uri> for Dialer {
@@ -321,8 +330,8 @@ impl Service<Uri> for Dialer {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, to: Uri) -> Self::Future {
-        Box::pin(self.clone().dial(to))
+    fn call(&mut self, url: Uri) -> Self::Future {
+        Box::pin(self.clone().dial(url))
     }
 }
 
@@ -375,6 +384,7 @@ mod tests {
     async fn proxy_checks_the_resolved_address() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
+
         // `localhost` stands for a name that resolved to an allowed address before.
         let rejected = AllowedAddresses::Proxyable.connect("localhost", port).await.unwrap_err();
         assert_eq!(rejected.to_string(), "address not allowed");

@@ -29,11 +29,11 @@ pub struct FetchOptions {
 /// Redirects that are followed. Any other is returned as the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Redirects {
-    /// None.
+    /// The first response is the result.
     None,
     /// Those to an https URL.
     Encrypted,
-    /// All.
+    /// Those to an http or https URL.
     All,
 }
 
@@ -64,6 +64,7 @@ impl HttpClient {
         if options.compression {
             request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
         }
+
         let first_url = request.uri().clone();
         let mut anonymous: Option<HttpClient> = None;
 
@@ -84,6 +85,7 @@ impl HttpClient {
                 remove_credentials(request.headers_mut());
                 anonymous = Some(HttpClient::new(self.dialer.for_redirects_from(&first_url), self.options));
             }
+
             *request.uri_mut() = target;
         }
         Err(format!("stopped after {REDIRECTS_MAX} redirects"))

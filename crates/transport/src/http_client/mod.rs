@@ -2,7 +2,7 @@
 //! OpenID Connect providers. It accepts what Go's net/http accepts.
 //!
 //! ```text
-//! fetch (redirects, gzip, size) > send (pool, repetition) > dialer (proxy, TCP or egress, TLS)
+//! fetch (redirects, gzip, size) > send (pool, retries) > dialer (proxy, TCP or egress, TLS)
 //! ```
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
@@ -17,7 +17,7 @@ mod redirect;
 pub use black_hole::black_hole_outgoing_connections;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
-pub(crate) use proxy::{Proxies, Proxy, basic_authorization, is_local_host, name_and_password};
+pub(crate) use proxy::{Proxies, Proxy, ProxyUrlError, UserInfo, basic_authorization, is_local_host};
 pub use redirect::clean_path;
 
 use crate::server::Body;
@@ -46,7 +46,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Timeout of that check. Upstream: net.pingTimeoutSeconds
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum number of times that a request is repeated on another connection. Upstream: http2.Transport.RoundTripOpt
-const REPEATS_MAX: usize = 7;
+const RETRIES_MAX: usize = 7;
 
 /// Client whose connections all come from one dialer.
 #[derive(Debug)]
@@ -74,7 +74,7 @@ struct Pool {
 }
 
 impl HttpClient {
-    /// Client without connections.
+    /// Connections are opened by the first requests.
     pub fn new(dialer: Dialer, options: HttpOptions) -> HttpClient {
         HttpClient { dialer, options, pool: Mutex::default() }
     }
@@ -103,10 +103,10 @@ impl HttpClient {
 
     /// Like [`send`](Self::send), for a request that can be repeated.
     async fn send_whole(&self, request: &Request<Bytes>) -> Result<Response<Incoming>, String> {
-        let mut repeats = 0;
+        let mut retries = 0;
         loop {
             match self.attempt(request.clone().map(whole)).await {
-                Err(error) if repeats < REPEATS_MAX && may_repeat(request, &error) => repeats += 1,
+                Err(error) if retries < RETRIES_MAX && may_retry(request, &error) => retries += 1,
                 response => return response.map_err(|error| innermost_error(&error)),
             }
         }
@@ -162,7 +162,7 @@ impl HttpClient {
 /// instead of responding to a request that changes nothing.
 ///
 /// Upstream: http2.canRetryError, http.persistConn.shouldRetryRequest
-fn may_repeat(request: &Request<Bytes>, error: &legacy::Error) -> bool {
+fn may_retry(request: &Request<Bytes>, error: &legacy::Error) -> bool {
     if let Some(error) = cause::<h2::Error>(error) {
         return error.is_remote()
             && (error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
@@ -184,6 +184,7 @@ pub fn innermost_error(error: &(dyn Error + 'static)) -> String {
     if let Some(tls) = pintle_tls::tls_error_text(error) {
         return tls;
     }
+
     match cause::<hyper::Error>(error) {
         Some(error) if error.is_incomplete_message() => "EOF".to_owned(),
         Some(error) if error.is_timeout() => "http2: client connection lost".to_owned(),

@@ -30,8 +30,23 @@ pub(crate) struct Proxy {
     /// Host and port. The scheme says whether the connection to the proxy has TLS.
     pub(super) url: Uri,
     is_socks: bool,
-    /// Name and password.
-    user: Option<(String, String)>,
+    user: Option<UserInfo>,
+}
+
+/// Name and password in a URL. No `Debug`, so that they can't reach a log.
+#[derive(Clone)]
+pub(crate) struct UserInfo {
+    pub(crate) name: String,
+    pub(crate) password: String,
+}
+
+/// Why the URL of a proxy can't be used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ProxyUrlError {
+    #[error("the URL is invalid")]
+    Invalid,
+    #[error("the scheme must be http, https or socks5")]
+    UnknownScheme,
 }
 
 /// Servers that are called without a proxy.
@@ -73,9 +88,14 @@ impl Proxies {
         let proxy = |name: &str| {
             let value = variable(name)?;
             let url = if value.contains("://") { value } else { format!("http://{value}") };
-            Proxy::parse(&url)
-                .inspect_err(|error| tracing::warn!(variable = name, error, "invalid proxy; ignoring it"))
-                .ok()
+
+            match Proxy::parse(&url) {
+                Ok(proxy) => Some(proxy),
+                Err(error) => {
+                    tracing::warn!(variable = name, error = error.to_string(), "invalid proxy; ignoring it");
+                    None
+                }
+            }
         };
 
         let mut exceptions = vec![Exception::LocalHost];
@@ -96,20 +116,20 @@ impl Proxies {
 
 impl Proxy {
     /// Upstream: clientcmd.parseProxyURL
-    pub(crate) fn parse(text: &str) -> Result<Proxy, &'static str> {
-        const INVALID: &str = "the URL is invalid";
-        let url = Url::parse(text).map_err(|_| INVALID)?;
+    pub(crate) fn parse(text: &str) -> Result<Proxy, ProxyUrlError> {
+        let url = Url::parse(text).map_err(|_| ProxyUrlError::Invalid)?;
         let (scheme, default_port, is_socks) = match url.scheme.as_str() {
             "http" => ("http", 80, false),
             "https" => ("https", 443, false),
             "socks5" | "socks5h" => ("http", 1080, true),
-            _ => return Err("the scheme must be http, https or socks5"),
+            _ => return Err(ProxyUrlError::UnknownScheme),
         };
 
-        let server: http::uri::Authority = url.host.parse().map_err(|_| INVALID)?;
+        let server: http::uri::Authority = url.host.parse().map_err(|_| ProxyUrlError::Invalid)?;
         let port = server.port_u16().unwrap_or(default_port);
-        let address = format!("{scheme}://{}:{port}", server.host()).parse().map_err(|_| INVALID)?;
-        Ok(Proxy { url: address, is_socks, user: url.user.as_deref().map(name_and_password) })
+        let address =
+            format!("{scheme}://{}:{port}", server.host()).parse().map_err(|_| ProxyUrlError::Invalid)?;
+        Ok(Proxy { url: address, is_socks, user: url.user.as_deref().map(UserInfo::decode) })
     }
 
     /// Whether the proxy reads the requests for this URL, instead of opening a tunnel.
@@ -119,7 +139,7 @@ impl Proxy {
 
     /// Value of the header `Proxy-Authorization`.
     pub(super) fn authorization(&self) -> Option<HeaderValue> {
-        let (name, password) = self.user.as_ref()?;
+        let UserInfo { name, password } = self.user.as_ref()?;
         Some(basic_authorization(name, password))
     }
 
@@ -131,7 +151,7 @@ impl Proxy {
 
         let opened = if self.is_socks {
             let mut socks = SocksV5::new(self.url.clone(), dialer);
-            if let Some((name, password)) = self.user.clone() {
+            if let Some(UserInfo { name, password }) = self.user.clone() {
                 socks = socks.with_auth(name, password);
             }
             socks.call(target).await.map_err(|error| error.to_string())
@@ -142,7 +162,9 @@ impl Proxy {
             }
             tunnel.call(target).await.map_err(|error| innermost_error(&error))
         };
-        opened.map(|io| io.into_inner()).map_err(|why| io::Error::other(format!("proxyconnect tcp: {why}")))
+
+        let stream = opened.map_err(|reason| io::Error::other(format!("proxyconnect tcp: {reason}")))?;
+        Ok(stream.into_inner())
     }
 }
 
@@ -187,6 +209,7 @@ impl Exception {
     fn matches(&self, host: &str, port: u16) -> bool {
         let ip = parse_ip(host).map(|ip| ip.to_canonical());
         let has_port = |wanted: &Option<u16>| wanted.is_none_or(|wanted| wanted == port);
+
         match self {
             Exception::All => true,
             Exception::LocalHost => is_local_host(host),
@@ -212,11 +235,13 @@ pub(crate) fn is_local_host(host: &str) -> bool {
         || address.is_some_and(|address| address.to_canonical().is_loopback())
 }
 
-/// Decodes the text before the `@` of a URL.
-pub(crate) fn name_and_password(user: &str) -> (String, String) {
-    let (name, password) = user.split_once(':').unwrap_or((user, ""));
-    let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    (decode(name), decode(password))
+impl UserInfo {
+    /// Decodes the text before the `@` of a URL.
+    pub(crate) fn decode(user_info: &str) -> UserInfo {
+        let (name, password) = user_info.split_once(':').unwrap_or((user_info, ""));
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        UserInfo { name: decode(name), password: decode(password) }
+    }
 }
 
 /// Sensitive value of a header for basic authentication.

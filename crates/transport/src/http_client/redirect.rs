@@ -112,6 +112,7 @@ fn without_dot_segments(path: &str) -> String {
             name => segments.push(name),
         }
     }
+
     if path.ends_with("/.") || path.ends_with("/..") {
         segments.push("");
     }

@@ -57,6 +57,7 @@ async fn responses_end_in_many_ways() {
     ] {
         let (listener, address) = listen().await;
         let client = client(Proxies::default());
+
         let fetched = fetch(&client, "GET", format!("http://{address}"));
         let (body, _) = tokio::join!(fetched, respond_once(&listener, response));
         assert_eq!(body.ok(), expected.map(Bytes::from), "{response}");
@@ -152,6 +153,7 @@ async fn socks_proxy_resolves_the_name() {
         let (mut stream, _) = listener.accept().await.unwrap();
         stream.read_exact(&mut [0; 3]).await.unwrap();
         stream.write_all(&[5, 0]).await.unwrap();
+
         let mut connect = [0; 19];
         stream.read_exact(&mut connect).await.unwrap();
         assert_eq!(&connect, b"\x05\x01\x00\x03\x0cwebhook.test\x00\x50");

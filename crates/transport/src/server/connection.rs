@@ -33,9 +33,9 @@ const SEND_BUFFER_MAX: usize = 64 * 1024;
 const STREAM_WINDOW: u32 = 256 * 1024;
 /// Number of full stream windows that fit in the connection window. This bounds the unread data of a connection: 25
 /// MiB, as in kube-apiserver.
-const UNREAD_MAX: u32 = 100;
+const UNREAD_WINDOWS_MAX: u32 = 100;
 
-/// Connection of a client.
+/// What a handler knows of the connection on which a request has arrived.
 #[derive(Clone, Debug)]
 pub struct ClientConnection {
     /// Remote address.
@@ -73,7 +73,8 @@ pub async fn serve_connection(
     certificate: Arc<ClientCertificate>,
 ) {
     let Ok(connection) = options.memory.connect() else {
-        return tracing::debug!(%address, "connection closed: the memory budget is used up");
+        tracing::debug!(%address, "connection closed: the memory budget is used up");
+        return;
     };
     let memory = Arc::clone(connection.memory());
 
@@ -86,6 +87,7 @@ pub async fn serve_connection(
         goaway: draining.goaway(),
         unsent_changes: Arc::default(),
     };
+
     let requests = InFlightRequests::new();
     let stream = TimeoutStream::new(stream, h2, requests.clone());
     let (stream, batch) = batched(stream, Arc::clone(&client.unsent_changes));
@@ -93,20 +95,22 @@ pub async fn serve_connection(
     let stream = tokio::io::join(reader, stream);
 
     let ServeOptions { connections: settings, sources, phases, .. } = options.clone();
-    let by_chance = draining.clone();
+    let drain = draining.clone();
     let open = requests.clone();
     let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
-        by_chance.begin();
+        drain.begin();
         // As in kube-apiserver, GOAWAY at random applies only to HTTP/2: HTTP/1.1 clients open new connections often
         // enough.
         if h2 {
-            by_chance.dice(sources, settings.goaway_chance);
+            drain.goaway_by_chance(sources, settings.goaway_chance);
         }
         serve_request(handler.clone(), request, client.clone(), open.clone(), &memory, &phases)
     });
+
     let builder = if h2 { http2(settings.streams_max) } else { http1() };
     let served = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
-    // `Timeouts` closes idle HTTP/1.1 connections.
+
+    // `TimeoutStream` closes idle HTTP/1.1 connections.
     let requests = if h2 { Some(&requests) } else { None };
     let ended = tokio::select! {
         biased;
@@ -128,15 +132,18 @@ fn serve_request<H: Handler>(
     connection: &Arc<ConnectionMemory>,
     phases: &ShutdownPhases,
 ) -> BoxFuture<'static, Result<Response, Infallible>> {
-    let open = requests.begin(!request.body().is_end_stream(), Some(phases.requests.token()));
+    let has_body = !request.body().is_end_stream();
+    let open = requests.begin(has_body, Some(phases.requests.token()));
     if let Some(length @ 1..) = request.body().size_hint().exact() {
         requests.set_body_length(length);
     }
-    let version = request.version();
+
     // Here and not in the future, so that a rejected request is dropped before the next one is read.
-    let Ok(memory) = connection.begin_request(request_target::head_memory(&request), window(request.body()))
-    else {
-        return Box::pin(std::future::ready(Ok(open.track_response(out_of_memory(version)))));
+    let version = request.version();
+    let head_memory = request_target::head_memory(&request);
+    let Ok(memory) = connection.begin_request(head_memory, initial_window(request.body())) else {
+        let response = open.track_response(out_of_memory(version));
+        return Box::pin(std::future::ready(Ok(response)));
     };
 
     let announced = phases.announced.clone();
@@ -146,10 +153,12 @@ fn serve_request<H: Handler>(
                 let (request, unread) = discardable(request, requests, Arc::clone(&memory));
                 let mut response = handler.respond(request, client).await;
                 memory.handler_returned();
+
                 // Over HTTP/2, only the stream ends.
                 let is_http1 =
                     response.status() != StatusCode::SWITCHING_PROTOCOLS && version < Version::HTTP_2;
-                let is_last = !unread.discard().await || announced.is_cancelled();
+                let is_body_read = unread.discard().await;
+                let is_last = !is_body_read || announced.is_cancelled();
                 if is_last && is_http1 {
                     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                 }
@@ -160,16 +169,19 @@ fn serve_request<H: Handler>(
                 format!("the URL and the headers must be no larger than {HEAD_MAX} bytes\n"),
             ),
         };
+
         Ok(open.track_response(response.map(|body| charged(body, memory))))
     })
 }
 
 /// Bytes of a body that the client may send before the handler reads any.
-fn window(body: &hyper::body::Incoming) -> usize {
+fn initial_window(body: &hyper::body::Incoming) -> usize {
     if body.is_end_stream() {
         return 0;
     }
-    body.size_hint().exact().unwrap_or(u64::MAX).min(STREAM_WINDOW.into()) as usize
+
+    let length = body.size_hint().exact().unwrap_or(u64::MAX);
+    length.min(STREAM_WINDOW.into()) as usize
 }
 
 /// Response if there is not even memory to find out who has sent a request.
@@ -184,7 +196,7 @@ fn out_of_memory(version: Version) -> Response {
 
 fn http1() -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new()).http1_only();
-    // The header read timeout of hyper is not set; see `Timeouts`.
+    // The header read timeout of hyper is not set; see `TimeoutStream`.
     builder.http1().max_buf_size(HYPER_HEAD_MAX).max_headers(HEADERS_MAX);
     builder
 }
@@ -202,6 +214,6 @@ fn http2(streams_max: u32) -> Builder<TokioExecutor> {
         .max_header_list_size(HYPER_HEAD_MAX as u32)
         .max_send_buf_size(SEND_BUFFER_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(UNREAD_MAX * STREAM_WINDOW);
+        .initial_connection_window_size(UNREAD_WINDOWS_MAX * STREAM_WINDOW);
     builder
 }

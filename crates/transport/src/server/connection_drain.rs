@@ -3,7 +3,7 @@
 //! `Connection: close`. No request is lost.
 
 use super::in_flight::InFlightRequests;
-use super::timeouts::IDLE_MAX;
+use super::timeouts::IDLE_TIMEOUT;
 use super::write_coalescer::PendingWrites;
 use hyper_util::server::graceful::GracefulConnection;
 use pintle_config::{Connections, Sources};
@@ -71,14 +71,14 @@ impl ConnectionDrain {
 
     /// Starts the drain with probability `chance`. The client then opens another connection for new requests, and keeps
     /// this one for its open watches.
-    pub(super) fn dice(&self, sources: Sources, chance: f64) {
+    pub(super) fn goaway_by_chance(&self, sources: Sources, chance: f64) {
         if sources.happens(chance) {
             self.goaway.cancel();
         }
     }
 
     /// Serves a connection until it ends, and starts its drain when due. With `requests`, the drain also starts when
-    /// none has been open for [`IDLE_MAX`]; after another [`IDLE_MAX`] the connection is closed.
+    /// none has been open for [`IDLE_TIMEOUT`]; after another [`IDLE_TIMEOUT`] the connection is closed.
     pub(super) async fn serve<C: GracefulConnection<Error = Error>, S: AsyncWrite + Unpin>(
         &self,
         connection: C,
@@ -88,10 +88,12 @@ impl ConnectionDrain {
         requests: Option<&InFlightRequests>,
     ) -> Result<(), Error> {
         let mut connection = pin!(connection);
-        let mut old = pin!(max_age_reached(sources, settings.age_max));
+        let mut aged_out = pin!(max_age_reached(sources, settings.age_max));
         let mut due = pin!(self.due());
         let mut idle = pin!(without_requests(requests));
-        let (mut is_draining, mut is_old) = (false, false);
+        let mut is_draining = false;
+        let mut has_aged_out = false;
+
         loop {
             tokio::select! {
                 biased;
@@ -109,8 +111,8 @@ impl ConnectionDrain {
                     connection.as_mut().graceful_shutdown();
                     idle.set(without_requests(requests));
                 }
-                () = &mut old, if !is_old => {
-                    is_old = true;
+                () = &mut aged_out, if !has_aged_out => {
+                    has_aged_out = true;
                     self.goaway.cancel();
                     self.streams.cancel();
                 }
@@ -138,6 +140,7 @@ impl<C: GracefulConnection<Error = Error>, S: AsyncWrite + Unpin> Future for Dri
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+
         let outcome = self.connection.as_mut().poll(cx);
         match self.batch.poll_send(cx) {
             Poll::Ready(Err(error)) if outcome.is_pending() => Poll::Ready(Err(error.into())),
@@ -147,20 +150,20 @@ impl<C: GracefulConnection<Error = Error>, S: AsyncWrite + Unpin> Future for Dri
     }
 }
 
-/// Waits until no request has been open for [`IDLE_MAX`]; forever without `requests`.
+/// Waits until no request has been open for [`IDLE_TIMEOUT`]; forever without `requests`.
 async fn without_requests(requests: Option<&InFlightRequests>) {
     match requests {
-        Some(requests) => requests.idle_for(IDLE_MAX).await,
+        Some(requests) => requests.idle_for(IDLE_TIMEOUT).await,
         None => pending().await,
     }
 }
 
 /// Waits until a connection that starts now reaches its maximum age; forever without one.
-async fn max_age_reached(sources: Sources, most: Option<Duration>) {
-    match most {
-        Some(most) => {
-            let spread = most / AGE_SPREAD;
-            sleep(most - spread + sources.part_of(spread)).await;
+async fn max_age_reached(sources: Sources, age_max: Option<Duration>) {
+    match age_max {
+        Some(age_max) => {
+            let spread = age_max / AGE_SPREAD;
+            sleep(age_max - spread + sources.part_of(spread)).await;
         }
         None => pending().await,
     }
@@ -194,6 +197,7 @@ mod tests {
             let service =
                 service_fn(|_| async { Ok::<_, Infallible>(http::Response::new(Empty::<Bytes>::new())) });
             let builder = Builder::new(TokioExecutor::new());
+
             let (stream, batch) = batched(server, Default::default());
             let connection = builder.serve_connection(TokioIo::new(stream), service).into_owned();
             let settings = Connections { age_max, ..Connections::default() };
@@ -203,12 +207,14 @@ mod tests {
     }
 
     /// Sends one request. Returns whether the connection stays open.
-    async fn ask(client: &mut DuplexStream) -> bool {
+    async fn round_trip(client: &mut DuplexStream) -> bool {
         client.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+
         let mut response = Vec::new();
         while !response.ends_with(b"\r\n\r\n") {
             response.push(client.read_u8().await.unwrap());
         }
+
         let response = String::from_utf8(response).unwrap();
         assert!(response.starts_with("HTTP/1.1 200"), "{response}");
         !response.contains("connection: close")
@@ -219,9 +225,11 @@ mod tests {
         let stop = CancellationToken::new();
         let draining = ConnectionDrain::new(&stop);
         let mut client = connect(&draining, None, None);
-        assert!(ask(&mut client).await);
+        assert!(round_trip(&mut client).await);
+
         tokio::time::sleep(1000 * HOUR).await;
-        assert!(ask(&mut client).await);
+        assert!(round_trip(&mut client).await);
+
         stop.cancel();
         assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0);
         assert!(draining.streams().is_cancelled());
@@ -231,9 +239,10 @@ mod tests {
     async fn first_request_gets_a_response_during_shutdown() {
         let stop = CancellationToken::new();
         let mut client = connect(&ConnectionDrain::new(&stop), None, None);
+
         stop.cancel();
         sleep(Duration::from_secs(4)).await;
-        ask(&mut client).await;
+        round_trip(&mut client).await;
         assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0);
     }
 
@@ -241,7 +250,8 @@ mod tests {
     async fn connection_at_maximum_age_ends_its_watches() {
         let draining = ConnectionDrain::new(&CancellationToken::new());
         let mut client = connect(&draining, Some(HOUR), None);
-        assert!(ask(&mut client).await);
+        assert!(round_trip(&mut client).await);
+
         let begun = Instant::now();
         assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0);
         assert!((HOUR * 4 / 5..=HOUR).contains(&begun.elapsed()), "{:?}", begun.elapsed());
@@ -253,23 +263,27 @@ mod tests {
         let requests = InFlightRequests::new();
         let open = requests.begin(false, None);
         let mut client = connect(&ConnectionDrain::new(&CancellationToken::new()), None, Some(requests));
+
         let begun = Instant::now();
         let end = async { assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0) };
         let request = async {
             tokio::time::sleep(HOUR).await;
             drop(open);
         };
+
         tokio::join!(end, request);
-        assert_eq!(begun.elapsed().as_secs(), (HOUR + IDLE_MAX).as_secs());
+        assert_eq!(begun.elapsed().as_secs(), (HOUR + IDLE_TIMEOUT).as_secs());
     }
 
     #[tokio::test(start_paused = true)]
     async fn random_goaway_keeps_open_watches() {
         let draining = ConnectionDrain::new(&CancellationToken::new());
         let mut client = connect(&draining, None, None);
-        draining.dice(Sources, 0.0);
-        assert!(ask(&mut client).await);
-        draining.dice(Sources, 1.0);
+
+        draining.goaway_by_chance(Sources, 0.0);
+        assert!(round_trip(&mut client).await);
+
+        draining.goaway_by_chance(Sources, 1.0);
         assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0);
         assert!(!draining.streams().is_cancelled());
     }

@@ -63,9 +63,12 @@ impl InFlightRequests {
     pub(super) fn begin(&self, has_body: bool, delays_shutdown: Option<TaskTrackerToken>) -> OpenRequest {
         let mut counts = self.0.lock();
         counts.begun += 1;
-        counts.unread += usize::from(has_body);
+        if has_body {
+            counts.unread += 1;
+        }
         counts.body_length = None;
         counts.open += 1;
+
         OpenRequest { connection: self.clone(), is_long_running: false, delays_shutdown }
     }
 
@@ -147,6 +150,7 @@ impl OpenRequest {
                 counts.may_pause = true;
             }
         }
+
         response.map(|body| observed(body, self))
     }
 }
@@ -155,7 +159,9 @@ impl Drop for OpenRequest {
     fn drop(&mut self) {
         let mut counts = self.connection.0.lock();
         counts.open -= 1;
-        counts.long_running -= usize::from(self.is_long_running);
+        if self.is_long_running {
+            counts.long_running -= 1;
+        }
         counts.since = Instant::now();
     }
 }
@@ -169,14 +175,18 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn idle_time_starts_when_the_last_request_ends() {
         const MINUTE: Duration = Duration::from_secs(60);
-        let (in_flight, begun) = (InFlightRequests::new(), Instant::now());
+
+        let in_flight = InFlightRequests::new();
+        let begun = Instant::now();
         let request = in_flight.begin(false, None);
         let requests = async {
             sleep_until(begun + 10 * MINUTE).await;
             drop(request);
         };
+
         tokio::join!(in_flight.idle_for(MINUTE), requests);
         assert_eq!(begun.elapsed().as_secs(), 11 * 60);
+
         in_flight.idle_for(MINUTE).await;
         assert_eq!(begun.elapsed().as_secs(), 12 * 60, "counted from the call");
     }

@@ -3,7 +3,7 @@
 use super::connection_drain::FIRST_REQUEST_MAX;
 use super::handshakes::Handshakes;
 use super::tls_records::RecordSizedStream;
-use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive};
+use super::{Handler, ShutdownPhases, plain_http, serve_connection, socket_memory, tcp_keepalive};
 use pintle_config::{ClientCertificate, Connections, Sources};
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_tls::ServerTls;
@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Maximum duration of the TLS handshake.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle time before TCP keepalive probes are sent, as in kube-apiserver.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(3 * 60);
 /// Time for the last responses to arrive before a connection is closed on shutdown, as in kube-apiserver.
@@ -112,7 +112,8 @@ where
     H: Handler + AsRef<CpuScheduler>,
 {
     let handshakes = Arc::new(Handshakes::new(handler.as_ref().clone()));
-    let (connections, phases) = (TaskTracker::new(), options.phases.clone());
+    let connections = TaskTracker::new();
+    let phases = options.phases.clone();
     let closed = CancellationToken::new();
     let mut first_requests_due = Instant::now();
     let mut open = |(stream, address)| {
@@ -121,6 +122,7 @@ where
         let served = connect(options.clone(), handler.clone(), tls.clone(), handshakes, stream, address);
         connections.spawn(closed.clone().run_until_cancelled_owned(served));
     };
+
     loop {
         let accepted = tokio::select! {
             accepted = listener.tcp.accept() => accepted,
@@ -135,10 +137,12 @@ where
             }
         }
     }
+
     // Otherwise the kernel would reset them.
     if let Err(error) = accept_queued(listener.tcp, open) {
         tracing::warn!(%error, "accept failed during the shutdown; the remaining new connections are reset");
     }
+
     connections.close();
     let close = async {
         phases.close.cancelled().await;
@@ -164,6 +168,7 @@ fn accept_queued(listener: TcpListener, mut open: impl FnMut((TcpStream, SocketA
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
             Err(error) => return Err(error),
         };
+
         stream.set_nonblocking(true)?;
         open((TcpStream::from_std(stream)?, address));
     }
@@ -183,33 +188,45 @@ async fn connect<H: Handler>(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
     }
-    tcp_keepalive::ask_after(KEEPALIVE_TIME, &stream);
-    super::socket_memory::limit_unsent(&stream);
+    tcp_keepalive::enable(KEEPALIVE_TIME, &stream);
+    socket_memory::limit_unsent(&stream);
+
     let handshake = async {
         let own_address = stream.local_addr()?.ip().to_canonical();
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
         let acceptor = TlsAcceptor::from(tls.current_at(own_address).await);
         handshakes.run(address.ip(), pin!(acceptor.accept(stream))).await.map(Some)
     };
-    let handshake = super::socket_memory::charged(&options.memory, handshake);
-    let stream = match tokio::time::timeout(HANDSHAKE_MAX, handshake).await {
+    let handshake = socket_memory::charged(&options.memory, handshake);
+
+    let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(Some(stream))) => stream,
-        Ok(Ok(None)) => return tracing::debug!(%address, "client sent an HTTP request to an HTTPS server"),
+        Ok(Ok(None)) => {
+            tracing::debug!(%address, "client sent an HTTP request to an HTTPS server");
+            return;
+        }
         Ok(Err(error)) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            return tracing::debug!(%address, %error, "TLS handshake failed");
+            tracing::debug!(%address, %error, "TLS handshake failed");
+            return;
         }
         Err(_) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
-            return tracing::debug!(%address, "TLS handshake timed out");
+            tracing::debug!(%address, "TLS handshake timed out");
+            return;
         }
     };
-    let certificate =
-        match ClientCertificate::read(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
-            Ok(certificate) => Arc::new(certificate),
-            Err(error) => return tracing::debug!(%address, %error, "connection closed: invalid certificate"),
-        };
-    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+
+    let (_, session) = stream.get_ref();
+    let certificate = match ClientCertificate::read(session.peer_certificates().unwrap_or_default()) {
+        Ok(certificate) => Arc::new(certificate),
+        Err(error) => {
+            tracing::debug!(%address, %error, "connection closed: invalid certificate");
+            return;
+        }
+    };
+    let h2 = session.alpn_protocol() == Some(b"h2");
+
     serve_connection(&options, handler, RecordSizedStream::new(stream), h2, address, certificate).await;
 }
 

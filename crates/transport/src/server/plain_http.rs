@@ -22,12 +22,15 @@ pub(super) async fn reject(mut stream: TcpStream) -> io::Result<Option<TcpStream
     let mut beginning = [0; 5];
     let length = stream.peek(&mut beginning).await?;
     let seen = &beginning[..length];
+
     // A partial match is enough: no TLS record starts with these bytes.
     if length == 0 || seen[0] == HANDSHAKE || !BEGINNINGS.iter().any(|begins| begins.starts_with(seen)) {
         return Ok(Some(stream));
     }
+
     stream.write_all(RESPONSE).await?;
     stream.shutdown().await?;
+
     // Closing a socket with unread data resets the connection, and the response would be lost.
     let rest = async { while stream.read(&mut [0; 1024]).await.is_ok_and(|length| length > 0) {} };
     let _ = timeout(LINGER_MAX, rest).await;

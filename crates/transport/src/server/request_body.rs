@@ -16,7 +16,7 @@ use tokio::time::timeout;
 /// Maximum length of an unread body that is discarded before the response, in bytes; as in net/http.
 pub const DISCARDED_MAX: usize = 256 * 1024;
 /// Maximum duration of discarding.
-const DISCARD_MAX: Duration = Duration::from_secs(1);
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Body of a request. When dropped, it passes its unread rest to [`Unread`], which can discard it.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(super) struct Unread {
     /// Requests of the connection, which count the unread bodies.
     requests: InFlightRequests,
     /// Whether the client sends no body before it receives 100 Continue.
-    waits: bool,
+    expects_continue: bool,
 }
 
 /// Wraps the body of a request, so that its rest can be discarded after the handler has returned.
@@ -44,18 +44,22 @@ pub(super) fn discardable(
     requests: InFlightRequests,
     memory: Arc<RequestMemory>,
 ) -> (http::Request<Incoming>, Arc<Unread>) {
-    let waits = request.headers().contains_key(EXPECT);
-    let unread = Arc::new(Unread { rest: Mutex::new(None), requests, waits });
-    let whole = |body: hyper::body::Incoming| (!body.is_end_stream()).then_some(body);
-    let request =
-        request.map(|body| Incoming { body: whole(body), unread: Arc::clone(&unread), memory: Some(memory) });
+    let expects_continue = request.headers().contains_key(EXPECT);
+    let unread = Arc::new(Unread { rest: Mutex::new(None), requests, expects_continue });
+
+    let request = request.map(|body| Incoming {
+        body: if body.is_end_stream() { None } else { Some(body) },
+        unread: Arc::clone(&unread),
+        memory: Some(memory),
+    });
     (request, unread)
 }
 
 impl Incoming {
     /// Body without data, for a request that no connection has received.
     pub fn empty() -> Incoming {
-        let unread = Unread { rest: Mutex::new(None), requests: InFlightRequests::new(), waits: false };
+        let unread =
+            Unread { rest: Mutex::new(None), requests: InFlightRequests::new(), expects_continue: false };
         Incoming { body: None, unread: Arc::new(unread), memory: None }
     }
 
@@ -105,10 +109,11 @@ impl Unread {
     /// reused then.
     pub(super) async fn discard(&self) -> bool {
         let Some(mut body) = self.rest.lock().take() else { return true };
-        if self.waits || body.size_hint().lower() > DISCARDED_MAX as u64 {
+        if self.expects_continue || body.size_hint().lower() > DISCARDED_MAX as u64 {
             return false;
         }
-        let all = async {
+
+        let read_all = async {
             let mut length = 0;
             while let Some(frame) = body.frame().await {
                 length += frame.ok()?.data_ref().map_or(0, Bytes::len);
@@ -118,7 +123,8 @@ impl Unread {
             }
             Some(())
         };
-        let is_read = matches!(timeout(DISCARD_MAX, all).await, Ok(Some(())));
+
+        let is_read = matches!(timeout(DISCARD_TIMEOUT, read_all).await, Ok(Some(())));
         if is_read {
             self.requests.has_read_body();
         }

@@ -6,9 +6,9 @@ use http_body::Body as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full};
 
-/// Response body, whole or streamed.
+/// Boxed, so that whole and streamed bodies have one type.
 pub type Body = UnsyncBoxBody<Bytes, BodyError>;
-/// Response to a client.
+/// What the handler of a connection returns.
 pub type Response = http::Response<Body>;
 
 /// Error in the middle of a streamed body. The connection or the HTTP/2 stream is reset, so that the client sees an
@@ -17,7 +17,7 @@ pub type Response = http::Response<Body>;
 #[error("{0}")]
 pub struct BodyError(pub String);
 
-/// Body of these bytes.
+/// Body that is one frame of known length.
 pub fn whole(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
@@ -26,7 +26,7 @@ pub fn whole(bytes: impl Into<Bytes>) -> Body {
 #[derive(Clone, Copy, Debug)]
 pub struct ProxiedResponse;
 
-/// Response with these bytes as its body.
+/// Response with a whole body. A `code` that HTTP can't have becomes 500.
 pub fn bytes(code: u16, content_type: &'static str, bytes: impl Into<Bytes>) -> Response {
     let mut response = http::Response::new(whole(bytes));
     *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -34,14 +34,14 @@ pub fn bytes(code: u16, content_type: &'static str, bytes: impl Into<Bytes>) -> 
     response
 }
 
-/// Response with plain text.
+/// Response with UTF-8 text that browsers must not read as another type.
 pub fn text(code: u16, text: impl Into<String>) -> Response {
     let mut response = bytes(code, "text/plain; charset=utf-8", text.into());
     response.headers_mut().insert("x-content-type-options", HeaderValue::from_static("nosniff"));
     response
 }
 
-/// Response without a body.
+/// Response without a body or a content type.
 pub fn empty(code: u16) -> Response {
     let mut response = http::Response::new(whole(Bytes::new()));
     *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);

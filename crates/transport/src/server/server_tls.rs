@@ -38,6 +38,7 @@ pub fn server_tls(
         client_auth: ClientAuth::Request,
         ..ServerFiles::default()
     };
+
     ServerTls::load_with(files, protocol)
 }
 

@@ -7,10 +7,10 @@ use tokio::net::TcpStream;
 /// Interval between keepalive probes. Linux closes the connection after nine unacknowledged probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Enables keepalive probes after `silence` without data.
-pub(crate) fn ask_after(silence: Duration, stream: &TcpStream) {
-    let keepalive_config = TcpKeepalive::new().with_time(silence).with_interval(PROBE_INTERVAL);
-    if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&keepalive_config) {
+/// Enables keepalive probes after `idle_time` without data.
+pub(crate) fn enable(idle_time: Duration, stream: &TcpStream) {
+    let keepalive = TcpKeepalive::new().with_time(idle_time).with_interval(PROBE_INTERVAL);
+    if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&keepalive) {
         tracing::debug!(%error, "setting TCP keepalive failed; a dead connection stays open");
     }
 }
@@ -24,7 +24,8 @@ mod tests {
     async fn keepalive_is_enabled() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        ask_after(Duration::from_secs(30), &stream);
+
+        enable(Duration::from_secs(30), &stream);
         assert!(SockRef::from(&stream).keepalive().unwrap());
     }
 }

@@ -16,14 +16,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
 /// Maximum time to read the headers of a request: ReadHeaderTimeout of kube-apiserver.
-const HEAD_MAX: Duration = Duration::from_secs(32);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(32);
 /// Maximum time that a connection stays open without a request: IdleTimeout of kube-apiserver.
-pub(super) const IDLE_MAX: Duration = Duration::from_secs(90);
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum time that a client may stop reading a response that is not long-running. A list response keeps the objects
 /// of its revision in memory.
-const STALL_MAX: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time for the client to close its side: rstAvoidanceDelay of net/http.
-const LINGER_MAX: Duration = Duration::from_millis(500);
+const LINGER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Length of the HTTP/2 connection preface, in bytes (RFC 9113, section 3.4). No read timeout applies after it.
 const H2_PREFACE: usize = 24;
 
@@ -36,9 +36,9 @@ pub(super) struct TimeoutStream<S> {
     /// Whether written data may be unsent.
     unsent: bool,
     /// Timeout of the pending read.
-    read_by: Timer,
+    read_timer: Timer,
     /// Timeout of the pending write.
-    write_by: Timer,
+    write_timer: Timer,
 }
 
 /// What the connection reads next.
@@ -64,19 +64,23 @@ impl<S> TimeoutStream<S> {
     /// Wraps the stream of an HTTP/2 or HTTP/1.1 connection, before its first byte is read.
     pub(super) fn new(stream: S, h2: bool, requests: InFlightRequests) -> TimeoutStream<S> {
         let reading = if h2 { Reading::Preface(H2_PREFACE) } else { Reading::Head };
-        let mut read_by = Timer::default();
-        read_by.start(HEAD_MAX);
-        TimeoutStream { stream, requests, reading, unsent: false, read_by, write_by: Timer::default() }
+        let mut read_timer = Timer::default();
+        read_timer.start(HEAD_TIMEOUT);
+        TimeoutStream { stream, requests, reading, unsent: false, read_timer, write_timer: Timer::default() }
     }
 
-    fn has_read(&mut self, bytes: usize) {
+    fn record_read(&mut self, bytes: usize) {
+        if bytes == 0 {
+            self.reading = Reading::Closed;
+            return;
+        }
+
         match self.reading {
-            _ if bytes == 0 => self.reading = Reading::Closed,
             Reading::Preface(missing) if bytes < missing => self.reading = Reading::Preface(missing - bytes),
             Reading::Preface(_) => self.reading = Reading::Frames,
             Reading::Nothing | Reading::Idle if !self.requests.any() => {
                 self.reading = Reading::Head;
-                self.read_by.start(HEAD_MAX);
+                self.read_timer.start(HEAD_TIMEOUT);
             }
             Reading::Nothing | Reading::Idle | Reading::Head => {}
             Reading::Frames | Reading::Lingering | Reading::Closed => {}
@@ -94,14 +98,14 @@ impl<S> TimeoutStream<S> {
             }
             Reading::Nothing => {
                 self.reading = Reading::Idle;
-                self.read_by.start(IDLE_MAX);
+                self.read_timer.start(IDLE_TIMEOUT);
             }
             Reading::Idle | Reading::Head => {}
         }
-        self.read_by.is_over(cx)
+        self.read_timer.poll_expired(cx)
     }
 
-    fn begins_write(&mut self) {
+    fn record_write(&mut self) {
         self.unsent = true;
         if matches!(self.reading, Reading::Idle | Reading::Head) {
             self.reading = Reading::Nothing;
@@ -109,15 +113,20 @@ impl<S> TimeoutStream<S> {
     }
 
     /// Returns the result of a write, or `TimedOut` if it has been pending for too long.
-    fn written<T>(&mut self, cx: &mut Context<'_>, outcome: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+    fn check_write<T>(&mut self, cx: &mut Context<'_>, outcome: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if outcome.is_ready() || self.requests.may_pause() {
-            self.write_by.stop();
+            self.write_timer.stop();
             return outcome;
         }
-        if !self.write_by.running {
-            self.write_by.start(STALL_MAX);
+
+        if !self.write_timer.running {
+            self.write_timer.start(STALL_TIMEOUT);
         }
-        if self.write_by.is_over(cx) { Poll::Ready(Err(late("does not read its response"))) } else { outcome }
+        if self.write_timer.poll_expired(cx) {
+            Poll::Ready(Err(timed_out("does not read its response")))
+        } else {
+            outcome
+        }
     }
 }
 
@@ -130,9 +139,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimeoutStream<S> {
         let before = buffer.filled().len();
         let outcome = Pin::new(&mut self.stream).poll_read(cx, buffer);
         if outcome.is_ready() {
-            self.has_read(buffer.filled().len() - before);
+            self.record_read(buffer.filled().len() - before);
         } else if self.is_overdue(cx) {
-            return Poll::Ready(Err(late("sends no request")));
+            return Poll::Ready(Err(timed_out("sends no request")));
         }
         outcome
     }
@@ -140,9 +149,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimeoutStream<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TimeoutStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.begins_write();
+        self.record_write();
         let outcome = Pin::new(&mut self.stream).poll_write(cx, bytes);
-        self.written(cx, outcome)
+        self.check_write(cx, outcome)
     }
 
     fn poll_write_vectored(
@@ -150,9 +159,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TimeoutStream<S> {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.begins_write();
+        self.record_write();
         let outcome = Pin::new(&mut self.stream).poll_write_vectored(cx, slices);
-        self.written(cx, outcome)
+        self.check_write(cx, outcome)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -161,23 +170,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TimeoutStream<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let outcome = Pin::new(&mut self.stream).poll_flush(cx);
-        if matches!(outcome, Poll::Ready(Ok(()))) && std::mem::take(&mut self.unsent) {
+        if self.unsent && matches!(outcome, Poll::Ready(Ok(()))) {
+            self.unsent = false;
             self.requests.sent();
             // This read was polled while the response was being sent, without a timer. Polling the timer registers its
             // waker.
             let _ = self.is_overdue(cx);
         }
-        self.written(cx, outcome)
+
+        self.check_write(cx, outcome)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !matches!(self.reading, Reading::Lingering) {
             let outcome = Pin::new(&mut self.stream).poll_shutdown(cx);
             if !matches!(outcome, Poll::Ready(Ok(()))) || matches!(self.reading, Reading::Closed) {
-                return self.written(cx, outcome);
+                return self.check_write(cx, outcome);
             }
             self.reading = Reading::Lingering;
-            self.read_by.start(LINGER_MAX);
+            self.read_timer.start(LINGER_TIMEOUT);
         }
         self.poll_linger(cx)
     }
@@ -190,10 +201,11 @@ impl<S: AsyncRead + Unpin> TimeoutStream<S> {
         loop {
             let mut buffer = ReadBuf::new(&mut scratch);
             let outcome = Pin::new(&mut self.stream).poll_read(cx, &mut buffer);
-            let over = self.read_by.is_over(cx);
+            let has_expired = self.read_timer.poll_expired(cx);
+
             match outcome {
-                Poll::Ready(Ok(())) if !buffer.filled().is_empty() && !over => {}
-                Poll::Pending if !over => return Poll::Pending,
+                Poll::Ready(Ok(())) if !buffer.filled().is_empty() && !has_expired => {}
+                Poll::Pending if !has_expired => return Poll::Pending,
                 // The response is sent, so errors of the client do not matter.
                 Poll::Ready(_) | Poll::Pending => return Poll::Ready(Ok(())),
             }
@@ -201,7 +213,7 @@ impl<S: AsyncRead + Unpin> TimeoutStream<S> {
     }
 }
 
-fn late(what: &str) -> io::Error {
+fn timed_out(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, format!("the client {what}"))
 }
 
@@ -226,7 +238,7 @@ impl Timer {
         self.running = false;
     }
 
-    fn is_over(&mut self, cx: &mut Context<'_>) -> bool {
+    fn poll_expired(&mut self, cx: &mut Context<'_>) -> bool {
         self.running && self.sleep.as_mut().is_some_and(|sleep| sleep.as_mut().poll(cx).is_ready())
     }
 }
@@ -268,12 +280,16 @@ mod tests {
         client.write_all(b"GET /exec").await.unwrap();
         let request = requests.begin(false, None);
         stream.read_exact(&mut [0; 9]).await.unwrap();
+
         let mut response = Response::new(whole(""));
         *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
         drop(request.track_response(response));
+
         let write = async { stream.write_all(&[0; 1000]).await.unwrap() };
-        tokio::time::timeout(STALL_MAX * 100, write).await.expect_err("no write timeout");
-        tokio::time::timeout(IDLE_MAX * 100, stream.read(&mut [0; 64])).await.expect_err("no read timeout");
+        tokio::time::timeout(STALL_TIMEOUT * 100, write).await.expect_err("no write timeout");
+        tokio::time::timeout(IDLE_TIMEOUT * 100, stream.read(&mut [0; 64]))
+            .await
+            .expect_err("no read timeout");
     }
 
     #[tokio::test(start_paused = true)]
@@ -296,9 +312,11 @@ mod tests {
         let (mut client, mut stream, requests) = connection(false);
         client.write_all(b"head").await.unwrap();
         stream.read_exact(&mut [0; 4]).await.unwrap();
+
         let request = requests.begin(false, None);
         let waited = tokio::time::timeout(1000 * SECOND, stream.read(&mut [0; 4])).await;
         assert!(waited.is_err(), "{waited:?}");
+
         stream.write_all(b"output").await.unwrap();
         stream.flush().await.unwrap();
         drop(request);
@@ -311,6 +329,7 @@ mod tests {
         client.write_all(b"head").await.unwrap();
         stream.read_exact(&mut [0; 4]).await.unwrap();
         drop(requests.begin(false, None));
+
         let slow = async {
             let mut taken = 0;
             while taken < 1000 {
@@ -318,6 +337,7 @@ mod tests {
                 taken += client.read(&mut [0; 64]).await.unwrap();
             }
         };
+
         let (mut read, mut write) = tokio::io::split(stream);
         let respond = async {
             write.write_all(&[0; 1000]).await.unwrap();
@@ -347,8 +367,9 @@ mod tests {
         log.extensions_mut().insert(LongRunning);
         // hyper has read the whole body, but nothing is written yet.
         drop(requests.begin(false, None).track_response(log));
+
         let read = async {
-            tokio::time::sleep(100 * STALL_MAX).await;
+            tokio::time::sleep(100 * STALL_TIMEOUT).await;
             client.read_exact(&mut [0; 1000]).await.unwrap();
         };
         let write = async {
@@ -368,10 +389,11 @@ mod tests {
             client.write_all(&[0; 500]).await.unwrap();
             drop(client);
         };
+
         let begun = Instant::now();
         let (closed, ()) = tokio::join!(stream.shutdown(), ends);
         closed.unwrap();
-        assert!(begun.elapsed() < LINGER_MAX);
+        assert!(begun.elapsed() < LINGER_TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
@@ -387,6 +409,7 @@ mod tests {
         let (mut client, mut stream, _requests) = connection(true);
         client.write_all(&[b'x'; 23]).await.unwrap();
         assert_eq!(time_to_timeout(&mut stream).await, 32);
+
         let (mut client, mut stream, _requests) = connection(true);
         client.write_all(&[b'x'; 24]).await.unwrap();
         stream.read_exact(&mut [0; 24]).await.unwrap();

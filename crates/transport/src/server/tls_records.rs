@@ -9,11 +9,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
 /// Maximum number of bytes that are sent together, unless a single write is larger.
-const TOGETHER: usize = 128 * 1024;
+const BATCH_MAX: usize = 128 * 1024;
 /// Maximum size of encrypted and unsent data, in bytes.
-const BUFFERED_MAX: usize = 2 * TOGETHER;
+const BUFFERED_MAX: usize = 2 * BATCH_MAX;
 
-/// TLS stream whose writes are sent on flush, or when [`TOGETHER`] bytes are buffered.
+/// TLS stream whose writes are sent on flush, or when [`BATCH_MAX`] bytes are buffered.
 #[derive(Debug)]
 pub(super) struct RecordSizedStream<S> {
     stream: TlsStream<S>,
@@ -36,9 +36,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RecordSizedStream<S> {
         length: usize,
         take: impl FnOnce(&mut ServerConnection) -> io::Result<usize>,
     ) -> Poll<io::Result<usize>> {
-        if self.buffered > 0 && self.buffered + length > TOGETHER {
+        if self.buffered > 0 && self.buffered + length > BATCH_MAX {
             ready!(self.poll_send(cx))?;
         }
+
         let taken = take(self.stream.get_mut().1)?;
         self.buffered += taken;
         pintle_flowcontrol::cpu::count_sent(taken);

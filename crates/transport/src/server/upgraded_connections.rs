@@ -31,8 +31,10 @@ impl UpgradedConnections {
         mut response: Response,
         connection: impl Future<Output = ()> + Send + 'static,
     ) -> Response {
-        let (stop, open) = (self.stop.clone(), UpgradedConnection::default());
+        let stop = self.stop.clone();
+        let open = UpgradedConnection::default();
         response.extensions_mut().insert(open.clone());
+
         self.tasks.spawn(async move {
             tokio::select! {
                 () = connection => {}
@@ -70,12 +72,14 @@ mod tests {
         let mut response = connections.serve(response::text(101, ""), async { drop(closed.await) });
         let (kept, dropped) = oneshot::channel::<()>();
         response.extensions_mut().remove::<UpgradedConnection>().unwrap().keep(Box::new(kept));
+
         tokio::pin!(dropped);
         tokio::select! {
             biased;
             _ = &mut dropped => panic!("the connection is open"),
             () = tokio::task::yield_now() => {}
         }
+
         drop(close);
         assert!(dropped.await.is_err());
     }

@@ -31,10 +31,10 @@ pub type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// Maximum length of a message, in bytes; as in kube-apiserver.
 const MESSAGE_MAX: usize = 32 * 1024 * 1024;
-/// Size of the read buffer, in bytes.
-const AHEAD: usize = 16 * 1024;
+/// In bytes.
+const READ_BUFFER_SIZE: usize = 16 * 1024;
 /// Maximum duration of the closing handshake.
-const CLOSE_MAX: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns whether the client requests a protocol upgrade.
 pub fn asks_upgrade(headers: &HeaderMap) -> bool {
@@ -53,6 +53,7 @@ pub fn protocols(headers: &HeaderMap) -> Vec<String> {
     if !is_wanted(headers) {
         return Vec::new();
     }
+
     let offered = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
     let offered = offered.filter_map(|value| value.to_str().ok()).flat_map(|text| text.split(','));
     offered.map(|protocol| protocol.trim().to_owned()).collect()
@@ -73,11 +74,14 @@ pub fn takeover(head: &Parts) -> Result<OnUpgrade, Status> {
 /// 400 if the version is not 13 or the key is missing.
 pub fn accept(headers: &HeaderMap, protocol: &str) -> Result<Response, Status> {
     let key = headers.get(header::SEC_WEBSOCKET_KEY).and_then(|key| key.to_str().ok());
-    let version = headers.get(header::SEC_WEBSOCKET_VERSION).is_some_and(|version| version == "13");
-    let Some(key) = key.filter(|_| version) else {
-        return Err(Status::bad_request("a WebSocket handshake needs Sec-WebSocket-Key and version 13"));
+    let has_version = headers.get(header::SEC_WEBSOCKET_VERSION).is_some_and(|version| version == "13");
+    let key = match key {
+        Some(key) if has_version => key,
+        _ => return Err(Status::bad_request("a WebSocket handshake needs Sec-WebSocket-Key and version 13")),
     };
+
     let proof = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{KEY_SUFFIX}").as_bytes());
+
     let mut response = response::empty(101);
     let fields = [
         (header::CONNECTION, "Upgrade"),
@@ -86,8 +90,8 @@ pub fn accept(headers: &HeaderMap, protocol: &str) -> Result<Response, Status> {
         (header::SEC_WEBSOCKET_PROTOCOL, protocol),
     ];
     for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
-        let value = HeaderValue::from_str(value);
-        response.headers_mut().insert(name, value.map_err(|error| Status::internal(error.to_string()))?);
+        let value = HeaderValue::from_str(value).map_err(|error| Status::internal(error.to_string()))?;
+        response.headers_mut().insert(name, value);
     }
     Ok(response)
 }
@@ -101,8 +105,9 @@ pub async fn open(client: OnUpgrade) -> Option<WebSocket> {
             return None;
         }
     };
+
     let config = WebSocketConfig::default()
-        .read_buffer_size(AHEAD)
+        .read_buffer_size(READ_BUFFER_SIZE)
         .write_buffer_size(0)
         .max_message_size(Some(MESSAGE_MAX))
         .max_frame_size(Some(MESSAGE_MAX));
@@ -118,6 +123,7 @@ pub async fn send(
 ) {
     let Some(client) = open(client).await else { return };
     let (mut to_client, mut from_client) = client.split();
+
     let sending = async {
         if let Some(first) = first {
             to_client.send(first).await?;
@@ -129,6 +135,7 @@ pub async fn send(
         }
         Ok::<_, Error>(())
     };
+
     // Messages of the client are ignored, but the body is dropped when the client disconnects.
     let listening = async { while let Some(Ok(_)) = from_client.next().await {} };
     tokio::select! {
@@ -137,6 +144,7 @@ pub async fn send(
         },
         () = listening => {}
     }
+
     if let Ok(client) = to_client.reunite(from_client) {
         end(client).await;
     }
@@ -148,9 +156,12 @@ pub async fn end(mut client: WebSocket) {
     let closing = async {
         client.close(Some(normal)).await?;
         while let Some(Ok(_)) = client.next().await {}
-        Ok::<_, Error>(client.get_mut().shutdown().await?)
+        client.get_mut().shutdown().await?;
+        Ok::<_, Error>(())
     };
-    if !matches!(timeout(CLOSE_MAX, closing).await, Ok(Ok(()))) {
+
+    let closed = timeout(CLOSE_TIMEOUT, closing).await;
+    if !matches!(closed, Ok(Ok(()))) {
         tracing::debug!("WebSocket closing handshake failed; closing the connection");
     }
 }
@@ -167,6 +178,7 @@ mod tests {
             HeaderValue::from_static("v5.channel.k8s.io, v4.channel.k8s.io"),
         );
         assert!(protocols(&headers).is_empty());
+
         headers.insert("upgrade", HeaderValue::from_static("WebSocket"));
         headers.insert("connection", HeaderValue::from_static("keep-alive, Upgrade"));
         assert_eq!(protocols(&headers), ["v5.channel.k8s.io", "v4.channel.k8s.io"]);

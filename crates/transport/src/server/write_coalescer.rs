@@ -13,11 +13,11 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Maximum size of the buffer, in bytes: one TLS record of maximum size.
-const WAITING_MAX: usize = 16 * 1024;
+const BUFFER_MAX: usize = 16 * 1024;
 /// Minimum size of a write that is sent at once and not copied, in bytes.
-const LARGE: usize = 8 * 1024;
+const DIRECT_WRITE_MIN: usize = 8 * 1024;
 /// Maximum capacity of the buffer of an idle connection, in bytes.
-const KEPT: usize = 4 * 1024;
+const IDLE_CAPACITY_MAX: usize = 4 * 1024;
 
 /// Stream for hyper. Reads are direct; writes are buffered.
 #[derive(Debug)]
@@ -33,13 +33,13 @@ pub(super) struct PendingWrites<S> {
 #[derive(Debug)]
 struct Stream<S> {
     stream: S,
-    waiting: Vec<u8>,
-    /// Number of bytes of `waiting` that are sent.
+    buffered: Vec<u8>,
+    /// Number of bytes of `buffered` that are sent.
     sent: usize,
     /// Whether the inner stream has to be flushed.
     unflushed: bool,
     /// Whether the other handle exists. Without it, every flush sends.
-    driven: bool,
+    has_sender: bool,
 }
 
 /// Splits a stream into the buffered stream and the handle that sends its data. `unsent_changes` measures how late the
@@ -48,7 +48,7 @@ pub(super) fn batched<S>(
     stream: S,
     unsent_changes: Arc<UnsentChanges>,
 ) -> (CoalescedStream<S>, PendingWrites<S>) {
-    let stream = Stream { stream, waiting: Vec::new(), sent: 0, unflushed: false, driven: true };
+    let stream = Stream { stream, buffered: Vec::new(), sent: 0, unflushed: false, has_sender: true };
     let stream = Arc::new(Mutex::new(stream));
     (CoalescedStream(Arc::clone(&stream)), PendingWrites { stream, unsent_changes })
 }
@@ -67,7 +67,7 @@ impl<S: AsyncWrite + Unpin> PendingWrites<S> {
 
 impl<S> Drop for PendingWrites<S> {
     fn drop(&mut self) {
-        self.stream.lock().driven = false;
+        self.stream.lock().has_sender = false;
     }
 }
 
@@ -83,34 +83,38 @@ impl<S: AsyncWrite + Unpin> Stream<S> {
 
     /// Writes the buffered data to the inner stream.
     fn poll_write_buffer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while self.sent < self.waiting.len() {
-            let sent = ready!(Pin::new(&mut self.stream).poll_write(cx, &self.waiting[self.sent..]))?;
+        while self.sent < self.buffered.len() {
+            let sent = ready!(Pin::new(&mut self.stream).poll_write(cx, &self.buffered[self.sent..]))?;
             if sent == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
             self.sent += sent;
             self.unflushed = true;
         }
+
         self.sent = 0;
-        self.waiting.clear();
-        if self.waiting.capacity() > KEPT {
-            self.waiting.shrink_to(KEPT);
+        self.buffered.clear();
+        if self.buffered.capacity() > IDLE_CAPACITY_MAX {
+            self.buffered.shrink_to(IDLE_CAPACITY_MAX);
         }
         Poll::Ready(Ok(()))
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         let length = slices.iter().map(|slice| slice.len()).sum::<usize>();
-        if length >= LARGE {
+        if length >= DIRECT_WRITE_MIN {
             ready!(self.poll_write_buffer(cx))?;
             let sent = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, slices))?;
             self.unflushed = true;
             return Poll::Ready(Ok(sent));
         }
-        if self.waiting.len() + length > WAITING_MAX {
+
+        if self.buffered.len() + length > BUFFER_MAX {
             ready!(self.poll_write_buffer(cx))?;
         }
-        slices.iter().for_each(|slice| self.waiting.extend_from_slice(slice));
+        for slice in slices {
+            self.buffered.extend_from_slice(slice);
+        }
         Poll::Ready(Ok(length))
     }
 }
@@ -152,7 +156,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescedStream<S> {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut stream = self.0.lock();
         // The task that polls the connection flushes after all writes of this poll.
-        if stream.driven { Poll::Ready(Ok(())) } else { stream.poll_send(cx) }
+        if stream.has_sender { Poll::Ready(Ok(())) } else { stream.poll_send(cx) }
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -182,11 +186,13 @@ mod tests {
     async fn small_writes_are_buffered_until_poll_send() {
         let (mut client, server) = duplex(1 << 20);
         let (mut stream, batch) = batched(server, Arc::default());
+
         for _ in 0..100 {
             stream.write_all(b"a frame").await.unwrap();
             stream.flush().await.unwrap();
         }
         assert_eq!(arrived(&mut client).await, 0);
+
         poll_fn(|cx| batch.poll_send(cx)).await.unwrap();
         assert_eq!(arrived(&mut client).await, 700);
     }
@@ -196,8 +202,9 @@ mod tests {
         let (mut client, server) = duplex(1 << 20);
         let (mut stream, _batch) = batched(server, Arc::default());
         stream.write_all(b"first").await.unwrap();
-        stream.write_all(&[b'x'; LARGE]).await.unwrap();
-        let mut read = vec![0; LARGE + 5];
+        stream.write_all(&[b'x'; DIRECT_WRITE_MIN]).await.unwrap();
+
+        let mut read = vec![0; DIRECT_WRITE_MIN + 5];
         client.read_exact(&mut read).await.unwrap();
         assert!(read.starts_with(b"firstx"));
     }
@@ -207,6 +214,7 @@ mod tests {
         let (mut client, server) = duplex(100);
         let (mut stream, batch) = batched(server, Arc::default());
         let taken = std::cell::Cell::new(0);
+
         let writing = async {
             loop {
                 stream.write_all(&[0; 1000]).await.unwrap();
@@ -218,7 +226,8 @@ mod tests {
             () = writing => {}
             () = tokio::task::yield_now() => {}
         }
-        assert!((WAITING_MAX - 1000..=WAITING_MAX).contains(&taken.get()), "{}", taken.get());
+        assert!((BUFFER_MAX - 1000..=BUFFER_MAX).contains(&taken.get()), "{}", taken.get());
+
         let sending = async {
             poll_fn(|cx| batch.poll_send(cx)).await.unwrap();
             drop(batch);
@@ -235,6 +244,7 @@ mod tests {
         let (mut stream, batch) = batched(server, Arc::default());
         stream.write_all(b"before").await.unwrap();
         drop(batch);
+
         stream.write_all(b" and after").await.unwrap();
         stream.flush().await.unwrap();
         assert_eq!(arrived(&mut client).await, 16);
@@ -246,6 +256,7 @@ mod tests {
         let (mut stream, _batch) = batched(server, Arc::default());
         stream.write_all(b"last words").await.unwrap();
         stream.shutdown().await.unwrap();
+
         let mut all = String::new();
         client.read_to_string(&mut all).await.unwrap();
         assert_eq!(all, "last words");

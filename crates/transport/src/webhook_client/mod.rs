@@ -144,7 +144,7 @@ impl WebhookClient {
     /// # Errors
     /// [`WebhookError`].
     pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
-        let seconds = timeout.as_secs() + u64::from(timeout.subsec_nanos() > 0);
+        let seconds = if timeout.subsec_nanos() > 0 { timeout.as_secs() + 1 } else { timeout.as_secs() };
         let url = format!("{}?timeout={seconds}s", self.url);
         let parsed =
             url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
@@ -192,27 +192,29 @@ impl WebhookClient {
         (content_type, body): (&'static str, Bytes),
         timeout: Duration,
     ) -> Result<Value, WebhookError> {
-        let url = format!(
-            "{}://{}{path}",
-            self.url.scheme_str().unwrap_or("https"),
-            self.url.authority().map_or("", |host| host.as_str())
-        );
+        let scheme = self.url.scheme_str().unwrap_or("https");
+        let authority = self.url.authority().map_or("", |authority| authority.as_str());
+        let url = format!("{scheme}://{authority}{path}");
         let parsed = url
             .parse()
             .map_err(|error| WebhookError::Unreachable { url: url.clone(), reason: format!("{error}") })?;
-        let response =
-            tokio::time::timeout(timeout, self.exchange(method, &parsed, content_type, body)).await;
-        parse(&response.map_err(|_late| WebhookError::TimedOut { url })??)
-            .map_err(|error| WebhookError::Invalid(error.to_string()))
+
+        let Ok(response) =
+            tokio::time::timeout(timeout, self.exchange(method, &parsed, content_type, body)).await
+        else {
+            return Err(WebhookError::TimedOut { url });
+        };
+        parse(&response?).map_err(|error| WebhookError::Invalid(error.to_string()))
     }
 
     async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let result = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
             Ok(result) => result,
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
-        self.record(&result, begun.elapsed());
+
+        self.record(&result, started.elapsed());
         result
     }
 
@@ -235,6 +237,7 @@ impl WebhookClient {
             Err(WebhookError::Rejected { code, .. }) => code.as_str().to_owned(),
             Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => "<error>".to_owned(),
         };
+
         counter!("rest_client_requests_total", "code" => code, "method" => "POST", "host" => host.clone())
             .increment(1);
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
@@ -252,7 +255,8 @@ impl WebhookClient {
         let body_max = RESPONSE_MAX + ECHO_GROWTH * body.len();
         let options = FetchOptions { redirects: self.redirects, body_max, compression: self.compression };
 
-        let mut headers = self.credentials.headers(&self.client.dialer.tls).await.map_err(unreachable)?;
+        let headers = self.credentials.headers(&self.client.dialer.tls).await;
+        let mut headers = headers.map_err(|error| unreachable(error.to_string()))?;
         let authorization = headers.get(AUTHORIZATION).cloned();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
         headers.insert(ACCEPT, HeaderValue::from_static("application/json, */*"));
@@ -283,6 +287,7 @@ mod tests {
         let server = format!("http://{}/check", listener.local_addr().unwrap());
         let config = Kubeconfig::for_server(server.parse().unwrap());
         let client = WebhookClient::new(config).unwrap();
+
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut request = vec![0; 4096];
@@ -290,6 +295,7 @@ mod tests {
             stream.write_all(text.as_bytes()).await.unwrap();
             String::from_utf8_lossy(&request[..length]).into_owned()
         };
+
         let document = Value::from([("kind", "Question".into())]);
         let (result, request) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
         assert!(request.starts_with("POST /check?timeout=9s HTTP/1.1\r\n"), "{request}");
@@ -304,13 +310,17 @@ mod tests {
     async fn responses_are_documents_or_errors() {
         let result = post(response("200 OK", "", r#"{"kind":"Review"}"#)).await;
         assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
+
         let result = post(response("200 OK", "a: b\r\n c\r\nd : e\r\n", "kind: Review")).await;
         assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
+
         assert!(matches!(post(response("207 Multi", "", "{}")).await, Err(WebhookError::Rejected { .. })));
         assert_eq!(post(response("200 OK", "", "")).await, Ok(Value::Null));
+
         let rejected = post(response("403 Forbidden", "", r#"{"message":"no"}"#)).await.unwrap_err();
         assert_eq!(rejected.to_string(), r#"{"message":"no"}"#);
         assert!(!rejected.is_transient());
+
         assert!(
             post(response("403 Forbidden", "retry-after: 1\r\n", "no")).await.unwrap_err().is_transient()
         );

@@ -39,6 +39,7 @@ pub(super) fn document(body: &[u8]) -> Result<Value, WebhookError> {
     if body_start.is_empty() {
         return Ok(Value::Null);
     }
+
     if !body_start.starts_with(b"{")
         && let Ok(parsed) = yaml::parse(body)
         && parsed.value.as_map().is_some()
@@ -61,15 +62,19 @@ fn reported(head: &Parts, body: &[u8]) -> String {
     if parse(body).is_ok_and(|status| is_failure(&status)) {
         return text_of(body);
     }
-    let is_text = head.headers.get(CONTENT_TYPE).is_none_or(|ty| ty.as_bytes().starts_with(b"text/"));
+
+    let is_text =
+        head.headers.get(CONTENT_TYPE).is_none_or(|media_type| media_type.as_bytes().starts_with(b"text/"));
     let text: String = String::from_utf8_lossy(body).trim().chars().take(TEXT_MAX).collect();
     Status::of_response(head.status.as_u16(), if is_text { &text } else { "unknown" }).message
 }
 
 /// Message of a Status, or the beginning of another text.
 fn text_of(body: &[u8]) -> String {
-    let message = parse(body).ok().map(|status| status.text_at(&["message"]).to_owned());
-    let text = message.filter(|text| !text.is_empty());
-    let text = text.unwrap_or_else(|| String::from_utf8_lossy(body).trim().to_owned());
+    let status = parse(body).unwrap_or_default();
+    let text = match status.text_at(&["message"]) {
+        "" => String::from_utf8_lossy(body).trim().to_owned(),
+        message => message.to_owned(),
+    };
     text.chars().take(TEXT_MAX).collect()
 }

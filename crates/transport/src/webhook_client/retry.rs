@@ -90,6 +90,7 @@ mod tests {
                     }))
                 })
                 .await;
+
             assert!(failed.is_err());
             assert_eq!(count, attempts);
         }

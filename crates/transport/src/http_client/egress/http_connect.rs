@@ -46,6 +46,7 @@ pub(super) async fn open(
         }
         hyper::upgrade::on(response).await.map(TokioIo::new).map_err(unreadable)
     });
+
     tokio::select! {
         biased;
         tunnel = &mut tunnel => tunnel,

@@ -93,7 +93,8 @@ impl Connection {
 
         // The end of the stream would discard data that is not sent yet.
         let closing = async {
-            if self.requests.send(close).await.is_ok() && is_receiving {
+            let is_sent = self.requests.send(close).await.is_ok();
+            if is_sent && is_receiving {
                 receiving.await;
             }
         };
@@ -123,7 +124,8 @@ async fn receive(connection_id: i64, responses: &mut Streaming<Packet>, mut writ
             Ok(Some(packet)) => packet.payload,
             Ok(None) => return,
             Err(error) => {
-                return tracing::debug!(%error, "Konnectivity stream failed; closing its connection");
+                tracing::debug!(%error, "Konnectivity stream failed; closing its connection");
+                return;
             }
         };
 
@@ -132,9 +134,8 @@ async fn receive(connection_id: i64, responses: &mut Streaming<Packet>, mut writ
                 // If the write fails, the other end is dropped, and the connection is being closed.
                 let written = timeout(READ_TIMEOUT, writer.write_all(&data.bytes)).await;
                 if written.is_err() {
-                    return tracing::warn!(
-                        "data from Konnectivity is not read in time; closing its connection"
-                    );
+                    tracing::warn!("data from Konnectivity is not read in time; closing its connection");
+                    return;
                 }
             }
             Some(Payload::CloseResponse(()) | Payload::DialClosed(())) => return,

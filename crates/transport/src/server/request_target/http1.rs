@@ -51,6 +51,7 @@ impl RequestLines {
             self.requests_before_head = begun;
             self.head = 0;
         }
+
         if !self.requests.any() {
             self.head = (self.head + length).min(HEAD_MAX);
             self.largest_head = self.largest_head.max(self.head);
@@ -59,7 +60,8 @@ impl RequestLines {
 
     /// Bytes of the buffers for request lines and headers, here and in hyper. They grow by doubling.
     pub(super) fn buffered(&self) -> usize {
-        2 * self.largest_head + if self.requests.is_upgraded() { UPGRADED_BYTES } else { 0 }
+        let upgraded = if self.requests.is_upgraded() { UPGRADED_BYTES } else { 0 };
+        2 * self.largest_head + upgraded
     }
 
     /// Consumes `bytes` if they pass unchanged, because no request line is expected.
@@ -76,32 +78,36 @@ impl RequestLines {
         if self.is_over {
             return;
         }
+
         if self.line.is_empty() {
             // Empty lines may come before a request (RFC 9112, section 2.2).
             let begin = bytes.iter().position(|byte| !b"\r\n".contains(byte)).unwrap_or(bytes.len());
             out.extend_from_slice(&bytes[..begin]);
             bytes = &bytes[begin..];
         }
+
         let end = bytes.iter().position(|byte| *byte == b'\n');
         let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
         self.line.extend_from_slice(line);
+
         if self.line.len() > HEAD_MAX + HEAD_SLACK {
             self.line = Vec::new();
             self.is_over = true;
-            let header = HEADER.as_str();
+
             // Placeholder request, which gets a 431 response.
-            out.extend_from_slice(
-                format!("GET / HTTP/1.1\r\nconnection: close\r\n{header}:\r\n\r\n").as_bytes(),
-            );
+            let placeholder = format!("GET / HTTP/1.1\r\nconnection: close\r\n{}:\r\n\r\n", HEADER.as_str());
+            out.extend_from_slice(placeholder.as_bytes());
             return;
         }
         if end.is_none() {
             return;
         }
+
         let line = std::mem::take(&mut self.line);
         self.passed = Some(self.requests.begun());
         out.extend_from_slice(&rewrite_line(&line).unwrap_or(line));
         out.extend_from_slice(rest);
+
         self.after_head = None;
         self.tail = *b"\0\0\n";
         self.count(rest);
@@ -114,6 +120,7 @@ impl RequestLines {
         if begun == passed || !self.requests.is_between() {
             return false;
         }
+
         // hyper may hold the start of a pipelined request. That does not end with an empty line, or it would have begun.
         self.ends_with_empty_line() || (begun == passed + 1 && self.ends_with_body())
     }
@@ -135,9 +142,11 @@ impl RequestLines {
             let line_end = if self.after_head.is_none() { memchr::memchr(b'\n', bytes) } else { None };
             let (piece, rest) = bytes.split_at(line_end.map_or(bytes.len(), |end| end + 1));
             bytes = rest;
+
             for byte in &piece[piece.len().saturating_sub(self.tail.len())..] {
                 self.tail = [self.tail[1], self.tail[2], *byte];
             }
+
             if let Some(after_head) = &mut self.after_head {
                 *after_head += piece.len() as u64;
             } else if self.ends_with_empty_line() {
@@ -151,12 +160,16 @@ impl RequestLines {
 /// Returns `None` if the line needs no change.
 fn rewrite_line(line: &[u8]) -> Option<Vec<u8>> {
     let mut words = line.splitn(3, |byte| *byte == b' ');
-    let (method, target, version) = (words.next()?, words.next()?, words.next()?);
+    let method = words.next()?;
+    let target = words.next()?;
+    let version = words.next()?;
+
     let new = escaped(target);
     let is_long = new.len() > URI_MAX;
     if !target.starts_with(b"/") || (new.len() == target.len() && !is_long) {
         return None;
     }
+
     Some(if is_long {
         [method, b" / ", version, HEADER.as_str().as_bytes(), b": ", &new, b"\r\n"].concat()
     } else {
@@ -186,13 +199,16 @@ mod tests {
         let mut lines = RequestLines::new(requests.clone());
         let head = rewritten(&mut lines, &["\r\nPOST /a?b", "=<c HTTP/1.1\r\nhost: x\r\n", "\r\n"]);
         assert_eq!(head, "\r\nPOST /a?b=%3Cc HTTP/1.1\r\nhost: x\r\n\r\n");
+
         let request = requests.begin(false, None);
         let body = "GET /<body> HTTP/1.1\r\n";
         requests.set_body_length(body.len() as u64);
         assert_eq!(rewritten(&mut lines, &[body]), body);
         drop(request);
+
         assert_eq!(rewritten(&mut lines, &["GET /<next> HTTP/1.1\r\n"]), "GET /%3Cnext%3E HTTP/1.1\r\n");
         drop(requests.begin(true, None));
+
         assert_eq!(rewritten(&mut lines, &[body]), body, "unread body");
     }
 
@@ -231,6 +247,7 @@ mod tests {
         assert_eq!(rewritten(&mut lines, &[piece.as_str(); 16]), "");
         let rejected = rewritten(&mut lines, &[piece.as_str(), " HTTP/1.1\r\n\r\n"]);
         assert_eq!(rejected, format!("GET / HTTP/1.1\r\nconnection: close\r\n{}:\r\n\r\n", HEADER.as_str()));
+
         let mut lines = RequestLines::new(InFlightRequests::new());
         let empty = "\r\n".repeat(1_000_000);
         assert!(rewritten(&mut lines, &[&empty]) == empty, "empty lines pass without limit");

@@ -71,7 +71,9 @@ impl HeaderBlocks {
         while let Some(frames) = &mut self.frames
             && let Some(block) = frames.next_block(&mut bytes, out)?
         {
-            block.write(&self.rewrite_fields(&block.fields)?, out);
+            let fields = self.rewrite_fields(&block.fields)?;
+            block.write(&fields, out);
+
             if out.len() > HEAD_MAX {
                 self.postponed = bytes.to_vec();
                 break;
@@ -86,13 +88,16 @@ impl HeaderBlocks {
         let written_max = (GROWTH_MAX + GROWTH_FACTOR * fields.len()).min(HEAD_MAX + HEAD_SLACK);
         let mut has_path = false;
         let mut long_target = None;
+
         while !fields.is_empty() {
             let (field, sent) = Field::read(&mut fields)?;
             self.fields_read += 1;
             let resolved = self.table.resolve(field)?;
+
             // hyper rejects a second path.
             let is_path = !has_path && resolved.is_some_and(|field| field.has_name(":path"));
             has_path |= is_path;
+
             // One byte can refer to a table entry of thousands of bytes.
             is_too_large |= sent.len() > HEAD_MAX || written.len() > written_max;
 
@@ -136,6 +141,7 @@ fn changed_target(path: Option<Field<'_>>) -> Result<Option<Vec<u8>>, Malformed>
     let Some(Field::Literal(_, value, _)) = path else { return Ok(None) };
     let sent = value.decode()?;
     let target = escaped(&sent);
+
     if target.len() == sent.len() && target.len() <= URI_MAX {
         return Ok(None);
     }
@@ -156,6 +162,7 @@ mod tests {
         for (name, value) in fields {
             Field::new(name, value.as_bytes()).write(&mut block);
         }
+
         let pieces = block.chunks(payload).collect::<Vec<_>>();
         let last = pieces.len() - 1;
         let frames = pieces.iter().enumerate().map(|(at, piece)| {
@@ -169,8 +176,11 @@ mod tests {
     /// Rewrites the frames of a connection, received in pieces of `piece` bytes.
     fn rewritten(frames: &[u8], piece: usize) -> Vec<u8> {
         let all = [PREFACE, frames].concat();
-        let (mut connection, mut out) = (HeaderBlocks::new(), Vec::new());
-        all.chunks(piece).for_each(|piece| connection.rewrite(piece, &mut out));
+        let mut connection = HeaderBlocks::new();
+        let mut out = Vec::new();
+        for piece in all.chunks(piece) {
+            connection.rewrite(piece, &mut out);
+        }
         out.split_off(PREFACE.len())
     }
 
@@ -192,7 +202,9 @@ mod tests {
         let second = block(b"\xbf\xbe");
         let changed = block(b"\x40\x01x\x01y\x00\x05:path\x04/%3C");
         let written = block(b"\x00\x01x\x01y\x00\x05:path\x04/%3C");
+
         assert_eq!(rewritten(&[first, second].concat(), 5), [changed, written].concat());
+
         let same = [block(b"\x40\x01x\x01y\x44\x02/a"), block(b"\xbf\xbe")].concat();
         assert_eq!(rewritten(&same, 1000), same, "nothing has to be changed");
     }
@@ -223,6 +235,7 @@ mod tests {
         let mut block = b"\x44\x02/<\x40\x01x\x7f\xa1\x1e".to_vec();
         block.extend([b'y'; 4000]);
         block.extend([0xbe; 10_000]);
+
         let out = rewritten(&frame(HEADERS, END_HEADERS, 1, &block), 5000);
         assert!(out.len() < 100 && out[FRAME_HEAD..].starts_with(&ANY_REQUEST), "{} bytes", out.len());
     }

@@ -58,6 +58,7 @@ pub(super) fn restore<B>(request: &mut http::Request<B>) -> Result<(), TooLarge>
     if head_size(request) > HEAD_MAX + HEAD_SLACK {
         return Err(TooLarge);
     }
+
     match request.headers_mut().remove(&*HEADER) {
         Some(target) if target.is_empty() => Err(TooLarge),
         Some(target) => {
@@ -74,6 +75,7 @@ pub(super) fn head_memory<B>(request: &http::Request<B>) -> usize {
         Some(long) => long.len(),
         None => request.uri().query().map_or(0, str::len),
     };
+
     let selectors = SELECTOR_FACTOR * target.saturating_sub(SHORT_TARGET);
     head_size(request) + HEADER_BYTES * request.headers().len() + selectors
 }
@@ -81,8 +83,9 @@ pub(super) fn head_memory<B>(request: &http::Request<B>) -> usize {
 fn head_size<B>(request: &http::Request<B>) -> usize {
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
     // Each header adds a colon, a space and a line end.
-    target
-        + request.headers().iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum::<usize>()
+    let headers: usize =
+        request.headers().iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
+    target + headers
 }
 
 impl LongTarget {
@@ -90,7 +93,10 @@ impl LongTarget {
     pub fn parts(&self) -> (&str, Option<&str>) {
         // An escaped target is ASCII.
         let target = self.0.to_str().unwrap_or("/");
-        target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)))
+        match target.split_once('?') {
+            Some((path, query)) => (path, Some(query)),
+            None => (target, None),
+        }
     }
 }
 
@@ -100,6 +106,7 @@ fn escaped(target: &[u8]) -> Cow<'_, [u8]> {
     if !target.iter().any(must_escape) {
         return Cow::Borrowed(target);
     }
+
     let mut escaped = Vec::with_capacity(target.len() + 16);
     for byte in target {
         if must_escape(byte) {
@@ -164,6 +171,7 @@ impl<S> TargetRewriter<S> {
             Rewriter::Http1(lines) => lines.buffered(),
             Rewriter::Http2(blocks) => blocks.buffered(),
         };
+
         let bytes = buffered - buffered % CHARGE_STEP;
         if bytes != self.charged {
             self.memory.set_buffers(bytes).map_err(out_of_memory)?;
@@ -181,10 +189,13 @@ impl<S> TargetRewriter<S> {
         }
 
         let begun = self.requests.begun();
-        if self.paused_at.replace(begun) != Some(begun) {
+        let has_progress = self.paused_at != Some(begun);
+        if has_progress {
+            self.paused_at = Some(begun);
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+
         self.paused_at = None;
         blocks.fields_read = 0;
         Poll::Ready(())
@@ -195,6 +206,7 @@ impl<S> TargetRewriter<S> {
         let length = rest.len().min(buffer.remaining());
         buffer.put_slice(&rest[..length]);
         self.taken += length;
+
         if self.taken == self.ready.len() {
             // Frees the memory, so that idle connections hold none.
             self.ready = Vec::new();
@@ -225,6 +237,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
             if read.is_empty() {
                 return Poll::Ready(Ok(()));
             }
+
             let passes = match &mut this.rewriter {
                 Rewriter::Http1(lines) => {
                     lines.received(read.len());
@@ -235,12 +248,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
             if passes {
                 return Poll::Ready(Ok(()));
             }
+
             match &mut this.rewriter {
                 Rewriter::Http1(lines) => lines.rewrite(read, &mut this.ready),
                 Rewriter::Http2(blocks) => blocks.rewrite(read, &mut this.ready),
             }
             buffer.set_filled(before);
         }
+
         this.copy_ready(buffer);
         Poll::Ready(Ok(()))
     }
@@ -311,9 +326,11 @@ mod tests {
         restore(&mut request).unwrap();
         assert!(request.headers().is_empty());
         assert_eq!(request.extensions().get::<LongTarget>().unwrap().parts(), ("/a", Some("b=c?d")));
+
         let mut forged = http::Request::get("/").header("long-target", "/b").body(()).unwrap();
         restore(&mut forged).unwrap();
         assert!(forged.extensions().get::<LongTarget>().is_none());
+
         for (name, value) in [(HEADER.clone(), String::new()), (http::header::COOKIE, "x".repeat(1_100_000))]
         {
             let mut large = http::Request::get("/").header(name, value).body(()).unwrap();

@@ -3,9 +3,10 @@
 //!
 //! Upstream: transport.HTTPWrappersForConfig
 
-use super::exec::ExecPlugin;
+use super::error::{ControlCharacters, SettingError};
+use super::exec::{ExecError, ExecPlugin};
 use super::file::User;
-use super::oidc::OidcProvider;
+use super::oidc::{OidcError, OidcProvider};
 use crate::http_client::basic_authorization;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -41,13 +42,33 @@ pub(super) enum Authorization {
     Oidc(Box<OidcProvider>),
 }
 
+/// Why a request has no credentials. It contains no secret.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::webhook_client) enum CredentialError {
+    /// Clients see this error, so it lacks the path: that may be a token in the wrong field.
+    #[error("tokenFile of the kubeconfig: {0}")]
+    TokenFile(#[from] TokenFileError),
+    #[error("getting credentials: {0}")]
+    Exec(#[from] ExecError),
+    #[error("auth-provider oidc: {0}")]
+    Oidc(#[from] OidcError),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(in crate::webhook_client) enum TokenFileError {
+    #[error(transparent)]
+    Unreadable(#[from] std::io::Error),
+    #[error("the file is empty")]
+    Empty,
+    #[error(transparent)]
+    Invalid(#[from] ControlCharacters),
+}
+
 impl Credentials {
     /// Credentials of a user in a file in `directory`. `cluster` describes the server to a plugin.
-    pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, String> {
+    pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, SettingError> {
         if user.auth_provider.is_some() {
-            return Err(
-                "auth-provider is not supported; use exec, a client certificate or a token".to_owned()
-            );
+            return Err(SettingError::AuthProviderInServer);
         }
         let token = if user.token.is_empty() { None } else { Some(bearer(&user.token)?) };
 
@@ -71,17 +92,16 @@ impl Credentials {
     ///
     /// # Errors
     /// If the token file has never been readable, or the plugin fails.
-    pub(in crate::webhook_client) async fn headers(&self, tls: &ClientTls) -> Result<HeaderMap, String> {
+    pub(in crate::webhook_client) async fn headers(
+        &self,
+        tls: &ClientTls,
+    ) -> Result<HeaderMap, CredentialError> {
         let authorization = match &self.authorization {
             Authorization::None => None,
             Authorization::Fixed(value) => Some(value.clone()),
             Authorization::TokenFile { path, last } => Some(token_of_file(path, last).await?),
-            Authorization::Exec(plugin) => {
-                plugin.authenticate(tls).await.map_err(|why| format!("getting credentials: {why}"))?
-            }
-            Authorization::Oidc(provider) => {
-                Some(provider.authenticate().await.map_err(|why| format!("auth-provider oidc: {why}"))?)
-            }
+            Authorization::Exec(plugin) => plugin.authenticate(tls).await?,
+            Authorization::Oidc(provider) => Some(provider.authenticate().await?),
         };
 
         let mut headers = self.impersonation.clone();
@@ -113,34 +133,41 @@ impl fmt::Debug for Authorization {
 }
 
 /// Value of `Authorization` for a token.
-pub(super) fn bearer(token: &str) -> Result<HeaderValue, String> {
+pub(super) fn bearer(token: &str) -> Result<HeaderValue, ControlCharacters> {
     sensitive(&format!("Bearer {token}"))
 }
 
-fn sensitive(text: &str) -> Result<HeaderValue, String> {
-    let mut value = HeaderValue::from_str(text).map_err(|_| "the credentials contain control characters")?;
+fn sensitive(text: &str) -> Result<HeaderValue, ControlCharacters> {
+    let mut value = HeaderValue::from_str(text).map_err(|_| ControlCharacters)?;
     value.set_sensitive(true);
     Ok(value)
 }
 
 /// Upstream: transport.bearerAuthRoundTripper.RoundTrip
-async fn token_of_file(path: &Path, last: &Mutex<Option<HeaderValue>>) -> Result<HeaderValue, String> {
-    let read = match tokio::fs::read_to_string(path).await {
-        Ok(token) if token.trim().is_empty() => Err("the file is empty".to_owned()),
-        Ok(token) => bearer(token.trim()),
-        Err(error) => Err(error.to_string()),
-    };
+async fn token_of_file(
+    path: &Path,
+    last: &Mutex<Option<HeaderValue>>,
+) -> Result<HeaderValue, TokenFileError> {
+    let read = read_token(path).await;
 
     let mut last = last.lock();
     match read {
         Ok(value) => Ok(last.insert(value).clone()),
-        // Clients see this error, and the path may be a token in the wrong field.
-        Err(why) => last.clone().ok_or_else(|| format!("tokenFile of the kubeconfig: {why}")),
+        Err(error) => last.clone().ok_or(error),
     }
 }
 
+async fn read_token(path: &Path) -> Result<HeaderValue, TokenFileError> {
+    let text = tokio::fs::read_to_string(path).await?;
+    let token = text.trim();
+    if token.is_empty() {
+        return Err(TokenFileError::Empty);
+    }
+    Ok(bearer(token)?)
+}
+
 /// Upstream: transport.impersonatingRoundTripper.RoundTrip
-fn impersonation(user: &User) -> Result<HeaderMap, String> {
+fn impersonation(user: &User) -> Result<HeaderMap, SettingError> {
     let mut fields = Vec::new();
     if !user.as_uid.is_empty() {
         fields.push(("impersonate-uid".to_owned(), &user.as_uid));
@@ -161,8 +188,8 @@ fn impersonation(user: &User) -> Result<HeaderMap, String> {
 
     let mut headers = HeaderMap::new();
     for (name, value) in fields {
-        let name = HeaderName::try_from(name).map_err(|error| format!("as-user-extra: {error}"))?;
-        headers.try_append(name, sensitive(value)?).map_err(|error| format!("impersonation: {error}"))?;
+        let name = HeaderName::try_from(name).map_err(SettingError::ExtraKey)?;
+        headers.try_append(name, sensitive(value)?).map_err(SettingError::TooManyImpersonationHeaders)?;
     }
     Ok(headers)
 }

@@ -2,11 +2,12 @@
 //! records each attempt; this module gives it connections and credentials.
 
 use super::credentials::{Authorization, Credentials};
+use super::error::SettingError;
 use super::file::{Cluster, User};
 use super::merged::{KubeconfigChoice, Located};
 use super::oidc::OidcProvider;
-use super::{Kubeconfig, described, server};
-use crate::http_client::{Dialer, basic_authorization, name_and_password};
+use super::{Kubeconfig, ServerUrl, described};
+use crate::http_client::{Dialer, UserInfo, basic_authorization};
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, Request, Uri};
 use parking_lot::Mutex;
@@ -32,8 +33,14 @@ pub struct ApiEndpoint {
     has_proxy_url: bool,
     insecure_skip_tls_verify: bool,
     credentials: Arc<Credentials>,
-    /// Latest headers from a token file, and when it was read.
-    of_token_file: Arc<Mutex<Option<(HeaderMap, Instant)>>>,
+    of_token_file: Arc<Mutex<Option<CachedHeaders>>>,
+}
+
+/// Latest headers from a token file.
+#[derive(Debug)]
+struct CachedHeaders {
+    headers: HeaderMap,
+    read_at: Instant,
 }
 
 /// Server and credentials without a kubeconfig.
@@ -80,9 +87,9 @@ pub enum EndpointError {
 
 impl EndpointError {
     /// Names the file, unless the settings are flags.
-    pub(super) fn in_file(path: &Path, reason: String) -> EndpointError {
+    pub(super) fn in_file(path: &Path, reason: SettingError) -> EndpointError {
         if path.as_os_str().is_empty() {
-            return EndpointError::Invalid(reason);
+            return EndpointError::Invalid(reason.to_string());
         }
         EndpointError::Invalid(format!("kubeconfig file {}: {reason}", path.display()))
     }
@@ -113,6 +120,7 @@ impl ApiEndpoint {
             insecure_skip_tls_verify: flags.insecure_skip_tls_verify,
             ..Cluster::default()
         };
+
         let mut user = User {
             client_certificate: text(&flags.client_certificate),
             client_key: text(&flags.client_key),
@@ -122,7 +130,6 @@ impl ApiEndpoint {
             // The path is not shown, as it may be the token itself.
             let token = std::fs::read_to_string(path);
             let token = token.map_err(|error| EndpointError::Invalid(format!("--token-file: {error}")))?;
-
             user.token = token.trim().to_owned();
         }
 
@@ -149,13 +156,13 @@ impl ApiEndpoint {
         seeded.map_err(|_| EndpointError::Invalid("the system gives no random numbers".to_owned()))?;
 
         let invalid = |reason| EndpointError::in_file(&cluster.path, reason);
-        let (url, user_of_url) = server(&cluster.entry.server).map_err(invalid)?;
+        let ServerUrl { url, user_info } = ServerUrl::parse(&cluster.entry.server).map_err(invalid)?;
         let config = Kubeconfig::of_cluster(url, &cluster.entry, cluster.directory()).map_err(invalid)?;
 
         let user_path = user.path.clone();
         let config = with_user(config, &cluster.entry, user);
         let mut config = config.map_err(|reason| EndpointError::in_file(&user_path, reason))?;
-        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password)
+        if let Some(UserInfo { name, password }) = user_info
             && matches!(config.credentials.authorization, Authorization::None)
         {
             config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
@@ -178,11 +185,11 @@ impl ApiEndpoint {
     /// # Errors
     /// If the URL is invalid.
     pub fn with_server(&self, url: &str) -> Result<ApiEndpoint, EndpointError> {
-        let (parsed, user) = server(url).map_err(EndpointError::Invalid)?;
-        if user.is_some() || !url.contains("://") {
+        let parsed = ServerUrl::parse(url).map_err(|error| EndpointError::Invalid(error.to_string()))?;
+        if parsed.user_info.is_some() || !url.contains("://") {
             return Err(EndpointError::Invalid("the server URL must be like https://HOST:PORT".to_owned()));
         }
-        Ok(ApiEndpoint { url: without_last_slash(&parsed), ..self.clone() })
+        Ok(ApiEndpoint { url: without_last_slash(&parsed.url), ..self.clone() })
     }
 
     /// URL of the server, without a password.
@@ -229,15 +236,18 @@ impl ApiEndpoint {
     /// # Errors
     /// If a token file, a plugin or an identity provider gives none.
     pub async fn credentials(&self) -> Result<HeaderMap, EndpointError> {
-        if let Some((headers, read)) = &*self.of_token_file.lock()
-            && read.elapsed() < TOKEN_FILE_INTERVAL
+        if let Some(cached) = &*self.of_token_file.lock()
+            && cached.read_at.elapsed() < TOKEN_FILE_INTERVAL
         {
-            return Ok(headers.clone());
+            return Ok(cached.headers.clone());
         }
 
-        let headers = self.credentials.headers(&self.dialer.tls).await.map_err(EndpointError::Invalid)?;
+        let headers = self.credentials.headers(&self.dialer.tls).await;
+        let headers = headers.map_err(|error| EndpointError::Invalid(error.to_string()))?;
+
         if matches!(self.credentials.authorization, Authorization::TokenFile { .. }) {
-            *self.of_token_file.lock() = Some((headers.clone(), Instant::now()));
+            *self.of_token_file.lock() =
+                Some(CachedHeaders { headers: headers.clone(), read_at: Instant::now() });
         }
         Ok(headers)
     }
@@ -297,7 +307,11 @@ fn read_pipes(cluster: &mut Located<Cluster>, user: &mut Located<User>) -> Resul
 }
 
 /// Adds the credentials of a user, also those that only a tool supports: a terminal, and an `auth-provider`.
-fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> Result<Kubeconfig, String> {
+fn with_user(
+    config: Kubeconfig,
+    cluster: &Cluster,
+    mut user: Located<User>,
+) -> Result<Kubeconfig, SettingError> {
     // kubectl rejects this, but earlier releases of pintle-load accepted it.
     if user.entry.has_certificate()
         && user.entry.client_key.is_empty()
@@ -314,7 +328,7 @@ fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> 
     if !overrides_plugin && let Some(exec) = &mut user.entry.exec {
         exec.is_interactive = exec.interactive_mode != "Never" && std::io::stdin().is_terminal();
         if exec.interactive_mode == "Always" && !exec.is_interactive {
-            return Err("exec.interactiveMode is Always, but standard input is no terminal".to_owned());
+            return Err(SettingError::ExecNeedsTerminal);
         }
     }
     let provider = user.entry.auth_provider.take();
@@ -329,7 +343,7 @@ fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> 
             config.credentials.authorization = Authorization::Oidc(Box::new(provider));
         }
         Some(_) if !has_header && !user.entry.has_certificate() => {
-            return Err("the only supported auth-provider is oidc, as in kubectl; use exec".to_owned());
+            return Err(SettingError::UnknownAuthProvider);
         }
         _ => {}
     }

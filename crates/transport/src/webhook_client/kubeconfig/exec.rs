@@ -3,6 +3,7 @@
 //! Upstream: exec.Authenticator
 
 use super::credentials::bearer;
+use super::error::{ControlCharacters, SettingError};
 use super::file::Exec;
 use http::HeaderValue;
 use pintle_config::Sources;
@@ -10,16 +11,16 @@ use pintle_meta::time::Time;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Value};
 use pintle_schema::yaml;
-use pintle_tls::ClientTls;
-use std::io::ErrorKind;
+use pintle_tls::{ClientTls, TlsError};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tokio::io::AsyncReadExt;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 
-const V1: &str = "client.authentication.k8s.io/v1";
-const V1BETA1: &str = "client.authentication.k8s.io/v1beta1";
+pub(super) const V1: &str = "client.authentication.k8s.io/v1";
+pub(super) const V1BETA1: &str = "client.authentication.k8s.io/v1beta1";
 /// Maximum size of the output of a plugin, in bytes.
 const OUTPUT_MAX: u64 = 1024 * 1024;
 
@@ -39,25 +40,53 @@ struct Credential {
     expires: Option<i64>,
 }
 
+/// Why a plugin has given no credential.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::webhook_client) enum ExecError {
+    #[error("{}", format!("exec: executable {program} not found\n\n{install_hint}").trim_end())]
+    NotFound { program: String, install_hint: String },
+    #[error("exec: executable {program}: {source}")]
+    Io { program: String, source: io::Error },
+    #[error("exec: executable {program} printed more than {OUTPUT_MAX} bytes")]
+    OutputTooLarge { program: String },
+    /// The code is -1 if a signal has ended the program.
+    #[error("exec: executable {program} failed with exit code {code}")]
+    Failed { program: String, code: i32 },
+    #[error("exec plugin printed neither JSON nor YAML")]
+    Undecodable,
+    #[error("exec plugin must return the API version {0}")]
+    OtherApiVersion(String),
+    #[error("exec plugin returned an invalid expirationTimestamp")]
+    InvalidExpiration,
+    #[error("exec plugin didn't return a token or cert/key pair")]
+    NoCredential,
+    #[error("exec plugin returned only certificate or key, not both")]
+    IncompleteKeyPair,
+    #[error(transparent)]
+    InvalidToken(#[from] ControlCharacters),
+    #[error(transparent)]
+    InvalidKeyPair(#[from] TlsError),
+}
+
 impl ExecPlugin {
     /// Plugin of a file in `directory`. `cluster` describes the server to it, if it asks for that.
     ///
     /// Upstream: clientcmd.validateAuthInfo
-    pub(super) fn new(config: &Exec, directory: &Path, cluster: Value) -> Result<ExecPlugin, String> {
+    pub(super) fn new(config: &Exec, directory: &Path, cluster: Value) -> Result<ExecPlugin, SettingError> {
         if config.command.is_empty() {
-            return Err("exec.command is missing".to_owned());
+            return Err(SettingError::ExecWithoutCommand);
         }
         if ![V1, V1BETA1].contains(&config.api_version.as_str()) {
-            return Err(format!("exec.apiVersion must be {V1} or {V1BETA1}"));
+            return Err(SettingError::ExecApiVersion);
         }
         if config.env.iter().any(|(name, _)| name.is_empty()) {
-            return Err("an item of exec.env has no name".to_owned());
+            return Err(SettingError::ExecEnvWithoutName);
         }
         match config.interactive_mode.as_str() {
             "Never" | "IfAvailable" => {}
             "Always" if config.is_interactive => {}
             "" if config.api_version == V1BETA1 => {}
-            _ => return Err("exec.interactiveMode must be Never or IfAvailable".to_owned()),
+            _ => return Err(SettingError::ExecInteractiveMode),
         }
 
         let mut spec = Map::new();
@@ -83,7 +112,7 @@ impl ExecPlugin {
 
     /// Returns the value of `Authorization`, if there is a token. Runs the program if its last credential has
     /// expired, and gives its client certificate to `tls`.
-    pub(super) async fn authenticate(&self, tls: &ClientTls) -> Result<Option<HeaderValue>, String> {
+    pub(super) async fn authenticate(&self, tls: &ClientTls) -> Result<Option<HeaderValue>, ExecError> {
         let mut cached = self.credential.lock().await;
         let now = Sources.unix_seconds();
         cached.take_if(|credential| credential.expires.is_some_and(|expires| expires <= now));
@@ -101,15 +130,13 @@ impl ExecPlugin {
     }
 
     /// Returns the standard output of the program. It is killed when the request ends.
-    async fn run(&self) -> Result<Vec<u8>, String> {
-        let program = self.program.display();
-        let failed = |error: std::io::Error| match error.kind() {
+    async fn run(&self) -> Result<Vec<u8>, ExecError> {
+        let program = || self.program.display().to_string();
+        let failed = |source: io::Error| match source.kind() {
             ErrorKind::NotFound => {
-                format!("exec: executable {program} not found\n\n{}", self.config.install_hint)
-                    .trim_end()
-                    .to_owned()
+                ExecError::NotFound { program: program(), install_hint: self.config.install_hint.clone() }
             }
-            _ => format!("exec: executable {program}: {error}"),
+            _ => ExecError::Io { program: program(), source },
         };
 
         let mut command = Command::new(&self.program);
@@ -122,22 +149,23 @@ impl ExecPlugin {
         let stdout = child.stdout.take().expect("the output is piped");
         stdout.take(OUTPUT_MAX + 1).read_to_end(&mut output).await.map_err(failed)?;
         if output.len() as u64 > OUTPUT_MAX {
-            return Err(format!("exec: executable {program} printed more than {OUTPUT_MAX} bytes"));
+            return Err(ExecError::OutputTooLarge { program: program() });
         }
 
-        match child.wait().await.map_err(failed)?.code() {
+        let status = child.wait().await.map_err(failed)?;
+        match status.code() {
             Some(0) => Ok(output),
-            code => Err(format!("exec: executable {program} failed with exit code {}", code.unwrap_or(-1))),
+            code => Err(ExecError::Failed { program: program(), code: code.unwrap_or(-1) }),
         }
     }
 
     /// Reads an ExecCredential.
-    fn accept(&self, output: &[u8], tls: &ClientTls) -> Result<Credential, String> {
+    fn accept(&self, output: &[u8], tls: &ClientTls) -> Result<Credential, ExecError> {
         let document = parse(output).or_else(|_| yaml::parse(output).map(|parsed| parsed.value));
-        let document = document.map_err(|_| "exec plugin printed neither JSON nor YAML")?;
+        let document = document.map_err(|_| ExecError::Undecodable)?;
         let version = document.text_at(&["apiVersion"]);
         if !version.is_empty() && version != self.config.api_version {
-            return Err(format!("exec plugin must return the API version {}", self.config.api_version));
+            return Err(ExecError::OtherApiVersion(self.config.api_version.clone()));
         }
 
         let status = &document["status"];
@@ -145,22 +173,16 @@ impl ExecPlugin {
         let authorization = if token.is_empty() { None } else { Some(bearer(token)?) };
         let expires = match status.text_at(&["expirationTimestamp"]) {
             "" => None,
-            time => {
-                Some(Time::parse(time).map_err(|_| "exec plugin returned an invalid expirationTimestamp")?)
-            }
+            time => Some(Time::parse(time).map_err(|_| ExecError::InvalidExpiration)?),
         };
 
         let pair = match (status.text_at(&["clientCertificateData"]), status.text_at(&["clientKeyData"])) {
-            ("", "") if token.is_empty() => {
-                return Err("exec plugin didn't return a token or cert/key pair".to_owned());
-            }
+            ("", "") if token.is_empty() => return Err(ExecError::NoCredential),
             ("", "") => None,
-            ("", _) | (_, "") => {
-                return Err("exec plugin returned only certificate or key, not both".to_owned());
-            }
+            ("", _) | (_, "") => return Err(ExecError::IncompleteKeyPair),
             (certificate, key) => Some((certificate.as_bytes(), key.as_bytes())),
         };
-        tls.set_identity(pair).map_err(|error| error.to_string())?;
+        tls.set_identity(pair)?;
         Ok(Credential { authorization, expires: expires.map(Time::unix) })
     }
 }
@@ -207,7 +229,7 @@ mod tests {
             ("yes s3cret", "printed more than"),
         ] {
             let (plugin, tls) = plugin(script);
-            let error = plugin.authenticate(&tls).await.unwrap_err();
+            let error = plugin.authenticate(&tls).await.unwrap_err().to_string();
             assert!(error.contains(expected) && !error.contains("s3cret"), "{error}");
         }
     }

@@ -1,6 +1,7 @@
 //! Fields of a kubeconfig file. Errors of the YAML parser and of generic decoders quote values, which may be
 //! secrets here, so the errors of this module only name lines and fields.
 
+use super::error::SettingError;
 use pintle_config::{unknown_fields, warn_ignored};
 use pintle_meta::Value;
 use pintle_schema::yaml::{self, YamlError};
@@ -97,8 +98,8 @@ impl User {
 impl File {
     /// Reads a file, and logs the documents and fields in it that have no effect. client-go ignores most of
     /// them, too.
-    pub(super) fn read(path: &Path) -> Result<File, String> {
-        let text = std::fs::read(path).map_err(|error| error.to_string())?;
+    pub(super) fn read(path: &Path) -> Result<File, SettingError> {
+        let text = std::fs::read(path)?;
 
         let mut ignored = Vec::new();
         let file = File::parse(&text, &mut ignored);
@@ -109,14 +110,16 @@ impl File {
     }
 
     /// Adds the parts that have no effect to `ignored`, up to the first error.
-    pub(super) fn parse(text: &[u8], ignored: &mut Vec<String>) -> Result<File, String> {
-        let first = yaml::first_document(text).map_err(|error| without_content(&error))?;
+    pub(super) fn parse(text: &[u8], ignored: &mut Vec<String>) -> Result<File, SettingError> {
+        let first =
+            yaml::first_document(text).map_err(|error| SettingError::Yaml(without_content(&error)))?;
         let document = first.parsed.value;
+
         ignored.extend(first.parsed.duplicates.into_iter().map(without_malformed_key));
         ignored.extend(first.warning);
         ignored.extend(unknown_fields(&document, "", &FILE_FIELDS));
         if document.as_map().is_none() {
-            return Err("the file must be a YAML or JSON object".to_owned());
+            return Err(SettingError::FileNotAnObject);
         }
 
         let mut file = Fields { object: &document, prefix: String::new(), known: Vec::new() };
@@ -129,9 +132,10 @@ impl File {
     }
 }
 
-fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
+fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, SettingError> {
     let extensions = fields.object.items_at(&["extensions"]);
     let of_exec = extensions.iter().find(|extension| extension.text_at(&["name"]) == EXEC_EXTENSION);
+
     Ok(Cluster {
         server: fields.text("server")?,
         certificate_authority: fields.text("certificate-authority")?,
@@ -145,13 +149,13 @@ fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
     })
 }
 
-fn context(fields: &mut Fields<'_>) -> Result<Context, String> {
+fn context(fields: &mut Fields<'_>) -> Result<Context, SettingError> {
     // Files of earlier releases may have any value here.
     let namespace = fields.text("namespace").unwrap_or_default();
     Ok(Context { cluster: fields.text("cluster")?, user: fields.text("user")?, namespace })
 }
 
-fn user(fields: &mut Fields<'_>) -> Result<User, String> {
+fn user(fields: &mut Fields<'_>) -> Result<User, SettingError> {
     Ok(User {
         name: String::new(),
         client_certificate: fields.text("client-certificate")?,
@@ -165,22 +169,22 @@ fn user(fields: &mut Fields<'_>) -> Result<User, String> {
         as_user: fields.text("as")?,
         as_uid: fields.text("as-uid")?,
         as_groups: fields.texts("as-groups")?,
-        as_user_extra: fields
-            .child("as-user-extra")?
-            .map(|extra| extra.lists())
-            .transpose()?
-            .unwrap_or_default(),
+        as_user_extra: match fields.child("as-user-extra")? {
+            Some(extra) => extra.lists()?,
+            None => Vec::new(),
+        },
         exec: fields.child("exec")?.map(exec).transpose()?,
         auth_provider: fields.get("auth-provider").cloned(),
     })
 }
 
-fn exec(mut fields: Fields<'_>) -> Result<Exec, String> {
+fn exec(mut fields: Fields<'_>) -> Result<Exec, SettingError> {
     let mut env = Vec::new();
     for (index, item) in fields.list("env")?.iter().enumerate() {
         let mut variable = Fields::of(item, &format!("{}env[{index}]", fields.prefix))?;
         env.push((variable.text("name")?, variable.text("value")?));
     }
+
     Ok(Exec {
         api_version: fields.text("apiVersion")?,
         command: fields.text("command")?,
@@ -194,9 +198,9 @@ fn exec(mut fields: Fields<'_>) -> Result<Exec, String> {
 }
 
 /// The strings of a list at `path`.
-fn texts(items: &[Value], path: &str) -> Result<Vec<String>, String> {
+fn texts(items: &[Value], path: &str) -> Result<Vec<String>, SettingError> {
     let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
-    texts.ok_or_else(|| format!("the items of {path} must be strings; put them in quotes"))
+    texts.ok_or_else(|| SettingError::NotStrings(path.to_owned()))
 }
 
 /// Text of a YAML error up to where it would quote the document. Errors with a line number quote nothing.
@@ -205,6 +209,7 @@ fn without_content(error: &YamlError) -> String {
     if text.starts_with("yaml: line ") {
         return text;
     }
+
     let problem = text.strip_prefix("yaml: ").unwrap_or(&text);
     let problem = problem.split([':', '\'', '"', '`']).next().unwrap_or_default();
     format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
@@ -232,9 +237,9 @@ struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    fn of(object: &'a Value, path: &str) -> Result<Fields<'a>, String> {
+    fn of(object: &'a Value, path: &str) -> Result<Fields<'a>, SettingError> {
         if object.as_map().is_none() {
-            return Err(format!("{path} must be an object"));
+            return Err(SettingError::NotAnObject(path.to_owned()));
         }
         Ok(Fields { object, prefix: format!("{path}."), known: vec!["extensions"] })
     }
@@ -245,36 +250,41 @@ impl<'a> Fields<'a> {
         self.object.get(name).filter(|value| !value.is_null())
     }
 
-    fn text(&mut self, name: &'static str) -> Result<String, String> {
-        let text = self.get(name).map_or(Some(""), Value::as_str).map(str::to_owned);
-        text.ok_or_else(|| format!("{}{name} must be a string; put its value in quotes", self.prefix))
+    fn path_of(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
     }
 
-    fn flag(&mut self, name: &'static str) -> Result<bool, String> {
-        let flag = self.get(name).map_or(Some(false), Value::as_bool);
-        flag.ok_or_else(|| format!("{}{name} must be true or false", self.prefix))
+    fn text(&mut self, name: &'static str) -> Result<String, SettingError> {
+        let Some(value) = self.get(name) else { return Ok(String::new()) };
+        value.as_str().map(str::to_owned).ok_or_else(|| SettingError::NotAString(self.path_of(name)))
     }
 
-    fn list(&mut self, name: &'static str) -> Result<&'a [Value], String> {
+    fn flag(&mut self, name: &'static str) -> Result<bool, SettingError> {
+        let Some(value) = self.get(name) else { return Ok(false) };
+        value.as_bool().ok_or_else(|| SettingError::NotABool(self.path_of(name)))
+    }
+
+    fn list(&mut self, name: &'static str) -> Result<&'a [Value], SettingError> {
         let Some(value) = self.get(name) else { return Ok(&[]) };
-        let list = value.as_list().ok_or_else(|| format!("{}{name} must be a list", self.prefix))?;
+        let list = value.as_list().ok_or_else(|| SettingError::NotAList(self.path_of(name)))?;
         Ok(list)
     }
 
-    fn texts(&mut self, name: &'static str) -> Result<Vec<String>, String> {
-        texts(self.list(name)?, &format!("{}{name}", self.prefix))
+    fn texts(&mut self, name: &'static str) -> Result<Vec<String>, SettingError> {
+        texts(self.list(name)?, &self.path_of(name))
     }
 
-    fn child(&mut self, name: &'static str) -> Result<Option<Fields<'a>>, String> {
-        self.get(name).map(|object| Fields::of(object, &format!("{}{name}", self.prefix))).transpose()
+    fn child(&mut self, name: &'static str) -> Result<Option<Fields<'a>>, SettingError> {
+        let Some(object) = self.get(name) else { return Ok(None) };
+        Fields::of(object, &self.path_of(name)).map(Some)
     }
 
     /// All fields, which must be lists of strings.
-    fn lists(&self) -> Result<Vec<(String, Vec<String>)>, String> {
-        let path = format!("{}*", self.prefix);
+    fn lists(&self) -> Result<Vec<(String, Vec<String>)>, SettingError> {
+        let path = self.path_of("*");
         let mut lists = Vec::new();
         for (key, value) in self.object.as_map().into_iter().flat_map(|map| map.iter()) {
-            let items = value.as_list().ok_or_else(|| format!("{path} must be a list"))?;
+            let items = value.as_list().ok_or_else(|| SettingError::NotAList(path.clone()))?;
             lists.push((key.to_string(), texts(items, &path)?));
         }
         Ok(lists)
@@ -285,9 +295,9 @@ impl<'a> Fields<'a> {
         &mut self,
         list: &'static str,
         field: &'static str,
-        read: fn(&mut Fields<'_>) -> Result<T, String>,
+        read: fn(&mut Fields<'_>) -> Result<T, SettingError>,
         ignored: &mut Vec<String>,
-    ) -> Result<HashMap<String, T>, String> {
+    ) -> Result<HashMap<String, T>, SettingError> {
         let mut entries = HashMap::new();
         let empty = Value::map();
 

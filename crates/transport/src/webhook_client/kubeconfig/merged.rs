@@ -53,7 +53,10 @@ impl KubeconfigChoice {
         // An invalid file only matters if the files before it lack something.
         let mut files = Files(Vec::new());
         let read = files.read(paths);
-        files.select(self.context.as_deref()).map_err(|missing| read.err().unwrap_or(missing))
+        match files.select(self.context.as_deref()) {
+            Ok(selection) => Ok(selection),
+            Err(missing) => Err(read.err().unwrap_or(missing)),
+        }
     }
 }
 

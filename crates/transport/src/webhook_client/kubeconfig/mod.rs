@@ -3,6 +3,7 @@
 
 mod credentials;
 mod endpoint;
+mod error;
 mod exec;
 mod file;
 mod merged;
@@ -14,10 +15,11 @@ pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};
 pub use merged::KubeconfigChoice;
 
 use crate::http_client::{
-    AllowedAddresses, Dialer, Proxies, Proxy, Redirects, Resolver, basic_authorization, clean_path,
-    is_local_host, name_and_password,
+    AllowedAddresses, Dialer, Proxies, Proxy, Redirects, Resolver, UserInfo, basic_authorization, clean_path,
+    is_local_host,
 };
 use credentials::{Authorization, bearer};
+use error::SettingError;
 use file::{Cluster, Context, File, User};
 use http::Uri;
 use http::uri::PathAndQuery;
@@ -74,6 +76,12 @@ pub enum KubeconfigError {
     Tls(#[from] TlsError),
 }
 
+impl KubeconfigError {
+    fn in_file(path: &Path, reason: &SettingError) -> KubeconfigError {
+        KubeconfigError::File { path: path.to_owned(), reason: reason.to_string() }
+    }
+}
+
 impl Kubeconfig {
     /// Reads a kubeconfig file. Relative paths in it are relative to its directory.
     ///
@@ -81,9 +89,8 @@ impl Kubeconfig {
     /// [`KubeconfigError`] if the file can't be read, or has no valid current context.
     pub fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let directory = path.parent().unwrap_or(Path::new(""));
-        File::read(path)
-            .and_then(|file| Kubeconfig::of_file(&file, directory))
-            .map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })
+        let config = File::read(path).and_then(|file| Kubeconfig::of_file(&file, directory));
+        config.map_err(|reason| KubeconfigError::in_file(path, &reason))
     }
 
     /// Connects to the URL of a `clientConfig` without credentials. The system's certificates verify the server.
@@ -116,8 +123,10 @@ impl Kubeconfig {
     /// # Errors
     /// If the token is invalid in a header.
     pub fn for_loopback(server: Uri, token: &str) -> Result<Kubeconfig, String> {
+        let authorization = bearer(token).map_err(|error| error.to_string())?;
+
         let mut config = Kubeconfig::for_server(server);
-        config.credentials.authorization = Authorization::Fixed(bearer(token)?);
+        config.credentials.authorization = Authorization::Fixed(authorization);
         Ok(Kubeconfig {
             redirects: Redirects::None,
             proxies: Arc::default(),
@@ -143,7 +152,8 @@ impl Kubeconfig {
     /// # Errors
     /// If the credentials of the user are invalid.
     pub fn with_user_of(self, users: &KubeconfigUsers) -> Result<Kubeconfig, String> {
-        let (host, port) = (self.server.host().unwrap_or_default(), self.server.port_u16().unwrap_or(443));
+        let host = self.server.host().unwrap_or_default();
+        let port = self.server.port_u16().unwrap_or(443);
         let Some(user) = users.find(host, port) else { return Ok(self) };
 
         let mut cluster = Map::new();
@@ -151,11 +161,17 @@ impl Kubeconfig {
         if let Some(Pem::CaBundle(bundle)) = &self.files.ca {
             cluster.insert("certificate-authority-data", base64::encode(bundle));
         }
-        self.with_user(&users.directory, user, cluster.into())
+
+        self.with_user(&users.directory, user, cluster.into()).map_err(|error| error.to_string())
     }
 
     /// `cluster` describes the server to a credential plugin.
-    fn with_user(mut self, directory: &Path, user: &User, cluster: Value) -> Result<Kubeconfig, String> {
+    fn with_user(
+        mut self,
+        directory: &Path,
+        user: &User,
+        cluster: Value,
+    ) -> Result<Kubeconfig, SettingError> {
         // client-go ignores a key without a certificate.
         if user.has_certificate() {
             self.files.certificate = pem(
@@ -189,15 +205,16 @@ impl Kubeconfig {
     /// anonymous.
     ///
     /// Upstream: clientcmd.DirectClientConfig.ClientConfig
-    fn of_file(file: &File, directory: &Path) -> Result<Kubeconfig, String> {
-        let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
+    fn of_file(file: &File, directory: &Path) -> Result<Kubeconfig, SettingError> {
         let context = match file.contexts.get(&file.current_context) {
             Some(context) => context,
             None if file.current_context.is_empty() && file.clusters.contains_key("") => &Context::default(),
-            None => return Err(missing("the current context", &file.current_context)),
+            None => return Err(SettingError::NoCurrentContext(file.current_context.clone())),
         };
-        let cluster =
-            file.clusters.get(&context.cluster).ok_or_else(|| missing("the cluster", &context.cluster))?;
+        let cluster = file
+            .clusters
+            .get(&context.cluster)
+            .ok_or_else(|| SettingError::NoCluster(context.cluster.clone()))?;
 
         let anonymous = User::default();
         let user = file.users.get(&context.user).unwrap_or(&anonymous);
@@ -208,17 +225,17 @@ impl Kubeconfig {
             );
         }
 
-        let (url, user_of_url) = server(&cluster.server)?;
+        let ServerUrl { url, user_info } = ServerUrl::parse(&cluster.server)?;
         let config = Kubeconfig::of_cluster(url, cluster, directory)?;
         let described = described(cluster, config.files.ca.as_ref());
         let mut config = config.with_user(directory, user, described)?;
-        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password) {
+        if let Some(UserInfo { name, password }) = user_info {
             config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
         }
         Ok(config)
     }
 
-    fn of_cluster(url: Uri, cluster: &Cluster, directory: &Path) -> Result<Kubeconfig, String> {
+    fn of_cluster(url: Uri, cluster: &Cluster, directory: &Path) -> Result<Kubeconfig, SettingError> {
         let trust = if cluster.insecure_skip_tls_verify {
             DefaultTrust::SkipVerify
         } else {
@@ -231,21 +248,21 @@ impl Kubeconfig {
             &cluster.certificate_authority_data,
         )?;
         if ca.is_some() && cluster.insecure_skip_tls_verify {
-            return Err(
-                "a cluster can't have both a certificate-authority and insecure-skip-tls-verify".to_owned()
-            );
+            return Err(SettingError::CaAndInsecure);
         }
 
         let proxies = if cluster.proxy_url.is_empty() {
             Proxies::of_environment()
         } else {
-            let proxy = Proxy::parse(&cluster.proxy_url).map_err(|why| format!("proxy-url: {why}"))?;
-            Arc::new(Proxies::always(proxy))
+            Arc::new(Proxies::always(Proxy::parse(&cluster.proxy_url)?))
         };
+        let server_name =
+            if cluster.tls_server_name.is_empty() { None } else { Some(cluster.tls_server_name.clone()) };
+
         Ok(Kubeconfig {
             user_agent: "kube-apiserver-webhook",
             compression: !cluster.disable_compression,
-            server_name: Some(cluster.tls_server_name.clone()).filter(|name| !name.is_empty()),
+            server_name,
             proxies,
             offers_http2: true,
             files: ClientFiles { ca, ..ClientFiles::default() },
@@ -283,8 +300,7 @@ impl KubeconfigUsers {
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read or parsed.
     pub fn read(path: &Path) -> Result<KubeconfigUsers, KubeconfigError> {
-        let file =
-            File::read(path).map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
+        let file = File::read(path).map_err(|reason| KubeconfigError::in_file(path, &reason))?;
         Ok(KubeconfigUsers { file, directory: path.parent().unwrap_or(Path::new("")).to_owned() })
     }
 
@@ -293,31 +309,48 @@ impl KubeconfigUsers {
     fn find(&self, host: &str, port: u16) -> Option<&User> {
         let wildcards = host.match_indices('.').map(|(at, _)| format!("*{}", &host[at..]));
         let hosts: Vec<String> = std::iter::once(host.to_owned()).chain(wildcards).collect();
-        let with_port = hosts.iter().map(|host| format!("{host}:{port}"));
-        let without_port = hosts.iter().filter(|_| port == 443).cloned();
-        let current = self.file.contexts.get(&self.file.current_context).map(|context| context.user.clone());
-        let mut names = with_port.chain(without_port).chain(["*".to_owned()]).chain(current);
-        names.find_map(|name| self.file.users.get(&name))
+
+        let mut names: Vec<String> = hosts.iter().map(|host| format!("{host}:{port}")).collect();
+        if port == 443 {
+            names.extend(hosts);
+        }
+        names.push("*".to_owned());
+        if let Some(current) = self.file.contexts.get(&self.file.current_context) {
+            names.push(current.user.clone());
+        }
+
+        names.iter().find_map(|name| self.file.users.get(name))
     }
 }
 
-/// The URL that is requested for a server, and the text before its `@`. Errors do not quote it, as it may have
-/// a password.
-///
-/// Upstream: rest.DefaultServerURL, rest.NewRESTClient
-fn server(text: &str) -> Result<(Uri, Option<String>), String> {
-    let text = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-    let url = Url::parse(&text).map_err(|_| "the server URL is invalid")?;
-    if !matches!(url.scheme.as_str(), "http" | "https") || url.host.is_empty() {
-        return Err("the server URL must be an http or https URL".to_owned());
-    }
-    if !url.query.is_empty() {
-        tracing::warn!(host = url.host, "server URL in a kubeconfig file has a query; ignoring the query");
-    }
+/// The `server` of a cluster.
+struct ServerUrl {
+    /// The URL that is requested.
+    url: Uri,
+    user_info: Option<UserInfo>,
+}
 
-    let requested = format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path));
-    let requested = requested.parse().map_err(|error| format!("the server URL is invalid: {error}"))?;
-    Ok((requested, url.user))
+impl ServerUrl {
+    /// Errors do not quote `text`, as it may have a password.
+    ///
+    /// Upstream: rest.DefaultServerURL, rest.NewRESTClient
+    fn parse(text: &str) -> Result<ServerUrl, SettingError> {
+        let text = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
+        let url = Url::parse(&text).map_err(|_| SettingError::ServerUrl)?;
+        if !matches!(url.scheme.as_str(), "http" | "https") || url.host.is_empty() {
+            return Err(SettingError::ServerScheme);
+        }
+        if !url.query.is_empty() {
+            tracing::warn!(
+                host = url.host,
+                "server URL in a kubeconfig file has a query; ignoring the query"
+            );
+        }
+
+        let requested = format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path));
+        let requested = requested.parse().map_err(SettingError::ServerUri)?;
+        Ok(ServerUrl { url: requested, user_info: url.user.as_deref().map(UserInfo::decode) })
+    }
 }
 
 /// A cluster as credential plugins get it.
@@ -346,13 +379,16 @@ fn described(cluster: &Cluster, ca: Option<&Pem>) -> Value {
 }
 
 /// Certificate or key of a file, or of the field with the suffix `-data`, which has precedence.
-fn pem(directory: &Path, field: &str, path: &str, data: &str) -> Result<Option<Pem>, String> {
+fn pem(directory: &Path, field: &str, path: &str, data: &str) -> Result<Option<Pem>, SettingError> {
     if !data.is_empty() {
-        let text = base64::decode(data.as_bytes())
-            .map_err(|error| format!("{field}-data is not base64: {error}"))?;
-        return Ok(Some(Pem::text(&format!("{field}-data"), text)));
+        let field = format!("{field}-data");
+        return match base64::decode(data.as_bytes()) {
+            Ok(text) => Ok(Some(Pem::text(&field, text))),
+            Err(error) => Err(SettingError::NotBase64 { field, reason: error.to_string() }),
+        };
     }
-    Ok((!path.is_empty()).then(|| Pem::File(directory.join(path))))
+
+    if path.is_empty() { Ok(None) } else { Ok(Some(Pem::File(directory.join(path)))) }
 }
 
 #[cfg(test)]
@@ -360,7 +396,9 @@ mod tests {
     use super::*;
 
     fn read(text: &[u8]) -> Result<Kubeconfig, String> {
-        Kubeconfig::of_file(&File::parse(text, &mut Vec::new())?, Path::new("/etc/hook"))
+        let config = File::parse(text, &mut Vec::new())
+            .and_then(|file| Kubeconfig::of_file(&file, Path::new("/etc/hook")));
+        config.map_err(|error| error.to_string())
     }
 
     fn parse(cluster: &str, user: &str) -> Result<Kubeconfig, String> {
@@ -373,7 +411,7 @@ mod tests {
 
     async fn headers(config: &Kubeconfig) -> Result<http::HeaderMap, String> {
         let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
-        config.credentials.headers(&tls).await
+        config.credentials.headers(&tls).await.map_err(|error| error.to_string())
     }
 
     #[test]
@@ -405,6 +443,7 @@ mod tests {
         let config =
             parse("server: a", "as: b, as-uid: c, as-groups: [d, e], as-user-extra: {f/g: [h]}").unwrap();
         let headers = headers(&config).await.unwrap();
+
         let expected = [("user", "b"), ("uid", "c"), ("group", "d"), ("extra-f%2fg", "h")];
         for (name, value) in expected {
             assert_eq!(headers[format!("impersonate-{name}")], value);
@@ -423,11 +462,13 @@ mod tests {
         let config =
             parse("server: 'https://a:1/x', certificate-authority: ca.crt, tls-server-name: b", "token: t");
         let config = config.unwrap();
+
         assert_eq!((config.server.path(), config.server_name.as_deref()), ("/x", Some("b")));
         assert_eq!(config.files.ca, Some(Pem::File("/etc/hook/ca.crt".into())));
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
         assert!(!format!("{config:?}").contains("Bearer"));
         assert_eq!(config.with_path("/api").server, "https://a:1/api");
+
         let config = parse("server: a", "username: u, password: p").unwrap();
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Basic dTpw");
     }
@@ -453,6 +494,7 @@ mod tests {
         let mut configs = Vec::from(users.map(|user| parse("server: a", user)));
         configs.extend(servers.map(|server| parse(&format!("server: {server}"), "")));
         configs.extend(files.map(|text| read(text.as_bytes())));
+
         for config in configs {
             let error = match config {
                 Err(error) => error,
@@ -489,8 +531,10 @@ mod tests {
             let found = parse(cluster, user).unwrap_err();
             assert!(found.contains(error), "{found}");
         }
+
         let found = read(b"current-context: x").unwrap_err();
         assert_eq!(found, "the current context \"x\" does not exist");
+
         let context = b"current-context: c\ncontexts: [{name: c, context: {cluster: a}}]";
         assert_eq!(read(context).unwrap_err(), "the cluster \"a\" does not exist");
     }

@@ -3,20 +3,22 @@
 //! Upstream: oidc.oidcAuthProvider
 
 use super::credentials::bearer;
+use super::error::{ControlCharacters, SettingError};
 use super::pem;
 use super::saved_tokens::{SavedTokens, Tokens};
 use crate::http_client::{
-    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, basic_authorization,
+    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, UnreadableBody,
+    basic_authorization,
 };
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderValue, Request};
+use http::{HeaderValue, Request, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_config::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem};
+use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -48,13 +50,38 @@ struct State {
     in_file: Tokens,
 }
 
+/// Why there is no valid ID token.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::webhook_client) enum OidcError {
+    #[error("there is no valid id-token, and no refresh-token; log in again")]
+    NoRefreshToken,
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("a URL of the identity provider is invalid")]
+    InvalidUrl,
+    #[error("{0}")]
+    Unreachable(String),
+    #[error("the identity provider does not respond")]
+    TimedOut,
+    #[error("the identity provider responded with {0}; log in again")]
+    Rejected(StatusCode),
+    #[error(transparent)]
+    UnreadableBody(#[from] UnreadableBody),
+    #[error("the response of the identity provider is not JSON")]
+    NotJson,
+    #[error("the identity provider returned no id_token")]
+    NoIdToken,
+    #[error(transparent)]
+    InvalidToken(#[from] ControlCharacters),
+}
+
 impl OidcProvider {
     /// Provider with the settings `config` of `user` in the file `kubeconfig`.
-    pub(super) fn new(config: &Value, kubeconfig: &Path, user: &str) -> Result<OidcProvider, String> {
+    pub(super) fn new(config: &Value, kubeconfig: &Path, user: &str) -> Result<OidcProvider, SettingError> {
         let text = |name: &str| config.text_at(&[name]).to_owned();
         for name in ["idp-issuer-url", "client-id"] {
             if text(name).is_empty() {
-                return Err(format!("auth-provider oidc needs {name}"));
+                return Err(SettingError::OidcWithout(name));
             }
         }
 
@@ -71,22 +98,22 @@ impl OidcProvider {
     }
 
     /// Returns the value of `Authorization`. Renews an ID token that has expired.
-    pub(super) async fn authenticate(&self) -> Result<HeaderValue, String> {
+    pub(super) async fn authenticate(&self) -> Result<HeaderValue, OidcError> {
         let mut state = self.state.lock().await;
         if !is_valid(&state.current.id) {
             self.renew(&mut state).await?;
         }
-        bearer(&state.current.id)
+        Ok(bearer(&state.current.id)?)
     }
 
-    async fn renew(&self, state: &mut State) -> Result<(), String> {
+    async fn renew(&self, state: &mut State) -> Result<(), OidcError> {
         let _lock = self.saved.lock().await;
         self.adopt_saved_tokens(state);
         if is_valid(&state.current.id) {
             return Ok(());
         }
         if state.current.refresh.is_empty() {
-            return Err("there is no valid id-token, and no refresh-token; log in again".to_owned());
+            return Err(OidcError::NoRefreshToken);
         }
 
         let response = self.refresh(&state.current.refresh).await?;
@@ -106,7 +133,7 @@ impl OidcProvider {
         }
 
         if state.current.id.is_empty() {
-            return Err("the identity provider returned no id_token".to_owned());
+            return Err(OidcError::NoIdToken);
         }
         Ok(())
     }
@@ -128,11 +155,10 @@ impl OidcProvider {
     }
 
     /// Returns the response of the token endpoint.
-    async fn refresh(&self, refresh_token: &str) -> Result<Value, String> {
+    async fn refresh(&self, refresh_token: &str) -> Result<Value, OidcError> {
         let files = ClientFiles { ca: self.ca.clone(), ..ClientFiles::default() };
-        let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
-        let dialer =
-            Dialer::new(tls.map_err(|error| error.to_string())?, TIMEOUT, AllowedAddresses::Anywhere);
+        let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1")?;
+        let dialer = Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere);
         let client = HttpClient::new(dialer, HttpOptions::default());
 
         let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
@@ -159,16 +185,21 @@ impl OidcProvider {
     }
 }
 
-async fn fetch(client: &HttpClient, request: http::request::Builder, body: String) -> Result<Value, String> {
-    let request = request.body(Bytes::from(body)).map_err(|_| "a URL of the identity provider is invalid")?;
-    let response = timeout(TIMEOUT, client.fetch(request, FETCH)).await;
-    let response = response.map_err(|_late| "the identity provider does not respond")??;
+async fn fetch(
+    client: &HttpClient,
+    request: http::request::Builder,
+    body: String,
+) -> Result<Value, OidcError> {
+    let request = request.body(Bytes::from(body)).map_err(|_| OidcError::InvalidUrl)?;
+
+    let fetched = timeout(TIMEOUT, client.fetch(request, FETCH)).await.map_err(|_| OidcError::TimedOut)?;
+    let response = fetched.map_err(OidcError::Unreachable)?;
     if !response.status().is_success() {
-        return Err(format!("the identity provider responded with {}; log in again", response.status()));
+        return Err(OidcError::Rejected(response.status()));
     }
 
-    let body = response.into_body().map_err(|error| error.to_string())?;
-    parse(&body).map_err(|_| "the response of the identity provider is not JSON".to_owned())
+    let body = response.into_body()?;
+    parse(&body).map_err(|_| OidcError::NotJson)
 }
 
 fn escape(text: &str) -> String {
@@ -181,6 +212,8 @@ fn is_valid(id_token: &str) -> bool {
 
 /// The claim `exp` of a JWT, in seconds since 1970.
 fn expiry(token: &str) -> Option<i64> {
-    let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    parse(&claims).ok()?["exp"].as_int()
+    let payload = token.split('.').nth(1)?;
+    let json = BASE64_URL_SAFE_NO_PAD.decode(payload).ok()?;
+    let claims = parse(&json).ok()?;
+    claims["exp"].as_int()
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Longest wait for the refresh of another process.
-const LOCK_MAX: Duration = Duration::from_secs(120);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 const LOCK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// An ID token, and the token that renews it. Either may be empty.
@@ -23,7 +23,7 @@ pub(super) struct Tokens {
     pub(super) refresh: String,
 }
 
-/// Place of the tokens.
+/// The entry of a user in a kubeconfig file.
 pub(super) struct SavedTokens {
     pub(super) kubeconfig: PathBuf,
     pub(super) user: String,
@@ -44,7 +44,7 @@ impl SavedTokens {
     /// it. The lock is on the directory, because the file gets replaced.
     pub(super) async fn lock(&self) -> Option<fs::File> {
         let directory = fs::File::open(self.path().ok()?.parent()?).ok()?;
-        let deadline = Instant::now() + LOCK_MAX;
+        let deadline = Instant::now() + LOCK_TIMEOUT;
 
         while matches!(directory.try_lock(), Err(TryLockError::WouldBlock)) && Instant::now() < deadline {
             sleep(LOCK_INTERVAL).await;
@@ -57,7 +57,8 @@ impl SavedTokens {
         let text = fs::read(self.path().ok()?).ok()?;
         let mut file = File::parse(&text, &mut Vec::new()).ok()?;
 
-        Some(file.users.remove(&self.user)?.auth_provider?["config"].clone())
+        let provider = file.users.remove(&self.user)?.auth_provider?;
+        Some(provider["config"].clone())
     }
 
     /// Replaces the tokens, also in other entries that have the same ones.
