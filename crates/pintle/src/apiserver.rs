@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use crate::flags::FlagValues;
 use crate::log_streams;
 use crate::logging;
-use crate::options;
+use crate::options::{self, Options};
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
@@ -19,18 +19,37 @@ use crate::umask;
 pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     umask::restrict();
     let (options, warnings) = options::read(values).map_err(Failure::Options)?;
+
+    with_telemetry(options, &warnings, |options| {
+        server::block_on(async {
+            let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
+            let ready = |address| {
+                tracing::info!(%address, "serving");
+                child::report_ready();
+            };
+            server::serve(options, "--secure-port", ready, shutdown.signals()).await
+        })
+    })
+}
+
+/// Sets up the log, metrics and spans of the process, logs `warnings`, and flushes all after `serve`.
+///
+/// # Errors
+/// If spans can't be exported, or `serve` fails.
+pub(crate) fn with_telemetry(
+    options: Options,
+    warnings: &[String],
+    serve: impl FnOnce(Options) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     let spans = options.tracing.as_ref().map(SpanExport::start).transpose()?;
     logging::start(&options.log, spans.as_ref());
-    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     telemetry::exporter().select(&options.metrics);
-    let served = server::block_on(async {
-        let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
-        let ready = |address| {
-            tracing::info!(%address, "serving");
-            child::report_ready();
-        };
-        server::serve(options, "--secure-port", ready, shutdown.signals()).await
-    });
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+
+    let served = serve(options);
+
     if let Some(spans) = spans {
         spans.stop();
     }

@@ -1,6 +1,7 @@
 //! Errors that end a command, each with a hint (`help:`) on how to fix it.
 
 use crate::flags::FlagError;
+use crate::manifests::ManifestError;
 use crate::options::OptionErrors;
 use pintle_apiserver::StartError;
 use pintle_storage::etcd::ConfigError;
@@ -33,6 +34,9 @@ pub(crate) enum Failure {
         /// How to fix it.
         help: String,
     },
+    /// Manifests that can't be read.
+    #[error("{0}\nhelp: correct the manifests, or start without --load")]
+    Manifests(#[from] ManifestError),
     /// Manifests that can't be applied, with a line for each problem.
     #[error("{0}\nhelp: correct the manifests, or start without --load")]
     Load(String),

@@ -20,10 +20,12 @@ mod dev;
 mod encryption;
 mod failure;
 mod flags;
+mod glob;
 mod log_filter;
 mod log_output;
 mod log_streams;
 mod logging;
+mod manifests;
 mod options;
 mod pki;
 mod preflight;
@@ -59,19 +61,18 @@ pub fn main() -> ExitCode {
 
 fn run(command: CliCommand) -> Result<(), Failure> {
     match command {
-        CliCommand::Print(text) => print!("{text}"),
-        CliCommand::Dev(args) => return dev::run(&args),
-        CliCommand::Apiserver(flags) => return apiserver::run(&flags),
-        CliCommand::Preflight(args) => return preflight::run(&args),
-        CliCommand::Storage(args) => return storage::run(&args),
-        CliCommand::Trace(args) => return trace::run(&args),
-        CliCommand::Ctl(args) => return ctl::run(&args),
-        CliCommand::Encryption(args) => return encryption::run(&args),
-        CliCommand::Top(args) => return top::run(&args),
+        CliCommand::Print(text) => terminal::print(&text),
+        CliCommand::Dev(args) => dev::run(&args),
+        CliCommand::Apiserver(flags) => apiserver::run(&flags),
+        CliCommand::Preflight(args) => preflight::run(&args),
+        CliCommand::Storage(args) => storage::run(&args),
+        CliCommand::Trace(args) => trace::run(&args),
+        CliCommand::Ctl(args) => ctl::run(&args),
+        CliCommand::Encryption(args) => encryption::run(&args),
+        CliCommand::Top(args) => top::run(&args),
         CliCommand::Child(command) => {
             child::watch_parent();
-            return run(*command);
+            run(*command)
         }
     }
-    Ok(())
 }

@@ -1,5 +1,6 @@
 //! Filter of the log: the verbosity of `-v`, and exceptions for single modules (`--vmodule`).
 
+use crate::glob;
 use pintle_storage::trace;
 use tracing::subscriber::Interest;
 use tracing::{Level, Metadata, Subscriber};
@@ -58,24 +59,7 @@ impl<S: Subscriber> Filter<S> for LogFilter {
 /// Whether a pattern matches a name in the path of a module. A crate also matches without `pintle_`.
 fn matches_module(pattern: &str, path: &str) -> bool {
     let short_path = path.strip_prefix("pintle_").unwrap_or(path);
-    path.split("::").chain(short_path.split("::").take(1)).any(|name| matches(pattern, name))
-}
-
-/// Whether a name matches a pattern, in which `*` is any text and `?` any character.
-fn matches(pattern: &str, name: &str) -> bool {
-    match pattern.chars().next() {
-        None => name.is_empty(),
-        Some('*') => name
-            .char_indices()
-            .map(|(at, _)| at)
-            .chain([name.len()])
-            .any(|at| matches(&pattern[1..], &name[at..])),
-        Some(wanted) => {
-            let mut rest = name.chars();
-            rest.next().is_some_and(|char| wanted == '?' || wanted == char)
-                && matches(&pattern[wanted.len_utf8()..], rest.as_str())
-        }
-    }
+    path.split("::").chain(short_path.split("::").take(1)).any(|name| glob::matches(pattern, name))
 }
 
 #[cfg(test)]
@@ -89,17 +73,5 @@ mod tests {
             assert!(matches_module(pattern, path), "{pattern}");
         }
         assert!(!matches_module("admission", path));
-    }
-
-    #[test]
-    fn patterns_match_whole_names() {
-        for (pattern, name) in
-            [("write", "write"), ("w*e", "write"), ("*", ""), ("etcd*", "etcd"), ("r?ft", "raft")]
-        {
-            assert!(matches(pattern, name), "{pattern} {name}");
-        }
-        for (pattern, name) in [("write", "writer"), ("w*x", "write"), ("?", ""), ("", "a")] {
-            assert!(!matches(pattern, name), "{pattern} {name}");
-        }
     }
 }

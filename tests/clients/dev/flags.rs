@@ -1,4 +1,4 @@
-//! `--load`, `--reset` and `--kubeconfig`.
+//! `--load`, `--reset`, `--kubeconfig`, `--audit`, `--front-proxy`, and the flags after `--`.
 
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
@@ -34,6 +34,7 @@ async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
         server.stop().await;
     }
     fails(&run(&directory, &["--reset", "--load=missing"]).await, "missing: No such file");
+    fails(&run(&directory, &["--reset", "--", "--authorization-mode=Any"]).await, "is not a valid mode");
     for (flags, expected) in [(&[][..], 200), (&["--reset"], 404)] {
         let server = Server::start_with(Arc::clone(&directory), flags);
         assert_eq!(status(&server, FOO).await, expected);
@@ -69,4 +70,53 @@ async fn kubeconfig_flag_replaces_only_its_own_file() {
         assert!(std::fs::read_to_string(&own).unwrap().contains(&server.address.to_string()));
         server.stop().await;
     }
+}
+
+#[tokio::test]
+async fn flags_after_the_dashes_replace_those_of_the_development_server() {
+    let flags =
+        ["--in-memory", "--no-controllers", "--", "--authorization-mode=AlwaysAllow", "--watch-cache"];
+    let server = Server::start_with(Arc::new(Directory::new()), &flags);
+
+    // Anonymous requests are only off if AlwaysAllow is the single mode.
+    let anonymous = server.connect(Who::Nobody, Protocol::H2).await.get("/version", &[]).await;
+    assert_eq!(anonymous.status, 401);
+    until(|| server.log().contains("--watch-cache has no effect")).await;
+}
+
+#[tokio::test]
+async fn audit_records_the_bodies_of_writes_except_secrets() {
+    let directory = Arc::new(Directory::new());
+    let server = Server::start_with(Arc::clone(&directory), &["--in-memory", "--no-controllers", "--audit"]);
+    let mut admin = server.connect(Who::Admin, Protocol::H2).await;
+    let log = || std::fs::read_to_string(directory.path().join("audit.log")).unwrap_or_default();
+
+    let secret = r#"{"metadata":{"name":"recipe"},"stringData":{"spice":"saffron"}}"#;
+    let account = r#"{"metadata":{"name":"cook","labels":{"soup":"leek"}}}"#;
+    assert_eq!(admin.post("/api/v1/namespaces/default/secrets", secret).await.status, 201);
+    assert_eq!(admin.post("/api/v1/namespaces/default/serviceaccounts", account).await.status, 201);
+
+    until(|| log().contains("recipe") && log().contains("leek")).await;
+    assert!(!log().contains("spice"), "{}", log());
+}
+
+#[tokio::test]
+async fn front_proxy_can_be_turned_off() {
+    let flags = ["--in-memory", "--no-controllers", "--front-proxy=false"];
+    let server = Server::start_with(Arc::new(Directory::new()), &flags);
+
+    let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
+    let trust = server.connect(Who::Admin, Protocol::H2).await.get(path, &[]).await;
+
+    assert!(trust.text().contains("client-ca-file"), "{}", trust.text());
+    assert!(!trust.text().contains("requestheader"), "{}", trust.text());
+}
+
+async fn until(condition: impl Fn() -> bool) {
+    let polling = async {
+        while !condition() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), polling).await.expect("the condition holds in time");
 }

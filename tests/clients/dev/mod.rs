@@ -8,6 +8,7 @@ mod cluster;
 mod envtest;
 mod failures;
 mod flags;
+mod load;
 mod starts;
 mod users;
 mod web_page;

@@ -74,6 +74,16 @@ impl DataDir {
         self.path.join("cluster")
     }
 
+    /// Policy of `--audit`.
+    pub(super) fn audit_policy(&self) -> PathBuf {
+        self.path.join("audit-policy.yaml")
+    }
+
+    /// Audit log of the single server.
+    pub(super) fn audit_log(&self) -> PathBuf {
+        self.path.join("audit.log")
+    }
+
     /// File that opens `/ui` in a browser.
     pub(super) fn web_page(&self) -> PathBuf {
         self.path.join("ui.html")

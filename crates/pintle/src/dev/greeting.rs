@@ -14,11 +14,11 @@ pub(super) const BUILD_NOTICE: &str = if cfg!(debug_assertions) {
 };
 
 /// Text with the address, example commands, and the location of the objects; `storage` is `None` if they are in memory.
-/// `users` is the text of [`users`].
+/// `details` are the lines about users, the web page and the audit log.
 pub(super) fn greeting(
     address: SocketAddr,
     kubeconfig: &Path,
-    users: &str,
+    details: &str,
     storage: Option<&Path>,
 ) -> String {
     let stored = match storage {
@@ -35,7 +35,7 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
   kubectl create configmap hello --from-literal=greeting=hi
   kubectl get configmap hello --output=yaml
 
-{users}
+{details}
 {stored} Press Ctrl-C to stop the server.
 {BUILD_NOTICE}",
         quoted(&kubeconfig.display().to_string()),
@@ -43,7 +43,7 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
     )
 }
 
-/// Lines with the kubeconfig files of the users besides the administrator, and with the web page.
+/// Lines with the kubeconfig files of the users besides the administrator.
 pub(super) fn users(directory: &DataDir) -> String {
     let mut text = "You are the administrator then. There are users with fewer rights, too:\n\n".to_owned();
     for user in USERS {
@@ -52,10 +52,12 @@ pub(super) fn users(directory: &DataDir) -> String {
             text.push_str(&format!("  {:10} role {role}: --kubeconfig={path}\n", user.name));
         }
     }
-    text + &format!(
-        "\nTo watch the server at work, open file://{} in a browser.\n",
-        directory.web_page().display()
-    )
+    text
+}
+
+/// Line with the file that opens the web page.
+pub(super) fn web_page(directory: &DataDir) -> String {
+    format!("\nTo watch the server at work, open file://{} in a browser.\n", directory.web_page().display())
 }
 
 /// Quotes a word for a shell if necessary.

@@ -33,15 +33,18 @@ pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Pat
         load: settings.load,
         kubeconfig: None,
         no_controllers: false,
+        audit: false,
+        front_proxy: true,
         nodes: None,
         apiservers: None,
         second_storage: false,
         port: 0,
         bind_address: Ipv4Addr::LOCALHOST.into(),
         v: 0,
+        apiserver_flags: Vec::new(),
     };
     let served = Prepared::new(&args).and_then(|prepared| {
-        let options = prepared.options(&settings.flags)?;
+        let (options, _warnings) = prepared.options(&settings.flags)?;
         server::block_on(serve(&prepared, options, settings.stopping, ready))
     });
     served.map_err(|failure| failure.to_string())

@@ -1,33 +1,37 @@
 //! `pintle dev`: a development server. It generates certificates, a service account key and kubeconfig files in one
 //! directory, and then runs `pintle apiserver` with the resulting flags.
 
+mod apiserver_flags;
+mod audit;
 mod cluster;
 mod credentials;
 mod data_dir;
 mod greeting;
 pub(crate) mod in_process;
 mod kubeconfig;
-pub(crate) mod load;
+mod load;
+mod user_flags;
 mod users;
 mod web_page;
 
+use crate::apiserver;
 use crate::clock;
 use crate::failure::Failure;
 use crate::flags::FlagValues;
 use crate::logging;
-use crate::options::Options;
-use crate::options::{self, LogOptions};
+use crate::manifests::{self, Manifest};
+use crate::options::{self, LogOptions, Options};
 use crate::pki::{self, Renewal};
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::umask;
-use credentials::{Credentials, FRONT_PROXY};
+use credentials::Credentials;
 use data_dir::DataDir;
-use load::manifests::Manifest;
 use pintle_config::ShutdownSignals;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use tokio::sync::oneshot;
+use user_flags::UserFlags;
 use users::USERS;
 
 /// After the help text.
@@ -38,11 +42,14 @@ Examples:
   kubectl get namespaces
 
   pintle dev --reset --load config/crd --load config/samples
+  helm template ./chart | pintle dev --in-memory --load -
+
+  pintle dev --audit -- --enable-admission-plugins=AlwaysPullImages
 
   pintle dev --nodes 3 --apiservers 2
   kill -9 PID        # any process in the printed table: the others continue
 
-Objects, certificates and kubeconfig are kept in --data-dir. --reset starts over.";
+Objects, certificates and kubeconfig stay in --data-dir. --reset starts over.";
 
 /// Cluster IP of the `kubernetes` Service with the default range.
 const KUBERNETES_SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
@@ -62,8 +69,9 @@ pub(crate) struct DevArgs {
     /// Delete all stored objects before the start; certificates stay
     #[arg(long, conflicts_with = "in_memory")]
     reset: bool,
-    /// Apply the manifests in this file or directory at the start; can be repeated
-    #[arg(long, value_name = "PATH")]
+    /// Apply manifests at the start: a file, directory, kustomization, pattern or URL, or - for standard input;
+    /// can be repeated
+    #[arg(long, value_name = "PATH", num_args = 1..)]
     load: Vec<PathBuf>,
     /// Write the administrator's kubeconfig to this file, too; a file that `pintle dev` did not write is never replaced
     #[arg(long, value_name = "FILE")]
@@ -71,6 +79,22 @@ pub(crate) struct DevArgs {
     /// Don't delete namespaces, collect garbage or count quotas; only create default ServiceAccounts and fill ClusterRoles
     #[arg(long)]
     no_controllers: bool,
+    /// Record requests in audit.log in --data-dir, with the bodies of writes, except those that may have
+    /// credentials
+    #[arg(long)]
+    audit: bool,
+    /// Take the user from X-Remote-* headers of clients with the certificate pki/front-proxy/client.crt, and
+    /// show that certificate to extension API servers
+    #[arg(
+        long,
+        value_name = "BOOL",
+        action = clap::ArgAction::Set,
+        num_args = 0..=1,
+        require_equals = true,
+        default_value_t = true,
+        default_missing_value = "true"
+    )]
+    front_proxy: bool,
     /// Run a cluster of processes with this number of storage nodes [default with --apiservers: 3]
     #[arg(long, value_name = "COUNT", value_parser = ["1", "3", "5"], conflicts_with = "in_memory")]
     nodes: Option<String>,
@@ -90,6 +114,9 @@ pub(crate) struct DevArgs {
     /// Log level verbosity: up to 2 for operators, 3 to 5 for debugging, 6 and more for traces
     #[arg(short, value_name = "LEVEL", default_value_t = 0)]
     v: u8,
+    /// Flags of `pintle apiserver` for each API server; they replace those that `pintle dev` sets
+    #[arg(last = true, value_name = "FLAG")]
+    apiserver_flags: Vec<String>,
 }
 
 impl DevArgs {
@@ -109,11 +136,26 @@ impl DevArgs {
 /// The error that prevented the start, with a hint.
 pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     umask::restrict();
-    logging::start(&LogOptions { level: args.v, ..LogOptions::default() }, None);
     let prepared = Prepared::new(args)?;
-    if let Some(size) = args.cluster() {
-        return cluster::run(&prepared, size);
+    // For a cluster, too, because the flags are checked before anything is deleted.
+    let (options, warnings) = prepared.options(&[])?;
+    if args.reset {
+        prepared.directory.reset(args.cluster().is_some())?;
     }
+
+    let Some(size) = args.cluster() else {
+        return apiserver::with_telemetry(options, &warnings, |options| run_single(&prepared, options));
+    };
+
+    logging::start(&LogOptions { level: args.v, ..LogOptions::default() }, None);
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    cluster::run(&prepared, size)
+}
+
+/// Runs the API server and its storage in this process.
+fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> {
     let directory = &prepared.directory;
     if directory.cluster().exists() {
         eprintln!(
@@ -121,34 +163,38 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
             directory.cluster().display()
         );
     }
-    let options = prepared.options(&[])?;
+
+    let storage = if prepared.args.in_memory { None } else { Some(directory.storage()) };
+    let details = prepared.greeting_details(&directory.audit_log());
+    let greet = |address, kubeconfig: &Path| {
+        print!("{}", greeting::greeting(address, kubeconfig, &details, storage.as_deref()));
+    };
+
     server::block_on(async {
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
-        let storage = (!args.in_memory).then(|| directory.storage());
-        let greet = |address, path: &Path| {
-            print!("{}", greeting::greeting(address, path, &greeting::users(directory), storage.as_deref()))
-        };
-        serve(&prepared, options, shutdown.signals(), greet).await
+        serve(prepared, options, shutdown.signals(), greet).await
     })
 }
 
 /// All that exists before a server starts.
 struct Prepared<'a> {
     args: &'a DevArgs,
+    user_flags: UserFlags,
     directory: DataDir,
     credentials: Credentials,
     manifests: Vec<Manifest>,
 }
 
 impl Prepared<'_> {
-    /// Checks the input before `--reset` deletes anything.
+    /// Checks the input, and then generates the missing files.
     fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
-        let manifests = load::manifests::read(&args.load).map_err(Failure::Load)?;
-        args.kubeconfig.as_deref().map(kubeconfig::check_replaceable).transpose()?;
-        let directory = DataDir::lock(&args.data_dir)?;
-        if args.reset {
-            directory.reset(args.cluster().is_some())?;
+        let user_flags = UserFlags::parse(&args.apiserver_flags)?;
+        let manifests = manifests::read(&args.load)?;
+        if let Some(path) = &args.kubeconfig {
+            kubeconfig::check_replaceable(path)?;
         }
+
+        let directory = DataDir::lock(&args.data_dir)?;
         let addresses = vec![
             Ipv4Addr::LOCALHOST.into(),
             Ipv6Addr::LOCALHOST.into(),
@@ -157,39 +203,61 @@ impl Prepared<'_> {
         ];
         let credentials =
             Credentials::load_or_create(&directory.pki(), addresses, Renewal::IfNeeded, clock::now())?;
-        Ok(Prepared { args, directory, credentials, manifests })
+        if args.audit {
+            audit::write_policy(&directory)?;
+        }
+
+        Ok(Prepared { args, user_flags, directory, credentials, manifests })
     }
 
-    /// Options of the single server, with further flags of `pintle apiserver`.
-    fn options(&self, more: &[String]) -> Result<Options, Failure> {
-        let storage = match self.args.in_memory {
-            true => "--embedded-storage=memory".to_owned(),
-            false => file_flag("embedded-storage", &self.directory.storage())?,
+    /// Options of the single server, and the warnings about its flags. `appended` flags extend its lists.
+    fn options(&self, appended: &[String]) -> Result<(Options, Vec<String>), Failure> {
+        let storage = if self.args.in_memory {
+            "--embedded-storage=memory".to_owned()
+        } else {
+            file_flag("embedded-storage", &self.directory.storage())?
         };
-        let own = apiserver_flags(self.args, self.args.port, &self.credentials)?;
-        let words: Vec<&str> = own.iter().chain([&storage]).chain(more).map(String::as_str).collect();
-        // The warnings are about flags that were not set by the user.
-        let (options, _) = options::read(&FlagValues::from_words(&words)?).map_err(Failure::Options)?;
-        Ok(options)
+        let flags = self.apiserver_flags(self.args.port, &self.directory.audit_log())?;
+
+        let words: Vec<&str> = flags.iter().chain([&storage]).chain(appended).map(String::as_str).collect();
+        options::read(&FlagValues::from_words(&words)?).map_err(Failure::Options)
     }
 
-    /// Writes the kubeconfig files, now that the ports are known, binds the users to their roles, and applies the manifests.
-    /// Returns the administrator's kubeconfig.
+    /// Lines of the greeting about the users, the web page and the audit log.
+    fn greeting_details(&self, audit_log: &Path) -> String {
+        let mut details = greeting::users(&self.directory);
+        // The token of the page is in the generated token file.
+        if !self.user_flags.has("token-auth-file") {
+            details += &greeting::web_page(&self.directory);
+        }
+        if self.args.audit && !self.user_flags.has("audit-log-path") {
+            details += &format!("\nRequests are recorded in {}.\n", audit_log.display());
+        }
+        details
+    }
+
+    /// Writes the kubeconfig files, now that the ports are known, binds the users to their roles, and applies
+    /// the manifests. Returns the administrator's kubeconfig.
     async fn complete(&self, servers: &[(String, SocketAddr)]) -> Result<PathBuf, Failure> {
         kubeconfig::write(&self.directory, servers, &self.credentials)?;
         let own = self.directory.kubeconfig(&USERS[0]);
         users::bind(&own).await;
+
         if let Some((_, first)) = servers.first() {
             web_page::write_link(&self.directory, &self.credentials.tokens, *first)?;
         }
-        let roles =
-            load::manifests::of_text("roles of the web page", web_page::ROLES).map_err(Failure::Load)?;
+        let roles = manifests::of_text("roles of the web page", web_page::ROLES)?;
         // A stored webhook that is down may reject them, and the server is needed to delete it.
         if let Err(failure) = load::apply(&own, &roles).await {
             tracing::warn!(%failure, "roles of the web page can't be created");
         }
+
         load::apply(&own, &self.manifests).await?;
-        self.args.kubeconfig.as_deref().map_or(Ok(own.clone()), |path| kubeconfig::copy(&own, path))
+
+        match &self.args.kubeconfig {
+            Some(path) => kubeconfig::copy(&own, path),
+            None => Ok(own),
+        }
     }
 }
 
@@ -235,41 +303,6 @@ pub(crate) fn renew_certificates(path: &Path) -> Result<(), Failure> {
     let addresses = addresses.into_iter().next().map(|certificate| certificate.addresses).unwrap_or_default();
     Credentials::load_or_create(&directory.pki(), addresses, Renewal::All, now)?;
     cluster::renew_certificates(&directory.pki(), now)
-}
-
-/// Flags that all API servers have, independent of their storage.
-fn apiserver_flags(args: &DevArgs, port: u16, credentials: &Credentials) -> Result<Vec<String>, Failure> {
-    let address = args.bind_address;
-    // Pods can't reach a loopback address.
-    let reconciler = if reachable(address).is_loopback() { "none" } else { "lease" };
-    Ok(vec![
-        format!("--bind-address={address}"),
-        format!("--endpoint-reconciler-type={reconciler}"),
-        format!("--advertise-address={}", reachable(address)),
-        format!("--secure-port={port}"),
-        "--authorization-mode=Node,RBAC".to_owned(),
-        "--allow-privileged=true".to_owned(),
-        format!("--controllers={}", !args.no_controllers),
-        // The controllers include these two. Without them, the roles admin, edit and view are empty, and pods are rejected.
-        format!("--aggregated-cluster-roles={}", args.no_controllers),
-        format!("--default-service-accounts={}", args.no_controllers),
-        file_flag("token-auth-file", &credentials.tokens)?,
-        file_flag("root-ca-file", &credentials.authority)?,
-        file_flag("proxy-client-cert-file", &credentials.front_proxy.certificate)?,
-        file_flag("proxy-client-key-file", &credentials.front_proxy.key)?,
-        file_flag("client-ca-file", &credentials.authority)?,
-        file_flag("tls-cert-file", &credentials.server.certificate)?,
-        file_flag("tls-private-key-file", &credentials.server.key)?,
-        file_flag("service-account-key-file", &credentials.service_account.0)?,
-        file_flag("service-account-signing-key-file", &credentials.service_account.1)?,
-        "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),
-        file_flag("requestheader-client-ca-file", &credentials.front_proxy_authority)?,
-        format!("--requestheader-allowed-names={FRONT_PROXY}"),
-        "--requestheader-username-headers=X-Remote-User".to_owned(),
-        "--requestheader-uid-headers=X-Remote-Uid".to_owned(),
-        "--requestheader-group-headers=X-Remote-Group".to_owned(),
-        "--requestheader-extra-headers-prefix=X-Remote-Extra-".to_owned(),
-    ])
 }
 
 /// Formats a flag whose value is a path.

@@ -6,6 +6,7 @@ mod requests;
 
 use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
 use crate::failure::Failure;
+use crate::manifests::{Manifest, ManifestError};
 use crate::{runtime, terminal};
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
@@ -32,7 +33,7 @@ You need the verb get on the non-resource URL /debug/trace.";
 pub(crate) struct TraceArgs {
     #[command(subcommand)]
     read: Option<ReadCommand>,
-    /// File or directory with the objects to write in a dry run; - is standard input
+    /// File, directory, kustomization or URL with the objects to write in a dry run; - is standard input
     #[arg(short, long = "filename", value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     /// Create the objects, in place of a server-side apply
@@ -92,6 +93,8 @@ pub(crate) enum TraceFailure {
     Api(#[from] ApiError),
     #[error("{0}\nhelp: `pintle trace --help` lists the flags")]
     Input(String),
+    #[error("{0}\nhelp: `pintle trace --help` lists the flags")]
+    Manifests(#[from] ManifestError),
     #[error(
         "the server has no {0}\nhelp: `kubectl api-resources` lists its resources; a dry run does not create a \
          CustomResourceDefinition"
@@ -111,17 +114,17 @@ pub(crate) enum TraceFailure {
 }
 
 pub(crate) fn run(args: &TraceArgs) -> Result<(), Failure> {
-    runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
+    let manifests = requests::read_files(args)?;
+    runtime::block_on(&mut Builder::new_current_thread(), run_command(args, &manifests))
 }
 
-async fn run_command(args: &TraceArgs) -> Result<(), Failure> {
-    let manifests = requests::read_files(args)?;
+async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Failure> {
     let client = ApiClient::new(&args.kubeconfig).map_err(TraceFailure::from)?;
     let discovery = Discovery::read(&client).await?;
 
     let requests = match &args.read {
         Some(ReadCommand::Get(get)) => vec![requests::read(args, get, &discovery, client.namespace())?],
-        None => requests::writes(args, &manifests, &discovery, client.namespace())?,
+        None => requests::writes(args, manifests, &discovery, client.namespace())?,
     };
 
     let all = requests.len();

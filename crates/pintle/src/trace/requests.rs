@@ -2,7 +2,7 @@
 
 use super::discovery::{ApiResource, Discovery};
 use super::{GetArgs, TraceArgs, TraceFailure};
-use crate::dev::load::manifests::{self, Manifest};
+use crate::manifests::{self, Manifest};
 use bytes::Bytes;
 use http::Request;
 use http::header::CONTENT_TYPE;
@@ -10,7 +10,6 @@ use http::request::Builder;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, names};
-use std::path::{Path, PathBuf};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
@@ -23,11 +22,8 @@ pub(super) fn read_files(args: &TraceArgs) -> Result<Vec<Manifest>, TraceFailure
         return Err(TraceFailure::Input("get takes no --filename".to_owned()));
     }
 
-    let path =
-        |file: &PathBuf| if file == Path::new("-") { PathBuf::from("/dev/stdin") } else { file.clone() };
-    let paths: Vec<PathBuf> = args.files.iter().map(path).collect();
-    let read = if args.create { manifests::read_for_create(&paths) } else { manifests::read(&paths) };
-    read.map_err(TraceFailure::Input)
+    let read = if args.create { manifests::read_for_create } else { manifests::read };
+    Ok(read(&args.files)?)
 }
 
 /// A create or a server-side apply of each object.
@@ -46,13 +42,13 @@ fn write(
     discovery: &Discovery,
     default_namespace: &str,
 ) -> Result<Request<Bytes>, TraceFailure> {
-    let Manifest { place, object } = manifest;
+    let Manifest { location, object } = manifest;
     let resource = discovery.of_object(object)?;
     let namespace = match (object.namespace(), args.namespace.as_deref()) {
         ("", flag) => flag.unwrap_or(default_namespace),
         (own, Some(flag)) if own != flag => {
             return Err(TraceFailure::Input(format!(
-                "{place}: the namespace is {own:?}, but --namespace is {flag:?}"
+                "{location}: the namespace is {own:?}, but --namespace is {flag:?}"
             )));
         }
         (own, _) => own,

@@ -3,8 +3,7 @@
 use super::plan::{MemberPorts, Plan};
 use super::process::ProcessSpec;
 use super::second_storage;
-use crate::dev::credentials::Credentials;
-use crate::dev::{DevArgs, apiserver_flags, file_flag};
+use crate::dev::{Prepared, file_flag};
 use crate::failure::Failure;
 use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
 use std::path::{Path, PathBuf};
@@ -14,6 +13,8 @@ use time::OffsetDateTime;
 const TOKEN: &str = "pintle-dev";
 /// Directory of the storage cluster's certificates.
 const DIRECTORY: &str = "storage";
+/// Directory of the logs of all processes.
+const LOGS: &str = "logs";
 
 /// Certificates of the storage cluster. They have their own CA, so that client certificates of the Kubernetes API give
 /// no access to the storage.
@@ -119,10 +120,9 @@ fn members(
 /// # Errors
 /// If a path is not valid UTF-8, or a directory can't be created.
 pub(super) fn apiservers(
-    args: &DevArgs,
+    prepared: &Prepared<'_>,
     directory: &Path,
     plan: &Plan,
-    credentials: &Credentials,
     storage: &StorageCredentials,
 ) -> Result<Vec<ProcessSpec>, Failure> {
     let spec = |(at, port): (usize, &u16)| {
@@ -133,8 +133,7 @@ pub(super) fn apiservers(
         words.push(file_flag("etcd-cafile", &storage.authority)?);
         words.push(file_flag("etcd-certfile", &storage.client.certificate)?);
         words.push(file_flag("etcd-keyfile", &storage.client.key)?);
-        words.push(format!("--v={}", args.v));
-        words.extend(apiserver_flags(args, *port, credentials)?);
+        words.extend(prepared.apiserver_flags(*port, &audit_log(directory, &name))?);
         Ok(ProcessSpec { words, log: log(directory, &name)?, name })
     };
     plan.apiservers.iter().enumerate().map(spec).collect()
@@ -155,8 +154,13 @@ pub(super) fn apiserver_name(at: usize) -> String {
     format!("apiserver-{}", at + 1)
 }
 
+/// Each API server has its own audit log, because it rotates the file.
+pub(super) fn audit_log(directory: &Path, name: &str) -> PathBuf {
+    directory.join(LOGS).join(format!("{name}-audit.log"))
+}
+
 fn log(directory: &Path, name: &str) -> Result<PathBuf, Failure> {
-    let logs = directory.join("logs");
+    let logs = directory.join(LOGS);
     make_directory(&logs, "choose a writable directory with --data-dir")?;
     Ok(logs.join(format!("{name}.log")))
 }

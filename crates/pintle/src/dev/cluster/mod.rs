@@ -12,11 +12,8 @@ mod process;
 mod second_storage;
 mod table;
 
-use super::Prepared;
-use super::data_dir::DataDir;
-use super::{DevArgs, greeting, reachable};
+use super::{DevArgs, Prepared, reachable};
 use crate::clock;
-use crate::dev::credentials::Credentials;
 use crate::failure::Failure;
 use crate::pki::Renewal;
 use crate::server;
@@ -47,12 +44,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// # Errors
 /// The error that prevented the start.
 pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) -> Result<(), Failure> {
-    let Prepared { args, directory, credentials, .. } = prepared;
+    let Prepared { args, directory, .. } = prepared;
     let home = directory.cluster();
     let size = ClusterSize { nodes, has_second_storage: args.second_storage, apiservers, port: args.port };
     let plan = Plan::load_or_create(&home, size)?;
     let storage = StorageCredentials::load_or_create(&directory.pki(), Renewal::IfNeeded, clock::now())?;
-    let setup = Setup { args, directory, credentials, home, plan, storage };
+    let setup = Setup { args, home, plan, storage };
     server::block_on(async {
         let mut signals =
             Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
@@ -80,8 +77,6 @@ pub(super) fn renew_certificates(pki: &Path, now: OffsetDateTime) -> Result<(), 
 /// Configuration of the cluster.
 struct Setup<'a> {
     args: &'a DevArgs,
-    directory: &'a DataDir,
-    credentials: &'a Credentials,
     home: PathBuf,
     plan: Plan,
     storage: StorageCredentials,
@@ -94,8 +89,7 @@ impl Setup<'_> {
     /// The error that prevented the start.
     async fn run(&self, prepared: &Prepared<'_>, tiers: &mut Processes) -> Result<(), Failure> {
         let nodes = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
-        let apiservers =
-            commands::apiservers(self.args, &self.home, &self.plan, self.credentials, &self.storage)?;
+        let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage)?;
         let (first, all) = (nodes.len(), nodes.len() + apiservers.len());
         let (sender, events) = mpsc::channel(EVENTS);
         let mut terminal = Terminal {
@@ -112,8 +106,8 @@ impl Setup<'_> {
         tiers.apiservers.start(apiservers, first, &sender);
         terminal.until_all_serve(first..all).await?;
         let kubeconfig = prepared.complete(&self.contexts()).await?;
-        let users = greeting::users(self.directory);
-        print!("{}", terminal.table.greeting(&kubeconfig, &users, &self.home, &self.control()));
+        let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
+        print!("{}", terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
         terminal.print_events().await;
         Ok(())
     }

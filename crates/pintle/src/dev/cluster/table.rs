@@ -26,9 +26,10 @@ pub(super) struct Row {
 }
 
 impl Table {
-    /// Message when the cluster is ready. Its first line can be pasted into a shell. `users` is the text about the
-    /// users besides the administrator; `control` are the connection flags for `pintle ctl`.
-    pub(super) fn greeting(&self, kubeconfig: &Path, users: &str, home: &Path, control: &str) -> String {
+    /// Message when the cluster is ready. Its first line can be pasted into a shell. `details` are the
+    /// lines about users, the web page and the audit log; `control` are the connection flags for
+    /// `pintle ctl`.
+    pub(super) fn greeting(&self, kubeconfig: &Path, details: &str, home: &Path, control: &str) -> String {
         let is_node = |row: &&Row| row.directory.is_some();
         let nodes = self.rows.iter().filter(is_node).count();
         let last = self.rows.last().map_or("", |row| row.name.as_str());
@@ -53,7 +54,7 @@ Paste the line above into another terminal, then try:
   pintle ctl {control} \\
     endpoint status --write-out=table
 
-{users}
+{details}
 Killed processes are restarted after 3 seconds. Logs are in {logs}.
 Objects are stored in {home}. Press Ctrl-C to stop all processes.
 {notice}",

@@ -1,0 +1,144 @@
+//! Sources of `--load` that need a process: standard input, URLs and kustomizations.
+
+use pintle_tests::member::fails;
+use pintle_tests::{Directory, Kubectl, Planned, WebhookServer, pintle, program};
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+use tokio::time::timeout;
+
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+const LOADED: &str = "get configmaps --selector=loaded --output=jsonpath={.items[*].metadata.name}";
+
+fn config_map(name: &str) -> String {
+    format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, labels: {{loaded: 'true'}}}}\n")
+}
+
+/// A project whose kustomization `overlay` adds a prefix to the object of `base`, which also has files that
+/// are no manifests.
+fn project() -> Directory {
+    let project = Directory::new();
+    for directory in ["base", "overlay", "bin"] {
+        fs::create_dir(project.path().join(directory)).unwrap();
+    }
+
+    project.write("base/kustomization.yaml", "resources: [soup.yaml]");
+    project.write("base/soup.yaml", &config_map("soup"));
+    project.write("base/kustomizeconfig.yaml", "nameReference: []");
+    project.write("overlay/Kustomization", "resources: [../base]\nnamePrefix: hot-");
+    project
+}
+
+/// `pintle dev` in a project. It finds only the programs in `bin`.
+fn dev(project: &Directory, flags: &[&str]) -> Command {
+    let mut command = Command::new(pintle());
+    command.args(["dev", "--port=0", "--in-memory", "--no-controllers"]).args(flags);
+    command.current_dir(project.path()).env("PATH", project.path().join("bin")).kill_on_drop(true);
+    command
+}
+
+/// Server that is ready; killed on drop.
+struct Running {
+    _child: Child,
+    /// The server needs a reader for the rest of its greeting.
+    _output: Lines<BufReader<ChildStdout>>,
+}
+
+async fn start(project: &Directory, mut command: Command) -> Running {
+    command.stdout(Stdio::piped()).stderr(File::create(project.path().join("log")).unwrap());
+    let mut child = command.spawn().unwrap();
+
+    let mut output = BufReader::new(child.stdout.take().unwrap()).lines();
+    let first_line = timeout(START_TIMEOUT, output.next_line()).await.unwrap().unwrap();
+    assert!(first_line.is_some(), "the server has ended: {}", log(project));
+    Running { _child: child, _output: output }
+}
+
+fn log(project: &Directory) -> String {
+    fs::read_to_string(project.path().join("log")).unwrap()
+}
+
+async fn loaded(project: &Directory) -> String {
+    let kubectl = Kubectl::with_config(&project.path().join(".pintle/kubeconfig"));
+    kubectl.run(LOADED).await.good().to_owned()
+}
+
+/// Puts the kubectl of the tests into `bin`.
+async fn install_kubectl(project: &Directory) {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"command -v "${KUBECTL:-kubectl}""#]);
+    let found = program::run(shell, "", START_TIMEOUT).await;
+
+    let path = std::path::absolute(found.stdout.trim_end()).unwrap();
+    symlink(path, project.path().join("bin/kubectl")).unwrap();
+}
+
+#[tokio::test]
+async fn kustomization_standard_input_and_url_are_loaded() {
+    if !Kubectl::is_here().await {
+        return;
+    }
+    let project = project();
+    install_kubectl(&project).await;
+    let web = WebhookServer::start(Planned::Body(200, config_map("downloaded"))).await;
+    let url = format!("http://{}/all.yaml?ref=main", web.address());
+
+    let mut command = dev(&project, &["--load", "overlay", "--load", "-", "--load", &url]);
+    command.env("PATH", format!("{0}/bin:{1}", project.path().display(), std::env::var("PATH").unwrap()));
+    command.stdin(File::open(project.write("input", &config_map("piped"))).unwrap());
+    let _server = start(&project, command).await;
+
+    assert_eq!(loaded(&project).await, "downloaded hot-soup piped");
+}
+
+#[tokio::test]
+async fn without_kubectl_the_listed_resources_are_loaded_with_a_warning() {
+    if !Kubectl::is_here().await {
+        return;
+    }
+    let project = project();
+
+    let _server = start(&project, dev(&project, &["--load", "overlay"])).await;
+
+    assert_eq!(loaded(&project).await, "soup");
+    let log = log(&project);
+    assert!(log.contains("overlay/Kustomization: neither kubectl nor kustomize is installed"), "{log}");
+    assert!(log.contains("overlay/Kustomization: ignoring namePrefix"), "{log}");
+}
+
+#[tokio::test]
+async fn kustomize_is_used_if_kubectl_is_missing_and_its_error_is_shown() {
+    let project = project();
+    // A link, because a script that was just written may be open in a forked process, and then can't run.
+    symlink("/bin/sh", project.path().join("bin/kustomize")).unwrap();
+    project.write("build", "echo \"cannot build $1\" >&2; exit 3");
+
+    let ended = program::run(dev(&project, &["--load", "overlay"]), "", START_TIMEOUT).await;
+
+    fails(&ended, "cannot build ./overlay");
+    fails(&ended, "`kustomize` can't build the kustomization (exit status: 3)");
+}
+
+#[tokio::test]
+async fn unusable_sources_end_the_start_before_anything_is_written() {
+    let project = project();
+    project.write("base/kustomization.yaml", "resources: [../overlay]");
+    project.write("kustomization.yaml", "resources: ['github.com/example/config']");
+    let web = WebhookServer::start(Planned::Body(404, String::new())).await;
+    let url = format!("http://{}/all.yaml", web.address());
+
+    for (source, error) in [
+        ("overlay", "is there a cycle?"),
+        ("kustomization.yaml", "it has remote resources; install kubectl or kustomize"),
+        ("-", "standard input: no objects found"),
+        (&format!("{url}?token=secret"), &format!("{url}: the server responded with 404 Not Found")),
+    ] {
+        let ended = program::run(dev(&project, &["--load", source]), "", START_TIMEOUT).await;
+
+        fails(&ended, error);
+    }
+    assert!(!project.path().join(".pintle").exists());
+}
