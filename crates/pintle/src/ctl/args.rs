@@ -125,7 +125,8 @@ Examples:
     /// Move the objects of Kubernetes resources to another storage cluster, for --etcd-servers-overrides
     #[command(after_help = "\
 Example:
-  pintle ctl --endpoints http://10.0.0.1:2379 move-resources --to http://10.0.0.4:2379 /events coordination.k8s.io/leases
+  pintle ctl --endpoints http://10.0.0.1:2379 move-resources \\
+      --to http://10.0.0.4:2379 /events coordination.k8s.io/leases
 
 Stop all API servers first. Nothing is deleted before everything is copied, and an interrupted move can be repeated.")]
     MoveResources(MoveResourcesArgs),
@@ -274,8 +275,8 @@ The revision is raised so that resourceVersions never decrease; clients have to 
 Examples:
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle --name a \\
-      --initial-advertise-peer-urls http://10.0.0.1:2380 \\
-      --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380")]
+      --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \\
+      a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380")]
     Restore(SnapshotRestoreArgs),
     /// Convert a backup to an etcd snapshot for `etcdutl snapshot restore`
     #[command(after_help = "Example:\n  pintle ctl snapshot export backup.db etcd.db")]

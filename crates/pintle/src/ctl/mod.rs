@@ -45,7 +45,8 @@ use pintle_raftstore::node::ETCD_VERSION;
 /// After the help text.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  pintle ctl --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 endpoint status -w table
+  pintle ctl --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 \\
+      endpoint status -w table
   pintle ctl member add d --peer-urls http://10.0.0.4:2380 --learner
   pintle ctl snapshot save backup.db
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle

@@ -14,8 +14,9 @@ Examples:
       --client-ca-file=ca.crt --authorization-mode=RBAC
 
   One of several API servers on etcd or `pintle storage`:
-    pintle apiserver --etcd-servers=https://10.0.0.1:2379,https://10.0.0.2:2379 \\
-      --etcd-cafile=etcd-ca.crt --etcd-certfile=client.crt --etcd-keyfile=client.key ...
+    pintle apiserver --etcd-servers=https://a:2379,https://b:2379 \\
+      --etcd-cafile=etcd-ca.crt --etcd-certfile=client.crt \\
+      --etcd-keyfile=client.key ...
 
   A development server with generated certificates:
     pintle dev

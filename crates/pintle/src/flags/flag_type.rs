@@ -136,7 +136,7 @@ impl FlagType {
             FlagType::Switches | FlagType::Pairs => "key=value,...",
             FlagType::Pair => "key=value",
             FlagType::Gates => "Gate=true,...",
-            FlagType::NamedCertificate => "cert,key[:names]",
+            FlagType::NamedCertificate => "cert,key",
             FlagType::PortRange => "from-to",
             FlagType::Quantity => "quantity",
             FlagType::Pattern => "file=N,...",

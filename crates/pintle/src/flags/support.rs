@@ -16,6 +16,23 @@ pub(crate) enum Support {
     NoEffect(&'static str),
 }
 
+impl Support {
+    /// Whether the flag has an effect.
+    pub(crate) fn is_implemented(self) -> bool {
+        matches!(self, Support::Implemented(_))
+    }
+
+    /// What the flag does, or why it has no effect.
+    pub(crate) fn description(self) -> String {
+        match self {
+            Support::Implemented(text) | Support::NoEffect(text) => text.to_owned(),
+            Support::Pending(PendingFeature { name, instead, .. }) => {
+                format!("{name} is not implemented yet; {instead}")
+            }
+        }
+    }
+}
+
 /// Implemented flags with their help texts.
 const IMPLEMENTED: &[(&str, &str)] = &[
     ("advertise-address", "IP address on which the API server is advertised to members of the cluster"),
@@ -551,14 +568,8 @@ fn matches(pattern: &str, name: &str) -> bool {
 
 /// A warning for each flag on the command line that has no effect.
 pub(crate) fn warnings(values: &FlagValues) -> Vec<String> {
-    let warning = |name| match support(name) {
-        Support::Pending(PendingFeature { name: feature, instead, .. }) => {
-            Some(format!("--{name} has no effect: {feature} is not implemented yet; {instead}"))
-        }
-        Support::NoEffect(why) => Some(format!("--{name} has no effect: {why}")),
-        Support::Implemented(_) => None,
-    };
-    values.names().filter_map(warning).collect()
+    let ignored = values.names().filter(|name| !support(name).is_implemented());
+    ignored.map(|name| format!("--{name} has no effect: {}", support(name).description())).collect()
 }
 
 #[cfg(test)]

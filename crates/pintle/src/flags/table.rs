@@ -48,6 +48,14 @@ pub(crate) struct Flag {
     pub(crate) hidden: bool,
 }
 
+impl Flag {
+    /// Whether kube-apiserver lacks it.
+    #[cfg(test)]
+    pub(crate) fn is_own(&self) -> bool {
+        OWN.iter().any(|(_, name, ..)| *name == self.name)
+    }
+}
+
 /// All flags, in the order of help texts.
 #[derive(Debug)]
 pub(crate) struct FlagTable(Vec<Flag>);
@@ -67,7 +75,7 @@ impl FlagTable {
                 flags.extend(own.map(|(_, name, kind, default)| flag(name, kind, default, group, false)));
             }
         }
-        flags.extend(HIDDEN.map(|(name, kind, default)| flag(name, kind, default, "Misc", true)));
+        flags.extend(HIDDEN.map(|(name, kind, default)| flag(name, kind, default, "Deprecated", true)));
         FlagTable(flags)
     }
 

@@ -32,9 +32,12 @@ Run it on a control plane node, as a user who can read the files of the API serv
 It exits with 0 only if the move is safe.
 
 Examples:
-  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml /etc/kubernetes/manifests/etcd.yaml
-  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml --snapshot etcd.db
-  pintle preflight -- kube-apiserver --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...";
+  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
+      /etc/kubernetes/manifests/etcd.yaml
+  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
+      --snapshot etcd.db
+  pintle preflight -- kube-apiserver --etcd-servers=https://10.0.0.1:2379 \\
+      --etcd-cafile=ca.crt ...";
 
 /// Arguments of `pintle preflight`.
 #[derive(Debug, Args)]

@@ -34,10 +34,12 @@ use tonic::service::Routes;
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   pintle storage --data-dir /var/lib/pintle
-  pintle storage --name a --data-dir a --listen-client-urls http://127.0.0.1:2379 \\
-      --advertise-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:2380 \\
-      --initial-advertise-peer-urls http://127.0.0.1:2380 \\
-      --initial-cluster a=http://127.0.0.1:2380,b=http://127.0.0.1:12380,c=http://127.0.0.1:22380
+  pintle storage --name a --data-dir a \\
+      --listen-client-urls http://127.0.0.1:2379 \\
+      --advertise-client-urls http://127.0.0.1:2379 \\
+      --listen-peer-urls http://127.0.0.1:2380 \\
+      --initial-advertise-peer-urls http://127.0.0.1:2380 --initial-cluster \\
+      a=http://127.0.0.1:2380,b=http://127.0.0.1:12380,c=http://127.0.0.1:22380
   etcdctl --endpoints http://127.0.0.1:2379 member list";
 
 /// Runs the member until shutdown or until its node fails.

@@ -12,7 +12,7 @@ const EXPERIMENTAL: &str = "experimental-";
 
 /// What a flag does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     /// Implemented by an option.
     Implemented,
     /// Accepted without effect, for this reason.
@@ -28,11 +28,11 @@ pub(super) enum Effect {
 
 /// Definition of a flag.
 #[derive(Clone, Debug)]
-pub(super) struct Flag {
+pub(crate) struct Flag {
     /// Name without dashes.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// What it does.
-    pub(super) effect: Effect,
+    pub(crate) effect: Effect,
     /// Whether repeated flags are appended; otherwise the last value wins.
     pub(super) is_list: bool,
     kind: FlagType,
@@ -294,6 +294,14 @@ impl Flag {
     pub(super) fn expected(&self) -> &'static str {
         self.kind.expected()
     }
+}
+
+/// Flags that are ignored or rejected, for the flag reference.
+#[cfg(test)]
+pub(crate) fn unimplemented_flags() -> Vec<Flag> {
+    let EtcdFlags(mut flags) = EtcdFlags::load();
+    flags.retain(|flag| flag.effect != Effect::Implemented);
+    flags
 }
 
 /// List of flags without effect, for `--help`.

@@ -15,11 +15,13 @@ mod file;
 mod go_flags;
 
 pub(crate) use environment::is_variable;
-pub(crate) use etcd_flags::without_effect;
+#[cfg(test)]
+pub(crate) use etcd_flags::unimplemented_flags;
+pub(crate) use etcd_flags::{Effect, without_effect};
 
 use crate::failure::Failure;
 use clap::error::{ContextKind, ContextValue};
-use etcd_flags::{Effect, EtcdFlags};
+use etcd_flags::EtcdFlags;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;

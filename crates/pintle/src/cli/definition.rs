@@ -1,0 +1,93 @@
+//! The commands of the program, from which clap parses arguments, and help texts, completions and the flag
+//! reference are made.
+
+use super::completion::{self, CompletionArgs};
+use crate::ctl::{self, CtlArgs};
+use crate::dev::{self, DevArgs};
+use crate::encryption::{self, EncryptionArgs};
+use crate::flags::{self, FlagTable};
+use crate::preflight::{self, PreflightArgs};
+use crate::storage::{self, StorageArgs};
+use crate::top::{self, TopArgs};
+use crate::trace::{self, TraceArgs};
+use crate::version;
+use clap::{Args, Command};
+use console::Term;
+
+/// Columns that every example fits into. Help is never wrapped at fewer, because a command with a line break in
+/// it can't be copied; the line that a narrower terminal folds can.
+pub(super) const HELP_WIDTH_MIN: usize = 80;
+/// Columns of help that does not go to a terminal.
+const HELP_WIDTH_DEFAULT: usize = 100;
+
+const EXAMPLES: &str = "\
+Examples:
+  pintle dev
+  pintle dev --nodes 3 --apiservers 2
+  pintle apiserver --embedded-storage=/var/lib/pintle \\
+      --client-ca-file=ca.crt --authorization-mode=RBAC
+  pintle storage --data-dir /var/lib/pintle
+  pintle ctl endpoint health
+  pintle top
+
+`pintle COMMAND --help` has more.";
+
+/// The command `pintle`.
+pub(super) fn command(flags: &FlagTable) -> Command {
+    Command::new("pintle")
+        .about("A Kubernetes API server")
+        .version(version::own())
+        .after_help(EXAMPLES)
+        .term_width(help_width())
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .disable_help_subcommand(true)
+        .subcommands(subcommands(flags))
+}
+
+fn subcommands(flags: &FlagTable) -> [Command; 10] {
+    [
+        subcommand::<DevArgs>("dev")
+            .about("Run a development server with generated certificates and kubeconfig")
+            .after_help(dev::EXAMPLES),
+        flags::command(flags),
+        subcommand::<PreflightArgs>("preflight")
+            .about("List what would differ if Pintle replaced a kube-apiserver and its etcd; changes nothing")
+            .after_help(preflight::EXAMPLES),
+        subcommand::<StorageArgs>("storage")
+            .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")
+            .after_help(storage::EXAMPLES)
+            .after_long_help(format!("{}\n{}", storage::config::without_effect(), storage::EXAMPLES)),
+        subcommand::<CtlArgs>("ctl")
+            .about(
+                "Administer a storage cluster, its keys and its files, with commands of etcdctl and etcdutl",
+            )
+            .after_help(ctl::EXAMPLES),
+        subcommand::<TraceArgs>("trace")
+            .about("Show what the API server does with a request, stage by stage; stores nothing")
+            .after_help(trace::EXAMPLES),
+        subcommand::<EncryptionArgs>("encryption")
+            .about("Count stored values by their encryption key, or rewrite them with the current one")
+            .after_help(encryption::EXAMPLES),
+        subcommand::<TopArgs>("top")
+            .about("Show which clients load the API servers, and which objects fill their storage")
+            .after_help(top::EXAMPLES),
+        subcommand::<CompletionArgs>("completion")
+            .about("Print a script that completes commands and flags in bash, zsh or fish")
+            .alias("completions")
+            .after_help(completion::EXAMPLES),
+        Command::new("version").about("Print the version"),
+    ]
+}
+
+/// Its description is the doc comment of the type until `about` replaces it.
+fn subcommand<A: Args>(name: &'static str) -> Command {
+    A::augment_args(Command::new(name))
+}
+
+fn help_width() -> usize {
+    let of_terminal = Term::stdout().size_checked().map(|(_rows, columns)| usize::from(columns));
+    let of_environment = || std::env::var("COLUMNS").ok()?.parse().ok();
+
+    of_terminal.or_else(of_environment).unwrap_or(HELP_WIDTH_DEFAULT).max(HELP_WIDTH_MIN)
+}

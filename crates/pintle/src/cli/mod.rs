@@ -1,0 +1,166 @@
+//! Command-line parsing. It has no side effects.
+
+mod completion;
+mod definition;
+#[cfg(test)]
+mod reference;
+
+use crate::child;
+use crate::ctl::{self, CtlArgs};
+use crate::dev::DevArgs;
+use crate::encryption::EncryptionArgs;
+use crate::failure::Failure;
+use crate::flags::{self, FlagTable, FlagValues};
+use crate::preflight::PreflightArgs;
+use crate::storage::StorageArgs;
+use crate::storage::config::Configuration;
+use crate::top::TopArgs;
+use crate::trace::TraceArgs;
+use crate::version;
+use clap::error::ErrorKind;
+use clap::{ArgMatches, FromArgMatches};
+use pintle_raftstore::node::ETCD_VERSION;
+use std::ffi::OsString;
+use std::path::Path;
+
+/// Parsed command line.
+#[derive(Debug)]
+pub(crate) enum CliCommand {
+    /// Print a text, such as a version.
+    Print(String),
+    /// `pintle dev`.
+    Dev(DevArgs),
+    /// `pintle apiserver`, or `kube-apiserver`.
+    Apiserver(FlagValues),
+    /// `pintle preflight`.
+    Preflight(PreflightArgs),
+    /// `pintle storage`.
+    Storage(Box<StorageArgs>),
+    /// `pintle trace`.
+    Trace(TraceArgs),
+    /// `pintle ctl`.
+    Ctl(Box<CtlArgs>),
+    /// `pintle encryption`.
+    Encryption(EncryptionArgs),
+    /// `pintle top`.
+    Top(TopArgs),
+    /// A command in a child process of `pintle dev`.
+    Child(Box<CliCommand>),
+}
+
+/// Names under which the program behaves like a single command, and these commands: kubeadm's manifests and many scripts
+/// start the programs of Kubernetes and etcd.
+const ALIASES: [(&str, &str); 3] = [("kube-apiserver", "apiserver"), ("etcd", "storage"), ("etcdctl", "ctl")];
+
+/// Parses the arguments of the process, including its name.
+///
+/// # Errors
+/// The usage error, with a hint.
+pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<CliCommand, Failure> {
+    let words: Result<Vec<String>, OsString> = words.into_iter().map(OsString::into_string).collect();
+    let mut words = words.map_err(Failure::NotText)?;
+    let name = words.first().and_then(|path| Path::new(path).file_name());
+    if let Some((_, command)) = ALIASES.iter().find(|(alias, _)| name == Some(alias.as_ref())) {
+        words.insert(1, (*command).to_owned());
+    }
+    if words.get(1).is_some_and(|word| word == child::FLAG) {
+        words.remove(1);
+        return Ok(CliCommand::Child(Box::new(parse_command(words)?)));
+    }
+    parse_command(words)
+}
+
+/// Parses the arguments without the flag of child processes.
+fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
+    let flags = FlagTable::load();
+    let program = definition::command(&flags);
+
+    // These commands have the syntax of the programs that they replace, which clap does not know.
+    let mut configuration = Configuration::default();
+    match words.get(1).map(String::as_str) {
+        Some("apiserver") => {
+            let normalized = flags::normalize(&flags, &words[2..])?;
+            words.truncate(2);
+            words.extend(normalized);
+        }
+        Some("storage") => {
+            configuration = Configuration::read(&words[2..], std::env::vars_os())?;
+            if configuration.words == ["--version"] {
+                return Ok(CliCommand::Print(format!(
+                    "etcd Version: {ETCD_VERSION}\npintle {}\n",
+                    version::own()
+                )));
+            }
+            words.truncate(2);
+            words.append(&mut configuration.words);
+        }
+        Some("ctl") => {
+            let ctl = program.find_subcommand("ctl").expect("the program has this command");
+            words = ctl::without_values(ctl, &words);
+        }
+        _ => {}
+    }
+
+    match program.try_get_matches_from(words) {
+        Ok(matches) => of_matches(&matches, &flags, configuration),
+        Err(error) if is_no_error(error.kind()) => Ok(CliCommand::Print(error.render().to_string())),
+        Err(error) => Err(match (configuration.variable(&error), usage(&error)) {
+            (Some(variable), Failure::Usage(text)) => {
+                Failure::Usage(format!("{text}\nnote: the value was set by {variable}"))
+            }
+            (_, failure) => failure,
+        }),
+    }
+}
+
+/// The command that clap has recognized. `configuration` is that of `pintle storage`.
+fn of_matches(
+    matches: &ArgMatches,
+    flags: &FlagTable,
+    configuration: Configuration,
+) -> Result<CliCommand, Failure> {
+    Ok(match matches.subcommand() {
+        Some(("dev", matches)) => CliCommand::Dev(args(matches)?),
+        Some(("apiserver", matches)) => apiserver(FlagValues::read(flags, matches)?),
+        Some(("preflight", matches)) => CliCommand::Preflight(args(matches)?),
+        Some(("storage", matches)) => {
+            let mut args: StorageArgs = args(matches)?;
+            args.log_lines = configuration.log_lines;
+            CliCommand::Storage(Box::new(args))
+        }
+        Some(("ctl", matches)) => CliCommand::Ctl(Box::new(args(matches)?)),
+        Some(("trace", matches)) => CliCommand::Trace(args(matches)?),
+        Some(("encryption", matches)) => CliCommand::Encryption(args(matches)?),
+        Some(("top", matches)) => CliCommand::Top(args(matches)?),
+        Some(("completion", matches)) => {
+            CliCommand::Print(completion::script(&args(matches)?, definition::command(flags)))
+        }
+        _ => CliCommand::Print(format!("pintle {}\n", version::own())),
+    })
+}
+
+fn args<A: FromArgMatches>(matches: &ArgMatches) -> Result<A, Failure> {
+    A::from_arg_matches(matches).map_err(|error| usage(&error))
+}
+
+/// `pintle apiserver --version` prints the same as kube-apiserver.
+fn apiserver(values: FlagValues) -> CliCommand {
+    match values.text("version") {
+        "" | "false" | "0" | "f" | "F" | "FALSE" | "False" => CliCommand::Apiserver(values),
+        _ => CliCommand::Print(format!("Kubernetes {}\n", version::KUBERNETES_VERSION)),
+    }
+}
+
+/// clap returns help and version texts as errors.
+fn is_no_error(kind: ErrorKind) -> bool {
+    use ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand, DisplayVersion};
+    matches!(kind, DisplayHelp | DisplayVersion | DisplayHelpOnMissingArgumentOrSubcommand)
+}
+
+fn usage(error: &clap::Error) -> Failure {
+    let text = error.render().to_string();
+    Failure::Usage(text.strip_prefix("error: ").unwrap_or(&text).trim_end().to_owned())
+}
+
+#[cfg(test)]
+mod tests;

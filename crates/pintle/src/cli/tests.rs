@@ -1,0 +1,147 @@
+//! Parsing of command lines, help texts and their examples.
+
+use super::*;
+use clap::Command;
+
+fn parse(line: &str) -> Result<CliCommand, String> {
+    read(line.split(' ').map(OsString::from)).map_err(|failure| failure.to_string())
+}
+
+fn output(line: &str) -> String {
+    match parse(line) {
+        Ok(CliCommand::Print(text)) => text,
+        other => panic!("{line}: {other:?}"),
+    }
+}
+
+#[test]
+fn command_line_definition_is_valid() {
+    definition::command(&FlagTable::load()).debug_assert();
+}
+
+#[test]
+fn version_texts() {
+    let own = format!("pintle {}\n", version::own());
+    assert_eq!(output("pintle version"), own);
+    assert_eq!(output("pintle --version"), own);
+    assert_eq!(output("pintle apiserver --version"), "Kubernetes v1.36.2\n");
+    assert_eq!(output("/opt/bin/kube-apiserver --version=raw"), "Kubernetes v1.36.2\n");
+}
+
+#[test]
+fn help_lists_commands_and_flags() {
+    let help = output("pintle --help");
+    assert!(help.contains("dev") && help.contains("apiserver") && help.contains("ctl"), "{help}");
+    assert!(help.contains("development server"), "{help}");
+    assert_eq!(output("pintle"), help);
+    assert!(output("pintle apiserver -h").contains("Secure serving flags:"));
+    assert!(output("pintle dev --help").contains("--data-dir"));
+}
+
+#[test]
+fn kube_apiserver_is_an_alias_of_the_command() {
+    let Ok(CliCommand::Apiserver(values)) = parse("kube-apiserver --secure_port 7443 --etcd-prefix=") else {
+        panic!("not read as the API server's flags");
+    };
+    assert_eq!((values.int("secure-port"), values.text("etcd-prefix")), (7443, ""));
+}
+
+#[test]
+fn etcd_and_etcdctl_are_aliases_of_the_storage_commands() {
+    assert!(matches!(
+        parse("/usr/local/bin/etcd --name=a --snapshot-count=10000"),
+        Ok(CliCommand::Storage(_))
+    ));
+    assert!(output("etcd --version").starts_with("etcd Version: 3.6."));
+    let line =
+        "etcdctl --cacert=ca.crt --cert=a.crt --key=a.key --endpoints=https://127.0.0.1:2379 member list";
+    assert!(matches!(parse(line), Ok(CliCommand::Ctl(_))));
+}
+
+#[test]
+fn boolean_flags_of_etcdctl_can_have_a_value() {
+    let args = |line: &str| match parse(line) {
+        Ok(CliCommand::Ctl(args)) => format!("{args:?}"),
+        other => panic!("{line}: {other:?}"),
+    };
+    assert_eq!(
+        args("etcdctl get a --prefix=true --keys-only=false --hex=1"),
+        args("etcdctl get a --prefix --hex")
+    );
+    // An argument, and the value of another flag.
+    assert!(args("etcdctl put a -- --prefix=true").contains("--prefix=true"));
+    assert!(args("etcdctl snapshot restore a --data-dir=b --name=true").contains("\"true\""));
+    assert!(parse("etcdctl get a --prefix=maybe").unwrap_err().contains("--prefix"));
+}
+
+#[test]
+fn usage_errors_have_a_hint() {
+    assert_eq!(
+        parse("pintle apiserver --no-such=1").unwrap_err(),
+        "unknown flag: --no-such\nhelp: `pintle apiserver --help` lists the flags"
+    );
+    assert!(parse("pintle serve").unwrap_err().contains("unrecognized subcommand 'serve'"));
+    assert!(parse("pintle dev --port=x").unwrap_err().contains("invalid value 'x' for '--port <PORT>'"));
+}
+
+/// A command and all below it, at the narrowest width.
+fn all_commands() -> Vec<Command> {
+    let mut program = definition::command(&FlagTable::load()).term_width(definition::HELP_WIDTH_MIN);
+    program.build();
+
+    let mut commands = Vec::new();
+    let mut pending = vec![program];
+    while let Some(command) = pending.pop() {
+        pending.extend(command.get_subcommands().cloned());
+        commands.push(command);
+    }
+    commands
+}
+
+/// The indented lines of the text after the flags.
+fn example_lines(command: &Command) -> Vec<String> {
+    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    text.lines().filter(|line| line.starts_with(' ')).map(str::to_owned).collect()
+}
+
+#[test]
+fn examples_are_not_wrapped() {
+    let mut wrapped = Vec::new();
+    for mut command in all_commands() {
+        let examples = example_lines(&command);
+        for help in [command.render_help().to_string(), command.render_long_help().to_string()] {
+            let is_intact = |example: &String| help.lines().any(|line| line == example);
+            wrapped.extend(examples.iter().filter(|example| !is_intact(example)).cloned());
+        }
+    }
+
+    assert!(wrapped.is_empty(), "break these lines with a backslash: {wrapped:#?}");
+}
+
+#[test]
+fn examples_are_valid_command_lines() {
+    let lines: Vec<String> = all_commands().iter().flat_map(example_lines).collect();
+    let text = lines.join("\n").replace("\\\n", " ");
+
+    let programs = text.split(['\n', '|', '>', '(', ')']).map(str::trim);
+    let examples: Vec<&str> = programs.filter(|program| program.starts_with("pintle ")).collect();
+    assert!(examples.len() > 40, "{examples:#?}");
+
+    for example in examples {
+        let words = example.split_whitespace().filter(|word| *word != "...");
+        if let Err(failure) = read(words.map(OsString::from)) {
+            panic!("{example}: {failure}");
+        }
+    }
+}
+
+#[test]
+fn completions_have_the_commands_and_flags() {
+    for shell in ["bash", "zsh", "fish"] {
+        let script = output(&format!("pintle completion {shell}"));
+
+        for word in ["preflight", "move-leader", "in-memory", "etcd-servers"] {
+            assert!(script.contains(word), "{shell} lacks {word}");
+        }
+    }
+}
