@@ -137,6 +137,28 @@ async fn heaviest_flow_gets_429_while_others_go_on() {
 }
 
 #[tokio::test]
+async fn object_without_room_to_be_decoded_is_not_deleted_as_corrupt() {
+    let server = start().await;
+    let held = config_map("held", 1_000_000).replacen(r#""name""#, r#""finalizers":["a.b/c"],"name""#, 1);
+    assert_eq!(create(&server, TOKEN, held).await, 201);
+    let path = format!("{CONFIG_MAPS}/held");
+
+    // While there is room, this is an ordinary delete, and the finalizer keeps the object.
+    let headers = [("authorization", HEAVY), ("content-type", "application/json"), ("accept", ONLY_METADATA)];
+    let options = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential":true}"#;
+    let mut waiting = Vec::new();
+    let is_rejected = async || {
+        waiting.push(announce_body(&server).await.0);
+        let delete = request("DELETE", &path, &headers, options);
+        let reply = server.connect(Protocol::H2).await.send(delete).await.unwrap();
+
+        assert!(reply.status == 429 || reply.text().contains("a.b/c"), "{}", reply.text());
+        reply.status == 429
+    };
+    until(is_rejected).await;
+}
+
+#[tokio::test]
 async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
     let server = start().await;
     assert_eq!(create(&server, TOKEN, config_map("large", 1_000_000)).await, 201);

@@ -63,8 +63,12 @@ async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status
         return Ok(None);
     }
 
-    let is_corrupt = live::from_storage(ctx, &kv).await.is_err();
-    Ok(if is_corrupt { Some(kv.mod_revision) } else { None })
+    match live::from_storage(ctx, &kv).await {
+        Ok(_) => Ok(None),
+        // The memory budget had no room to decode it.
+        Err(status) if status.code == 429 => Err(status),
+        Err(_) => Ok(Some(kv.mod_revision)),
+    }
 }
 
 /// Whether an intact value may be unreadable, because a KMS plugin or a conversion webhook is down.
