@@ -203,6 +203,8 @@ mod tests {
         let known = signing_key();
         let unknown = signing_key();
         let Remote { keys, requests, _server } = remote(vec![key_set(&known)]).await;
+        // The period must not end during the test, however slow the machine is.
+        keys.requests.lock().await.period_start += Duration::from_secs(3600);
 
         for _ in 0..2 * FETCHES_MAX {
             assert!(!verify(&keys, &unknown).await);

@@ -67,8 +67,7 @@ impl TokenWebhook {
         let status = match self.request(token, audiences).await {
             Ok(status) => status,
             Err(error) => {
-                // The webhook may repeat the request in its error.
-                let error = error.to_string().replace(token, "[token]");
+                let error = without_token(error.to_string(), token);
                 tracing::error!(error, "token webhook request failed; rejecting the token");
                 return Err(TokenError(error));
             }
@@ -100,4 +99,12 @@ impl TokenAuthenticator for TokenWebhook {
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
         Box::pin(self.review(token, audiences))
     }
+}
+
+/// The webhook may repeat the request in its error.
+fn without_token(error: String, token: &str) -> String {
+    if token.is_empty() {
+        return error;
+    }
+    error.replace(token, "[token]")
 }
