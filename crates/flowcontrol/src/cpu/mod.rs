@@ -42,8 +42,9 @@ use std::time::Duration;
 /// time that it gets data from a socket or from storage.
 const SLICE: Duration = Duration::from_micros(500);
 
-/// Time without a chance to end the slice, from which a poll is long.
-const LONG_POLL: Duration = Duration::from_millis(1);
+/// Time without a chance to end the slice, from which a poll is long. An ordinary write on a slow processor
+/// must stay below it: as blocking work, it costs twice as much and can't use all cores.
+const LONG_POLL: Duration = Duration::from_millis(2);
 
 fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
