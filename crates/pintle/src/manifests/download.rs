@@ -61,8 +61,18 @@ pub(super) fn without_secrets(url: &str) -> String {
     let (server, target) = split(url);
     let (scheme, authority) = server.split_once("://").unwrap_or_default();
     let host = authority.rsplit('@').next().unwrap_or_default();
+    // A password with `/`, `?` or `#` ends the authority early, and then stands in place of the port.
+    if has_invalid_port(host) {
+        return format!("{scheme}://...");
+    }
+
     let path = target.split(['?', '#']).next().unwrap_or_default();
     format!("{scheme}://{host}{path}")
+}
+
+fn has_invalid_port(host: &str) -> bool {
+    let after_ipv6_address = host.rsplit(']').next().unwrap_or_default();
+    after_ipv6_address.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err())
 }
 
 /// Splits a URL after its authority.

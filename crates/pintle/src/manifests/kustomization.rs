@@ -3,7 +3,7 @@
 
 use super::sources::{read_bounded, read_each, read_file, read_path};
 use super::{Manifest, ManifestError, documents};
-use pintle_meta::Value;
+use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use std::process::{Command, Stdio};
 
 /// Upstream: konfig.RecognizedKustomizationFileNames
 const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+const API_GROUP: &str = "kustomize.config.k8s.io";
 /// Fields that list files and directories with objects. `bases` is deprecated.
 const RESOURCE_FIELDS: [&str; 2] = ["resources", "bases"];
 /// Fields that change no object.
@@ -39,7 +40,20 @@ pub(super) fn find(path: &Path) -> Option<Kustomization> {
     let directory = if names_the_file { path.parent()? } else { path };
 
     let file = FILE_NAMES.iter().map(|name| directory.join(name)).find(|file| file.is_file())?;
+    if has_other_group(&file) {
+        return None;
+    }
     Some(Kustomization { directory: directory.to_owned(), file })
+}
+
+/// Flux has a kind Kustomization, too, whose manifests often have the same file name. Errors are reported when
+/// the file is built or read.
+fn has_other_group(file: &Path) -> bool {
+    let Ok(bytes) = read_file(file) else { return false };
+    let Ok(document) = yaml::first_document(&bytes) else { return false };
+
+    let api_version = document.parsed.value.api_version();
+    api_version.split_once('/').is_some_and(|(group, _)| group != API_GROUP)
 }
 
 impl Kustomization {
@@ -65,7 +79,10 @@ impl Kustomization {
         command.arg(subcommand).arg(&directory).stdin(Stdio::null()).stdout(Stdio::piped());
         let mut child = match command.spawn() {
             Ok(child) => child,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            // The search for a missing program is denied if PATH has a directory of another user.
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => {
+                return Ok(None);
+            }
             Err(error) => return Err(failed(error)),
         };
 

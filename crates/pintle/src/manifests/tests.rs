@@ -94,6 +94,22 @@ fn urls_are_named_without_secrets() {
 
     assert_eq!(name("https://me:se,cret@example.com:1/a.yaml?token=se,cret"), "https://example.com:1/a.yaml");
     assert_eq!(name("http://example.com?secret"), "http://example.com");
+    assert_eq!(name("https://me:se/cret@example.com/a.yaml"), "https://...");
+    assert_eq!(name("https://[::1]/chart@1/a.yaml"), "https://[::1]/chart@1/a.yaml");
+}
+
+#[test]
+fn kustomization_of_another_api_group_is_a_manifest() {
+    let top = std::env::temp_dir().join(format!("pintle-flux-{}", std::process::id()));
+    let file = top.join("kustomization.yaml");
+    let text = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps}";
+    fs::create_dir_all(&top).unwrap();
+    fs::write(&file, text).unwrap();
+
+    let manifests = read(&[file]).unwrap();
+
+    assert_eq!(manifests[0].object.name(), "apps");
+    fs::remove_dir_all(&top).unwrap();
 }
 
 #[test]
