@@ -32,6 +32,8 @@ async fn package_has_no_lint() {
         "./usr/bin/pintle-load",
         "./lib/systemd/system/pintle-storage.service",
         "./etc/pintle/storage.env",
+        "./usr/share/doc/pintle/CHANGELOG.md.gz",
+        "./usr/share/doc/pintle/SECURITY.md.gz",
         "./usr/share/pintle/certificates.sh",
         "./usr/share/pintle/monitoring/dashboard.json",
         "./usr/share/pintle/monitoring/prometheus.yml",

@@ -21,7 +21,7 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for alias in ALIASES {
         tree.link(&format!("bin/{alias}"), "pintle");
     }
-    for file in ["LICENSE", "README.md"] {
+    for file in ["CHANGELOG.md", "LICENSE", "README.md", "SECURITY.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
     for directory in ["deploy", "docs", "helm"] {
