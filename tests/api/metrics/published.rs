@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 const PAGE: &str = include_str!("../../../docs/reference/metrics.md");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
+/// Heading of the last section, whose metrics an API server does not have by itself.
+const OF_STORAGE: &str = "## Metrics of the storage";
 
 /// Row of the table: name, type, stability, labels, buckets, and whether a new server has it.
 pub(super) struct Published {
@@ -34,7 +36,9 @@ pub(super) fn published() -> Option<Vec<Published>> {
 
 /// Names in the first column of the list, with `*` for any suffix.
 pub(super) fn not_served() -> Vec<String> {
-    let (_, list) = PAGE.split_once(NOT_SERVED).unwrap();
+    let (_, rest) = PAGE.split_once(NOT_SERVED).unwrap();
+    let (list, _) = rest.split_once("\n## ").unwrap();
+
     let rows = list.lines().filter_map(|line| line.strip_prefix("| `"));
     let names = rows.flat_map(|row| row.split(" | ").next().unwrap().split(", "));
     names.map(|name| name.trim_matches('`').to_owned()).collect()
@@ -44,7 +48,8 @@ pub(super) fn matches(pattern: &str, name: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
 }
 
-/// Metrics on the page that only Pintle has.
+/// Metrics of the API server on the page that only Pintle has.
 pub(super) fn own() -> BTreeSet<&'static str> {
-    PAGE.split('`').filter(|name| name.starts_with("pintle_")).collect()
+    let (of_api_server, _) = PAGE.split_once(OF_STORAGE).unwrap();
+    of_api_server.split('`').filter(|name| name.starts_with("pintle_")).collect()
 }

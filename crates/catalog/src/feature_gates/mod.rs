@@ -5,6 +5,8 @@
 
 mod flag;
 mod rbac;
+#[cfg(test)]
+mod reference;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -111,6 +111,9 @@ fn default_gates_give_the_default_roles() {
 #[test]
 fn manual_names_each_gate_of_the_api_server() {
     let manual = include_str!("../../../../docs/reference/feature-gates.md");
+    // The generated table has every gate, but not what it does.
+    let (manual, _) = manual.split_once("\n## All gates\n").unwrap();
+
     for gate in Gate::ALL {
         let is_named = manual.contains(&format!("`{}`", gate.name()));
         let is_optional = matches!(gate.definition().support, Support::Locked | Support::Elsewhere);

@@ -4,14 +4,9 @@
 use super::definition;
 use crate::flags::FlagTable;
 use crate::flags::support::support;
+use crate::generated_page;
 use crate::storage::config::{Effect, unimplemented_flags};
 use clap::{Arg, ArgAction, Command};
-use std::fs;
-
-const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/flags.md");
-/// With this variable, the test writes the page.
-const UPDATE_VARIABLE: &str = "PINTLE_UPDATE_DOCS";
-const UPDATE_COMMAND: &str = "PINTLE_UPDATE_DOCS=1 cargo test --package pintle --lib flag_reference";
 
 const APISERVER_SUPPORT: &str = "\
 Each flag of kube-apiserver is implemented, or ignored with a warning in the log. None is rejected, but a value is if
@@ -19,33 +14,14 @@ ignoring it would be less secure: see [compatibility](compatibility.md). kube-ap
 
 #[test]
 fn flag_reference_is_current() {
-    let page = page();
-    if std::env::var_os(UPDATE_VARIABLE).is_some() {
-        fs::write(PATH, &page).unwrap();
-    }
-
-    let stored = fs::read_to_string(PATH).unwrap();
-    let difference = page.lines().zip(stored.lines()).find(|(expected, found)| expected != found);
-    assert!(page == stored, "docs/reference/flags.md is outdated; run `{UPDATE_COMMAND}`\n{difference:#?}");
-}
-
-fn page() -> String {
     let mut program = definition::command(&FlagTable::load());
     program.build();
 
-    let mut blocks = vec![
-        "# Commands and flags".to_owned(),
-        "This page is generated from the definitions of the commands, and a test keeps it current. To regenerate it:"
-            .to_owned(),
-        code_block(UPDATE_COMMAND),
-        "`pintle COMMAND --help` has examples. Flags marked \"Global\" apply to all subcommands, too."
-            .to_owned(),
-        subcommand_table(&program),
-    ];
+    let mut blocks = vec![subcommand_table(&program)];
     for command in subcommands(&program) {
         describe(command, &program, &mut blocks);
     }
-    blocks.join("\n\n") + "\n"
+    generated_page::assert_current("flags.md", &blocks);
 }
 
 /// Adds the section of a command, and those of its subcommands.

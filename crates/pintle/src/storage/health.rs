@@ -9,7 +9,7 @@ use axum::http::header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use metrics::{Counter, Gauge, counter, gauge};
+use metrics::{Counter, Gauge, counter, describe_counter, describe_gauge, gauge};
 use pintle_raftstore::node::{AlarmKind, ETCD_VERSION, Node, NodeError};
 use pintle_wire::etcdserverpb::RangeRequest;
 use std::fmt::Write;
@@ -37,6 +37,17 @@ enum Check {
 const LIVEZ: [Check; 1] = [Check::SerializableRead];
 const READYZ: [Check; 4] =
     [Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
+
+/// Gives the exporter the help texts of the metrics that count results.
+pub(super) fn describe_metrics() {
+    describe_counter!("etcd_server_health_success", "Requests for /health that succeeded.");
+    describe_counter!("etcd_server_health_failures", "Requests for /health that failed.");
+    describe_gauge!(
+        "etcd_server_healthcheck",
+        "Whether the last run of a check of /livez or /readyz succeeded."
+    );
+    describe_counter!("etcd_server_healthchecks_total", "Runs of a check of /livez or /readyz, by result.");
+}
 
 /// Adds the health checks of `node` to the gRPC services of a client URL.
 pub(crate) fn beside(services: Routes, node: Node) -> Routes {

@@ -14,9 +14,17 @@ use tonic::service::Routes;
 
 /// Exports the metrics of a node, until the result is dropped.
 pub(crate) fn export(node: &Node) -> ScrapeHook {
-    node::describe();
+    let exporter = telemetry::exporter();
+    describe();
+
     let node = node.clone();
-    telemetry::exporter().before_scrape(move || node.observe())
+    exporter.before_scrape(move || node.observe())
+}
+
+/// Gives the exporter the types and help texts of a member's metrics.
+pub(crate) fn describe() {
+    node::describe();
+    health::describe_metrics();
 }
 
 /// Listens on a metrics URL, which must be http://.

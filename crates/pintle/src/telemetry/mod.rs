@@ -1,6 +1,8 @@
 //! Metrics of this process: one exporter for the API server and the storage, also if both run in one process.
 
 mod process;
+#[cfg(test)]
+mod reference;
 
 use pintle_raftstore::HISTOGRAMS;
 use pintle_telemetry::{Exporter, ScrapeHook};
