@@ -1,4 +1,8 @@
 //! Results as a table, with a row for each flood.
+//!
+//! The first row is without a flood. `victim` and `flood` count the requests that got 429, and those that
+//! failed with 5xx, a timeout or a lost connection. Memory is the API server's resident memory: at its peak,
+//! and `--settle-seconds` after the flood.
 
 use crate::phase::Measurements;
 use crate::tally::Counts;

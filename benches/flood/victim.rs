@@ -1,4 +1,7 @@
 //! Clients that a flood must not hurt. Like a controller, each waits for a response before its next request.
+//!
+//! They still share the cores with the flood and the server, and decrypting a list costs about as much as
+//! sending it.
 
 use crate::client::{Client, RequestOptions};
 use crate::failure::Failure;

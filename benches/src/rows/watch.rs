@@ -1,4 +1,5 @@
 //! Benchmark of watch events. The writer waits until all watchers have received an event before it writes the next one.
+//! Each delivery is an operation.
 
 use crate::cluster::Cluster;
 use crate::content::{PREFIX, key, prefix_end, value};

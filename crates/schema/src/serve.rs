@@ -1,5 +1,6 @@
 //! Fast path from stored bytes to a response without decoding the object. Most objects are stored in the version that
-//! is served, with all defaults, which is checked each time.
+//! is served, with all defaults, which is checked each time. Decoding and encoding a Pod would take more than
+//! twice the time.
 //!
 //! `None` means that the object has to be decoded by [`form::from_stored`](crate::form::from_stored).
 

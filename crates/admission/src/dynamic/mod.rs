@@ -6,6 +6,14 @@
 //! manifests/                                                                               policy/, webhook/
 //! ```
 //! A request that no rule matches costs one lookup.
+//!
+//! Writes of policies and bindings pass only manifests. Writes of webhook configurations also pass the
+//! policies of the API. Reviews, such as TokenReview, pass only webhooks. In each plugin, manifests run
+//! before the objects of the API, in the order of their names.
+//!
+//! Defaults are set after each mutating patch, but not after the strategy has prepared the object: the
+//! validating phase sees a Job without the labels of its template. Unknown fields that a patch adds to a
+//! custom object stay through both phases, and are not stored.
 
 mod authorizer;
 mod configurations;

@@ -1,6 +1,10 @@
 //! Restart of the API server after one of its storage clusters was restored or replaced. The watch cache and
 //! all that is built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of
 //! it is kept.
+//!
+//! After the restart, watches from an earlier resourceVersion, or from one that storage has not reached, fail
+//! with 410. A client that returns only after storage has passed its resourceVersion is not noticed;
+//! `--bump-revision` prevents that.
 
 use super::frontend::Frontend;
 use super::{StartError, start_and_serve};

@@ -1,4 +1,9 @@
 //! `--runtime-config`: API versions and resources that are turned on or off.
+//!
+//! A resource that is off is only hidden from clients. Its stored objects keep their effect, and the server
+//! still writes its own namespaces, Leases, endpoints, ServiceCIDRs, IPAddresses and APIServices. Default
+//! roles, priority classes and flow control objects are not created. Namespace deletion, garbage collection,
+//! expiry and quota counts skip the resource.
 
 use super::OptionErrors;
 use crate::flags::{FlagValues, value};

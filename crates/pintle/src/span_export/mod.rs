@@ -5,6 +5,9 @@
 //! ```
 //! A request never waits for the collector: if the queue is full, spans are dropped. The exporter has a runtime of its own,
 //! so that the last spans can be sent after the server has stopped.
+//!
+//! Storage members always follow the header `traceparent`, because only API servers and administrators can
+//! connect to them.
 
 mod collector;
 mod outage_log;

@@ -4,6 +4,9 @@
 //!
 //! - Stored bytes in another version than that of the request are replaced by the converted object.
 //! - Field managers look up their conversions in a [`ConversionTable`].
+//!
+//! A write makes calls of its own: to the stored version and back, and two or more for each other version
+//! that a field manager of the object uses.
 
 mod client;
 mod entries;

@@ -1,5 +1,7 @@
 //! Canonical form of edited documents. Most values are canonical already and stay shared. If there is an error,
 //! [`super::walk`] decodes the whole document and finds its text.
+//!
+//! Shared parts are compared by their pointers, so an apply without changes is cheap.
 
 use super::Nulls;
 use super::normal::{Slots, assemble, nil_item, printed};

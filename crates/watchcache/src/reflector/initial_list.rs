@@ -1,4 +1,6 @@
 //! Initial list of a reflector, at one revision: with a scan where storage offers it, otherwise in pages.
+//!
+//! A scan is faster: pages in the order of keys make storage read each of its blocks many times.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};

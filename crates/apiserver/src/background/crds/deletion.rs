@@ -1,5 +1,8 @@
 //! Deletion of a CRD: first its objects, then the finalizer that keeps it.
 //!
+//! Watches stay open meanwhile, on every API server. Each gets DELETED for every object, and ends without an
+//! error after the last one, as long as the history of the watch cache has the events.
+//!
 //! Upstream: finalizer.CRDFinalizer
 
 use super::{endpoint, named};

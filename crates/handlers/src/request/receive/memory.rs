@@ -1,7 +1,10 @@
 //! Estimates of the memory that a request needs, and their reservation in the budget
-//! (docs/operations/memory.md).
+//! (docs/operations/flow-control.md#memory).
 //!
 //! A reservation may fail only while the request has stored nothing: 429 tells the client to send it again.
+//!
+//! If requests arrive faster than they are authenticated, and exceed the budget by half of the margin, a
+//! heavy connection gets 429 at once. That response has no headers of flow control, and is not audited.
 
 use bytes::Bytes;
 use http::request::Parts;

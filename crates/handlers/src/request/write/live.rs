@@ -2,6 +2,8 @@
 //!
 //! An error that was computed from a cached object is not final: the caller compares with storage
 //! ([`refresh`]), and starts again if the object has changed.
+//!
+//! The stored object is decoded for each write. Decoded objects are not cached, to save memory.
 
 use super::WriteContext;
 use bytes::Bytes;
