@@ -1,4 +1,4 @@
-# Cluster of three storage members and two API servers on one machine. docs/install/operating.md has the steps to start it.
+# Cluster of three storage members and two API servers on one machine. docs/install/compose.md has the steps to start it.
 
 x-member: &member
   image: &image pintle:0.1.0

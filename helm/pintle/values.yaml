@@ -65,7 +65,7 @@ storage:
   # false: the API servers use the etcd or storage cluster in apiserver.etcdServers.
   enabled: true
   # Number of members: 1, 3 or 5. Change it by one, after `pintle ctl member add --learner` or `pintle ctl member remove`
-  # (docs/install/helm.md).
+  # (docs/install/helm.md#change-the-members).
   replicas: 3
   # Image of the storage members, for upgrades of storage before the API servers. With one of these, image.digest is not used.
   imageTag: ""
@@ -86,7 +86,8 @@ storage:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
-  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node (docs/operations/memory.md).
+  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node
+  # (docs/operations/flow-control.md#memory).
   resources:
     requests:
       cpu: 250m
@@ -98,7 +99,7 @@ storage:
   podLabels: {}
 
 # Second storage cluster, for Events and Leases, which get most writes. To change `enabled` in a release that exists, follow
-# docs/install/helm-second-storage.md. Any value of `storage` may be set here; the others are taken from there.
+# docs/install/helm.md#second-storage-cluster. Any value of `storage` may be set here; the others are taken from there.
 events:
   enabled: false
   replicas: 3
@@ -144,7 +145,7 @@ apiserver:
   shutdownWatchSeconds: 10
   # Timeout of requests other than watches and connections to pods.
   requestTimeoutSeconds: 60
-  # Encryption at rest (docs/install/helm.md). The keys are never values, because Helm stores and prints those.
+  # Encryption at rest (docs/install/helm.md#encryption-at-rest). The keys are never values, because Helm stores and prints those.
   encryption:
     # Secret that you have created, with an EncryptionConfiguration. The servers read it again when it changes.
     secretName: ""
@@ -171,7 +172,8 @@ apiserver:
   extraContainers: []
   # Whether API servers must run on different nodes: required or preferred.
   antiAffinity: preferred
-  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node (docs/operations/memory.md).
+  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node
+  # (docs/operations/flow-control.md#memory).
   resources:
     requests:
       cpu: 250m
@@ -238,7 +240,7 @@ scheduler:
   podAnnotations: {}
   podLabels: {}
 
-# Scheduled backups of the storage, also of that in apiserver.etcdServers (docs/install/helm-backup.md). The pods have the image,
+# Scheduled backups of the storage, also of that in apiserver.etcdServers (docs/install/helm.md#backups). The pods have the image,
 # nodeSelector, tolerations and priorityClassName of the storage members.
 backup:
   enabled: false

@@ -35,7 +35,9 @@ impl Servers {
     /// Starts the servers, and creates the objects of data/setup.yaml in both.
     pub(crate) async fn start(args: &Args) -> Fallible<Servers> {
         if !ControlPlane::is_here() {
-            return Err("Kubernetes' programs are missing; see docs/internals/testing-differences.md".into());
+            return Err(
+                "Kubernetes' programs are missing; see docs/internals/testing.md#with-real-peers".into()
+            );
         }
         let masks = Masks::read()?;
         let setup = Step::all_in(&data::document(&data::path("setup.yaml"))?);

@@ -10,7 +10,7 @@ const EVENTS: &str = "pintle-events-0";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 const ONE_MEMBER_EACH: &str = "--set=storage.replicas=1,events.replicas=1";
 
-/// The steps of docs/install/helm-second-storage.md.
+/// The steps of docs/install/helm.md#second-storage-cluster.
 #[tokio::test]
 async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     if !cli::is_here().await {

@@ -42,6 +42,6 @@ different Leases, so each controller could have two leaders. */}}
 {{- $hadEvents := include "pintle.storage.isInstalled" (list . "events") }}
 {{- $changes := ne (empty $hadEvents) (empty (.Values.events).enabled) }}
 {{- if and $changes ($installed.spec).replicas .Values.apiserver.replicas }}
-{{- fail "events.enabled: to change it, stop the API servers with apiserver.replicas=0, and move the Events and Leases (docs/install/helm-second-storage.md)" }}
+{{- fail "events.enabled: to change it, stop the API servers with apiserver.replicas=0, and move the Events and Leases (docs/install/helm.md#second-storage-cluster)" }}
 {{- end }}
 {{- end }}

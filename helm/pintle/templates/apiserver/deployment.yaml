@@ -61,7 +61,7 @@
 {{- $_ := set $flags "bind-address" "::" }}
 {{- end }}
 {{- if has (get ($apiserver.extraArgs | default dict) "anonymous-auth" | toString | lower) (list "false" "f" "0") }}
-{{- fail "apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials; to limit anonymous requests to the health checks, set authentication-config instead (docs/install/helm.md)" }}
+{{- fail "apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials; to limit anonymous requests to the health checks, set authentication-config instead (docs/install/helm.md#configure)" }}
 {{- end }}
 {{- $pod := dict "root" . "component" "apiserver" "values" $apiserver }}
 {{- with $apiserver.configFiles }}
