@@ -79,6 +79,7 @@ impl Server {
 
 impl Builder {
     /// Applies the manifests of a file, or of all files in and below a directory, before the server counts as ready.
+    /// A directory with a kustomization is built as `pintle dev --load` does.
     pub fn load(mut self, path: impl Into<PathBuf>) -> Builder {
         self.load.push(path.into());
         self
