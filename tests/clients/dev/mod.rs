@@ -10,5 +10,6 @@ mod failures;
 mod flags;
 mod load;
 mod starts;
+mod tour;
 mod users;
 mod web_page;
