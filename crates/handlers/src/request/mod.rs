@@ -18,6 +18,7 @@ mod guard;
 mod login;
 mod measure;
 mod open_request;
+mod query_summary;
 pub(crate) mod read;
 pub(crate) mod receive;
 mod request_log;

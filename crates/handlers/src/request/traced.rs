@@ -1,9 +1,10 @@
 //! Start and end of the trace of a request. A request is traced if its client asks for that and may read
 //! traces, or as a sample while somebody looks at the recent requests. Nothing here changes a response.
 
+use super::query_summary::summarize;
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
-use pintle_config::User;
+use pintle_config::{Sources, User};
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_meta::Status;
 use pintle_resources::{
@@ -17,6 +18,10 @@ use tokio::time::Instant;
 
 /// Header with which a client asks for a trace.
 const HEADER: http::HeaderName = http::HeaderName::from_static("pintle-trace");
+/// Pseudo-stages whose one step has a fact for the summary of a trace: the clock time of the request's arrival
+/// (RFC 3339), and its query.
+pub(super) const ARRIVAL: &str = "arrival";
+pub(super) const QUERY: &str = "query";
 
 /// Trace of a running request, if it has one. It is stored on drop, so also if the client disconnects.
 pub(super) struct TracedRequest(Option<Box<Running>>);
@@ -29,6 +34,8 @@ struct Running {
     audit_id: String,
     method: String,
     path: String,
+    query: String,
+    arrival: String,
     has_subresource: bool,
     started: Instant,
     /// Audit level if authentication fails.
@@ -56,6 +63,8 @@ impl TracedRequest {
             audit_id: shorten(&received.audit_id).to_owned(),
             method: shorten(received.head.method.as_str()).to_owned(),
             path: shorten(received.info.path_for_logs()).to_owned(),
+            query: summarize(&received.info, &received.query),
+            arrival: Sources.timestamp(),
             has_subresource: !received.info.subresource.is_empty(),
             started: received.measured.arrived,
             audit_level: server.audit.level(received, None),
@@ -126,6 +135,8 @@ impl Running {
             report_audit_level(tracer, self.audit_level);
         }
 
+        tracer.report(ARRIVAL, &self.arrival);
+        tracer.report(QUERY, &self.query);
         self.report_flow();
         self.report_response(response, has_object);
 
