@@ -96,6 +96,13 @@ impl Browser {
         );
     }
 
+    /// Lays the page out for a screen of this size, in CSS pixels.
+    pub(crate) async fn resize(&mut self, width: u32, height: u32) {
+        let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.call("Emulation.setDeviceMetricsOverride", metrics).await;
+        self.until(&format!("innerWidth == {width}")).await;
+    }
+
     /// Types characters.
     pub(crate) async fn write(&mut self, text: &str) {
         for letter in text.chars() {

@@ -16,14 +16,41 @@ use pintle_storage::MemberStatus;
 use pintle_transport::{Response, response};
 use std::sync::{Arc, LazyLock};
 
-const VIEWS: &str = concat!(include_str!("requests.html"), include_str!("top.html"));
-const STYLE: &str = concat!(include_str!("page.css"), include_str!("requests.css"), include_str!("top.css"));
-/// One module: what all views share, the views, and the loop that refreshes them.
+const VIEWS: &str = concat!(
+    include_str!("objects/view.html"),
+    include_str!("requests/view.html"),
+    include_str!("top/view.html"),
+    include_str!("storage/view.html"),
+);
+const STYLE: &str = concat!(
+    include_str!("page.css"),
+    include_str!("objects/view.css"),
+    include_str!("requests/view.css"),
+    include_str!("top/view.css"),
+);
+/// One module, so its files share their names. A file uses only those before it.
 const SCRIPT: &str = concat!(
-    include_str!("page.js"),
-    include_str!("requests.js"),
-    include_str!("top.js"),
-    include_str!("start.js")
+    include_str!("common/dom.js"),
+    include_str!("common/format.js"),
+    include_str!("common/api.js"),
+    include_str!("common/address.js"),
+    include_str!("common/resources.js"),
+    include_str!("objects/ages.js"),
+    include_str!("objects/managers.js"),
+    include_str!("objects/yaml.js"),
+    include_str!("objects/load.js"),
+    include_str!("objects/pane.js"),
+    include_str!("objects/table.js"),
+    include_str!("objects/resource-list.js"),
+    include_str!("objects/view.js"),
+    include_str!("requests/recent.js"),
+    include_str!("requests/stages.js"),
+    include_str!("requests/list.js"),
+    include_str!("top/clients.js"),
+    include_str!("top/usage.js"),
+    include_str!("top/view.js"),
+    include_str!("storage/view.js"),
+    include_str!("start.js"),
 );
 
 /// One response has the whole page. A browser loads it without credentials, so the server closes the HTTP/2

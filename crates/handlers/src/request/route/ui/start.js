@@ -1,34 +1,50 @@
 // Shows the view that the address names, and refreshes all views.
 
-function showView() {
-  // A token in the address is moved out of it, and so out of the history.
+// A token in the address is moved out of it, and so out of the history.
+function takeToken() {
   const token = new URLSearchParams(location.hash.slice(1)).get("token");
   if (token) {
     sessionStorage.setItem("token", token);
     history.replaceState(null, "", location.pathname);
   }
-  const current = views.has(location.hash.slice(1)) ? location.hash.slice(1) : "objects";
-  for (const view of views.keys()) {
-    byId(`${view}-view`).hidden = view !== current;
-    document.querySelector(`nav a[href="#${view}"]`).ariaCurrent = view === current ? "page" : null;
+}
+
+function showView() {
+  takeToken();
+
+  const current = currentView();
+  for (const name of views.keys()) {
+    byId(`${name}-view`).hidden = name !== current;
+    byId(`${name}-link`).ariaCurrent = name === current ? "page" : null;
   }
+  views.get(current).navigate?.();
 }
 
-async function refresh() {
-  const state = await (await get("/ui/state")).json();
+async function refreshViews() {
+  const state = await getJson("/ui/state");
   byId("server").textContent = state.server;
-  await Promise.all([...views].map(([name, refreshView]) => refreshView(state, !byId(`${name}-view`).hidden)));
+  await updateResources(state.resources);
+
+  const refreshes = [...views].map(([name, view]) => view.refresh(state, name === currentView()));
+  await Promise.all(refreshes);
 }
 
-function explain(error) {
-  if ([401, 403].includes(error.code)) return `${error.message}. Open the file that "pintle dev" prints, or use "kubectl proxy".`;
+function explainFailure(error) {
+  if (error.code === 401 || error.code === 403) {
+    return `${error.message}. Open the file that "pintle dev" prints, or use "kubectl proxy".`;
+  }
   return `The server does not respond: ${error.message}. Retrying.`;
 }
 
 addEventListener("hashchange", showView);
 showView();
+
 for (;;) {
-  const problem = await refresh().then(() => "", explain);
-  Object.assign(byId("problem"), { textContent: problem, hidden: !problem });
+  try {
+    await refreshViews();
+    byId("problem").textContent = "";
+  } catch (error) {
+    byId("problem").textContent = explainFailure(error);
+  }
   await sleep(POLL_MS);
 }

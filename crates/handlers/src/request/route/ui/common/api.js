@@ -1,0 +1,60 @@
+// Requests to the API server, with the rights of the page's user. The page only reads.
+
+const POLL_MS = 1000;
+const ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
+
+class StatusError extends Error {
+  constructor(code, message) {
+    super(message ?? `status ${code}`);
+    this.code = code;
+  }
+}
+
+function sleep(milliseconds) {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}
+
+async function get(path, { accept = "application/json", signal } = {}) {
+  const headers = { accept };
+  const token = sessionStorage.getItem("token");
+  if (token) {
+    headers.authorization = `Bearer ${token}`;
+  }
+
+  const response = await fetch(path, { headers, signal });
+  if (response.ok) return response;
+
+  // The error of a proxy is no Status.
+  const status = await response.json().catch(() => ({}));
+  throw new StatusError(response.status, status.message);
+}
+
+async function getJson(path, options) {
+  const response = await get(path, options);
+  return response.json();
+}
+
+async function* watchEvents(path, options) {
+  const response = await get(path, options);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+
+  let incomplete = "";
+  for (;;) {
+    const chunk = await reader.read();
+    if (chunk.done) return;
+
+    const lines = (incomplete + chunk.value).split("\n");
+    incomplete = lines.pop();
+    for (const line of lines.filter(Boolean)) {
+      yield JSON.parse(line);
+    }
+  }
+}
+
+// Without a namespace, the path covers all namespaces.
+function collectionPath(resource, namespace) {
+  if (resource.namespaced && namespace) {
+    return `${resource.base}/namespaces/${encodeURIComponent(namespace)}/${resource.plural}`;
+  }
+  return `${resource.base}/${resource.plural}`;
+}

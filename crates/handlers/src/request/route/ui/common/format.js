@@ -1,0 +1,28 @@
+// Texts for names, times and sizes.
+
+const SIZE_UNITS = [
+  { suffix: "GiB", bytes: 2 ** 30 },
+  { suffix: "MiB", bytes: 2 ** 20 },
+  { suffix: "KiB", bytes: 2 ** 10 },
+];
+
+function objectKey({ namespace, name }) {
+  return namespace ? `${namespace}/${name}` : name;
+}
+
+function formatClock(date) {
+  return date.toLocaleTimeString([], { hourCycle: "h23" });
+}
+
+// Empty for a step that only reports a fact, and so has no time.
+function formatMicros(micros) {
+  if (micros === undefined) return "";
+  if (micros < 1000) return `${micros} µs`;
+  return `${(micros / 1000).toFixed(1)} ms`;
+}
+
+function formatSize(bytes) {
+  const unit = SIZE_UNITS.find((candidate) => bytes >= candidate.bytes);
+  if (!unit) return `${bytes.toFixed(0)} B`;
+  return `${(bytes / unit.bytes).toFixed(1)} ${unit.suffix}`;
+}

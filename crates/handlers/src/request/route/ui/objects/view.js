@@ -1,0 +1,84 @@
+// The view Objects: makes its lists and its pane follow the selection in the address.
+
+let objectSelection = selectionInAddress();
+let objectTable = null;
+
+function followSelection() {
+  const previous = objectSelection;
+  objectSelection = selectionInAddress();
+  const { namespace, object } = objectSelection;
+  const resource = findResource(objectSelection.resource);
+
+  // The way back from another view leads to the same selection.
+  byId("objects-link").href = selectionAddress(objectSelection);
+  byId("objects-title").replaceChildren(wrapping(objectSelection.resource));
+  byId("namespace").value = namespace;
+  byId("namespace").disabled = !resource?.namespaced;
+  showResourceList(objectSelection);
+
+  if (objectSelection.resource !== previous.resource || namespace !== previous.namespace) {
+    objectTable?.stop();
+    objectTable = null;
+  }
+  if (!resource) {
+    byId("objects-note").textContent = resources.length > 0 ? "This server stores no such resource." : "";
+    closePane();
+    return;
+  }
+
+  if (!objectTable) {
+    objectTable = new ObjectTable(resource, namespace);
+    objectTable.run();
+  }
+  objectTable.select(object);
+
+  if (object) {
+    openPane(resource, objectSelection);
+    revealPane("object-pane");
+  } else {
+    closePane();
+  }
+}
+
+// The filter takes any name, because a user may have rights in a namespace without the right to list namespaces.
+async function suggestNamespaces() {
+  const path = `/api/v1/namespaces?limit=${OBJECTS_MAX}`;
+  const table = await getJson(path, { accept: ACCEPT_TABLE }).catch(() => ({}));
+
+  const names = (table.rows ?? []).map((row) => row.object.metadata.name);
+  byId("namespaces").replaceChildren(...names.map((name) => new Option(name)));
+}
+
+function filterByNamespace() {
+  const namespace = byId("namespace").value.trim();
+  location.hash = selectionAddress({ resource: objectSelection.resource, namespace });
+}
+
+// The arrow keys move the selection.
+function selectNeighbor(event) {
+  const row = event.target.closest("tr");
+  const neighbors = { ArrowUp: row.previousSibling, ArrowDown: row.nextSibling };
+  const link = neighbors[event.key]?.querySelector("a");
+  if (!link) return;
+
+  event.preventDefault();
+  link.focus();
+  location.replace(link.href);
+}
+
+function refreshObjects(_state, isShown) {
+  if (!isShown) return;
+
+  // The address may name a resource that was unknown until now.
+  if (!objectTable) {
+    followSelection();
+  }
+  showResourceList(objectSelection);
+  advanceAges();
+}
+
+byId("filter").addEventListener("input", () => showResourceList(objectSelection));
+byId("namespace").addEventListener("focus", suggestNamespaces);
+byId("namespace").addEventListener("change", filterByNamespace);
+byId("objects").addEventListener("keydown", selectNeighbor);
+views.set("objects", { refresh: refreshObjects, navigate: followSelection });

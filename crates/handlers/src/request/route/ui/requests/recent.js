@@ -1,0 +1,80 @@
+// Collects the recent requests. /ui/state has their paths and the times of their stages. /debug/trace adds users,
+// queries and steps, and needs a right of its own.
+
+// The requests of the last response of each source, the newest first.
+let timedRequests = [];
+let tracedRequests = [];
+let mayReadTraces = true;
+
+// Oldest first, and each request once.
+function recentRequests() {
+  const untraced = timedRequests.filter((request) => !request.hasTrace);
+  return [...tracedRequests, ...untraced].reverse();
+}
+
+// Traces are only read while the view is shown, because reading them makes the server trace requests.
+async function collectRequests(timed, isShown) {
+  // /ui/state has no clock times, so the page notes when it first sees a request.
+  const seen = timed.map((request) => ({ ...request, auditID: request.id, date: new Date() }));
+  timedRequests = keepKnown(timedRequests, seen);
+
+  if (!isShown) {
+    // The user may have been given the right by the next visit.
+    mayReadTraces = true;
+  } else if (mayReadTraces) {
+    await collectTraces();
+  }
+
+  const tracedIDs = new Set(tracedRequests.map((request) => request.auditID));
+  for (const request of timedRequests) {
+    request.hasTrace ||= tracedIDs.has(request.auditID);
+  }
+}
+
+async function collectTraces() {
+  try {
+    const { traces } = await getJson("/debug/trace");
+    const seen = traces.map((trace) => ({ ...trace, isTraced: true, date: new Date(trace.time) }));
+    tracedRequests = keepKnown(tracedRequests, seen);
+    byId("requests-note").textContent = "";
+  } catch (error) {
+    if (error.code !== 403) throw error;
+
+    mayReadTraces = false;
+    byId("requests-note").textContent =
+      "To see users, queries, reasons and changes, you need the right to get the path /debug/trace.";
+  }
+}
+
+// A known request keeps its object, and so what the page has noted in it. Both IDs count: clients may choose audit
+// IDs, and the numbers of traces start again with the server.
+function keepKnown(known, seen) {
+  const keyOf = (request) => `${request.id} ${request.auditID}`;
+  const knownByKey = new Map(known.map((request) => [keyOf(request), request]));
+  return seen.map((request) => knownByKey.get(keyOf(request)) ?? request);
+}
+
+function loadTrace(request) {
+  return getJson(`/debug/trace?id=${request.id}`);
+}
+
+// The code is 0 if the client has disconnected.
+function hasFailed(request) {
+  return request.code === 0 || request.code >= 400;
+}
+
+function requestTarget({ path, query }) {
+  return query ? `${path}?${query}` : path;
+}
+
+// The server has already hidden what this viewer may not read.
+function rejectionReason(trace) {
+  const steps = trace.stages.flatMap((stage) => stage.steps.map((step) => ({ ...step, stage: stage.name })));
+  const response = steps.find((step) => step.stage === "response");
+  const message = response?.notes.find((note) => !note.startsWith("warning: "));
+
+  const rejecting = steps.findLast((step) => step.verdict === "rejected");
+  if (!rejecting) return message ?? response?.name ?? "";
+  if (message) return `${rejecting.stage}: ${message}`;
+  return [rejecting.stage, rejecting.name, ...rejecting.notes.slice(0, 1)].join(": ");
+}
