@@ -18,10 +18,6 @@ use tokio::time::Instant;
 
 /// Header with which a client asks for a trace.
 const HEADER: http::HeaderName = http::HeaderName::from_static("pintle-trace");
-/// Pseudo-stages whose one step has a fact for the summary of a trace: the clock time of the request's arrival
-/// (RFC 3339), and its query.
-pub(super) const ARRIVAL: &str = "arrival";
-pub(super) const QUERY: &str = "query";
 
 /// Trace of a running request, if it has one. It is stored on drop, so also if the client disconnects.
 pub(super) struct TracedRequest(Option<Box<Running>>);
@@ -135,8 +131,6 @@ impl Running {
             report_audit_level(tracer, self.audit_level);
         }
 
-        tracer.report(ARRIVAL, &self.arrival);
-        tracer.report(QUERY, &self.query);
         self.report_flow();
         self.report_response(response, has_object);
 
@@ -146,6 +140,8 @@ impl Running {
             audit_id: self.audit_id,
             method: self.method,
             path: self.path,
+            query: self.query,
+            arrival: self.arrival,
             code: response.map_or(0, |response| response.status().as_u16()),
             time,
             stages: self.stages.times(),

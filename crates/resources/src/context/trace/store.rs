@@ -53,6 +53,10 @@ pub struct FinishedTrace {
     pub method: String,
     /// Path, without the query and without the part that a proxied server interprets.
     pub path: String,
+    /// Options of the query that can't hold secrets.
+    pub query: String,
+    /// Clock time at which the request arrived, in RFC 3339.
+    pub arrival: String,
     /// HTTP status code; 0 if the client has disconnected.
     pub code: u16,
     /// Time until the head of the response.
@@ -191,7 +195,7 @@ impl Buffer {
 
 impl FinishedTrace {
     fn size(&self) -> usize {
-        let texts = self.audit_id.len() + self.method.len() + self.path.len();
+        let texts = self.audit_id.len() + self.method.len() + self.path.len() + self.query.len();
         size_of::<FinishedTrace>() + texts + size_of_val(&self.stages[..]) + self.trace.size()
     }
 }

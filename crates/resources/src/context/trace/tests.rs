@@ -50,6 +50,8 @@ fn finished(audit_id: &str, purpose: Option<Purpose>, mut trace: Trace) -> Finis
         audit_id: audit_id.to_owned(),
         method: "GET".to_owned(),
         path: "/".to_owned(),
+        query: String::new(),
+        arrival: String::new(),
         code: 200,
         time: Duration::ZERO,
         stages: Vec::new(),

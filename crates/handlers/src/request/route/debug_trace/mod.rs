@@ -7,7 +7,6 @@ mod diff;
 mod viewer;
 
 use super::only_get;
-use crate::request::traced::{ARRIVAL, QUERY};
 use crate::server::Server;
 use pintle_auth::Authorized;
 use pintle_meta::value::to_json;
@@ -77,23 +76,18 @@ fn summary(finished: &FinishedTrace) -> Map {
     summary.insert("user", finished.trace.user.as_str());
     summary.insert("method", finished.method.as_str());
     summary.insert("path", finished.path.as_str());
-    summary.insert("query", fact(finished, QUERY));
-    summary.insert("time", fact(finished, ARRIVAL));
+    summary.insert("query", finished.query.as_str());
+    summary.insert("time", finished.arrival.as_str());
     summary.insert("code", i64::from(finished.code));
     summary.insert("micros", micros(finished.time));
     summary
-}
-
-fn fact<'a>(finished: &'a FinishedTrace, stage: &str) -> &'a str {
-    let step = finished.trace.steps.iter().rfind(|step| step.stage == stage);
-    step.map_or("", |step| step.name.as_str())
 }
 
 fn stages(finished: &FinishedTrace, viewer: &Viewer<'_>) -> Value {
     let timed = finished.stages.iter().map(|(name, ..)| *name).filter(|name| !OPTIONAL.contains(name));
     let mut names: Vec<&str> = Vec::new();
     for name in timed.chain(finished.trace.steps.iter().map(|step| step.stage)) {
-        if !names.contains(&name) && ![ARRIVAL, QUERY].contains(&name) {
+        if !names.contains(&name) {
             names.push(name);
         }
     }
