@@ -6,6 +6,12 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_schema::managed_fields::ManagedFields;
 use pintle_tests::Kubectl;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// As in kube-apiserver, the server applies the condition `Dangling` to each FlowSchema.
+const FLOW_SCHEMA_STATUS_MANAGER: &str = "api-priority-and-fairness-config-consumer-v1*";
+const STATUS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Objects of a team at one time.
 #[derive(PartialEq)]
@@ -14,8 +20,23 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Reads the objects of `manifests`, with their managed fields.
+    /// Reads the objects of `manifests`, with their managed fields, once the server writes no more to them.
     pub(crate) async fn of(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
+        let deadline = Instant::now() + STATUS_TIMEOUT;
+        loop {
+            let cluster = Cluster::read(kubectl, manifests).await;
+            let flow_schema = cluster.objects.iter().find(|object| object.kind() == "FlowSchema").unwrap();
+            let conditions = flow_schema["status"]["conditions"].as_list();
+            let dangling = conditions.and_then(|conditions| conditions.first());
+            if dangling.is_some_and(|condition| condition.text_at(&["reason"]) == "Found") {
+                return cluster;
+            }
+
+            assert!(Instant::now() < deadline, "the FlowSchema has no priority level: {dangling:?}");
+        }
+    }
+
+    async fn read(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
         let result = kubectl.run_with("get -f - -o json --show-managed-fields", manifests).await;
         let list = parse(result.good().as_bytes()).unwrap();
         let objects = list.get("items").and_then(Value::as_list).unwrap().to_vec();
@@ -64,6 +85,11 @@ impl Cluster {
                 .map(|manager| format!("{}{}", manager.name, if manager.applies { "*" } else { "" }))
                 .collect();
             found.sort();
+
+            let mut wanted = wanted.to_vec();
+            if object.kind() == "FlowSchema" {
+                wanted.insert(0, FLOW_SCHEMA_STATUS_MANAGER);
+            }
             assert_eq!(found, wanted, "{} {}", object.kind(), object.name());
         }
     }
