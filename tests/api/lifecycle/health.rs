@@ -164,7 +164,8 @@ async fn requests_are_served_while_nobody_reads_the_log() {
     }
 
     // The check fails after two minutes, which a busy machine may have needed.
-    let check = client.get("/livez/log", &[("authorization", TOKEN)]).await.text();
+    let reply = client.get("/livez/log", &[("authorization", TOKEN)]).await;
+    let check = reply.text();
     assert!(check == "ok" || begun.elapsed() > Duration::from_secs(100), "{check}");
 
     server.kill().unwrap();

@@ -133,7 +133,7 @@ async fn rules_select_the_jobs_of_the_release() {
         assert!(text.contains(&format!(r#"job=\"{job}\""#)), "{job}");
     }
     assert!(!text.contains(r#"job=\"apiserver"#) && !text.contains(r#"job=\"etcd\""#));
-    assert!(text.contains(r#""runbook_url":"https://example.com/pintle/troubleshooting.md#"#));
+    assert!(text.contains(r#""runbook_url":"https://example.com/pintle/operations/troubleshooting.md#"#));
     if !program::exists("promtool") {
         return pintle_tests::skip("install promtool (Debian: prometheus)");
     }
