@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// Time after which a diff is finished without looking for the shortest one.
 const SEARCH_MAX: Duration = Duration::from_millis(5);
+/// Lines of both sides up to which the search is always short. Such a diff does not depend on the load.
+const SMALL_LINES_MAX: usize = 400;
 
 /// Lines that begin with `+`, `-` or a space. `before` and `after` are JSON, and have only the parts that
 /// differ.
@@ -17,7 +19,12 @@ pub(super) fn lines(before: &[u8], after: &[u8]) -> Vec<String> {
     let old_lines = comparable(&before, &after);
     let new_lines = comparable(&after, &before);
 
-    let diff = TextDiff::configure().timeout(SEARCH_MAX).diff_slices(&old_lines, &new_lines);
+    let mut config = TextDiff::configure();
+    if old_lines.len() + new_lines.len() > SMALL_LINES_MAX {
+        config.timeout(SEARCH_MAX);
+    }
+
+    let diff = config.diff_slices(&old_lines, &new_lines);
     let lines = diff.iter_all_changes().map(|change| {
         let sign = match change.tag() {
             ChangeTag::Equal => ' ',
