@@ -299,7 +299,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["flow_control"],
             &["read", "receive"],
             &["traced"],
-            &["browser_headers", "guard", "login", "measure", "respond", "retry_after"],
+            &["browser_headers", "guard", "login", "measure", "query_summary", "respond", "retry_after"],
             &["accounting"],
             &["request_log"],
         ],
