@@ -10,6 +10,7 @@ mod error;
 pub(crate) mod flag_type;
 mod flag_values;
 pub(crate) mod flagz;
+mod implemented;
 mod normalize;
 pub(crate) mod support;
 mod table;
