@@ -5,6 +5,7 @@
 
 use super::flag_values::FlagValues;
 use super::implemented::IMPLEMENTED;
+use crate::glob::matches;
 
 /// What the server does with a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,10 +113,6 @@ pub(crate) fn support(name: &str) -> Support {
     };
     let found = implemented().or_else(no_effect).or_else(pending);
     found.expect("a test checks that each flag is in a table")
-}
-
-fn matches(pattern: &str, name: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
 }
 
 /// A warning for each flag on the command line that has no effect.
