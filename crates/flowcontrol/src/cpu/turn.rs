@@ -103,7 +103,9 @@ struct Waiter {
 
 impl Waiter {
     fn poll_turn(&mut self, shares: u32, context: &mut Context<'_>) -> Poll<Turn> {
-        let pool = self.ticket.lane.pool(&self.account).filter(|_| self.scheduler.supports_blocking());
+        let pool =
+            if self.scheduler.supports_blocking() { self.ticket.lane.pool(&self.account) } else { None };
+
         self.has_left = self.scheduler.update(|state| {
             // A blocking thread is only taken now, because a waiter that was woken may never be polled.
             let lacks_thread = pool.is_some_and(|pool| state.free_blocking[pool as usize] == 0);
