@@ -1,5 +1,6 @@
 //! Flags of the flood benchmark.
 
+use crate::control_plane::{Deployment, Program};
 use clap::{Parser, ValueEnum};
 use std::fmt;
 use std::num::NonZeroUsize;
@@ -60,6 +61,27 @@ impl FloodArgs {
     /// Number of concurrent requests of a flood.
     pub(crate) fn flood_clients(&self) -> usize {
         self.clients.saturating_mul(self.scale).get()
+    }
+
+    pub(crate) fn deployment(&self, server: Server) -> Deployment {
+        let pintle = Program::Pintle(self.pintle.clone());
+        let embedded = Deployment {
+            apiserver: pintle.clone(),
+            storage: None,
+            wrapper: self.wrapper.clone().unwrap_or_default(),
+            flags: self.pintle_flags.clone(),
+        };
+
+        match server {
+            Server::PintleEmbedded => embedded,
+            Server::Pintle => Deployment { storage: Some(pintle), ..embedded },
+            Server::KubeApiserver => Deployment {
+                apiserver: Program::Upstream(self.kube_apiserver.clone()),
+                storage: Some(Program::Upstream(self.etcd.clone())),
+                wrapper: embedded.wrapper,
+                flags: Vec::new(),
+            },
+        }
     }
 }
 

@@ -4,14 +4,12 @@
 use crate::client::{Client, RequestOptions};
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
-use crate::progress::bar;
+use crate::progress::for_each;
+use crate::retry::retry;
 use crate::webhook::SlowWebhook;
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
 use pintle_meta::{Value, base64};
 use pintle_transport::ApiEndpoint;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 /// Namespace of the user that floods.
 pub(crate) const FLOOD: &str = "flood";
@@ -23,9 +21,6 @@ pub(crate) const JSON: &str = "application/json";
 const POD: &str = include_str!("../api/pod.json");
 /// Number of Pods that are created at once.
 const CONCURRENT_CREATES: usize = 16;
-/// Time limit for a RoleBinding or a webhook configuration to take effect.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(120);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The API server with the credentials of each user.
 #[derive(Clone, Debug)]
@@ -135,16 +130,9 @@ async fn create_user(admin: &mut Client, namespace: &str) -> Result<String, Fail
 }
 
 async fn create_pods(admin: &Client, namespace: &str, count: usize) -> Result<(), Failure> {
-    let progress = bar(count as u64, "Pods");
-    let create_pod = async |number| {
-        admin.share().must(&PodConfig::new(namespace, number).apply()).await?;
-        progress.inc(1);
-        Ok::<(), Failure>(())
-    };
-
-    stream::iter(0..count).map(create_pod).buffer_unordered(CONCURRENT_CREATES).try_collect::<()>().await?;
-    progress.finish_and_clear();
-    Ok(())
+    let create_pod =
+        async |number| admin.share().must(&PodConfig::new(namespace, number).apply()).await.map(drop);
+    for_each(count, CONCURRENT_CREATES, "Pods", create_pod).await.map(drop)
 }
 
 async fn create_webhook(admin: &mut Client, webhook: &SlowWebhook, ca_pem: &str) -> Result<(), Failure> {
@@ -182,17 +170,6 @@ async fn wait_for_webhook(admin: &mut Client, webhook: &SlowWebhook) -> Result<(
         Err(Failure::Server("the API server does not call the webhook".to_owned()))
     })
     .await
-}
-
-async fn retry(mut attempt: impl AsyncFnMut() -> Result<(), Failure>) -> Result<(), Failure> {
-    let deadline = Instant::now() + SYNC_TIMEOUT;
-    while let Err(error) = attempt().await {
-        if Instant::now() > deadline {
-            return Err(error);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
 }
 
 async fn create(admin: &mut Client, path: &str, object: &str) -> Result<Bytes, Failure> {

@@ -5,6 +5,8 @@
 mod args;
 #[path = "../load/client.rs"]
 mod client;
+#[path = "../load/control_plane.rs"]
+#[allow(dead_code, reason = "this benchmark measures only the API server")]
 mod control_plane;
 #[path = "../load/failure.rs"]
 #[allow(dead_code, reason = "this benchmark writes no reports")]
@@ -14,6 +16,8 @@ mod flood;
 mod phase;
 #[path = "../load/progress.rs"]
 mod progress;
+#[path = "../load/retry.rs"]
+mod retry;
 mod table;
 mod tally;
 #[path = "../src/usage.rs"]
@@ -27,7 +31,6 @@ use clap::Parser;
 use control_plane::ControlPlane;
 use failure::Failure;
 use fixtures::Fixtures;
-use rustix::process::{Resource, getrlimit, setrlimit};
 use std::process::ExitCode;
 use webhook::SlowWebhook;
 
@@ -55,8 +58,6 @@ async fn main() -> ExitCode {
 }
 
 async fn run(args: &FloodArgs) -> Result<(), Failure> {
-    raise_open_files_limit()?;
-
     for server in &args.servers {
         measure_server(*server, args).await?;
     }
@@ -64,7 +65,7 @@ async fn run(args: &FloodArgs) -> Result<(), Failure> {
 }
 
 async fn measure_server(server: Server, args: &FloodArgs) -> Result<(), Failure> {
-    let mut plane = ControlPlane::start(server, args).await?;
+    let mut plane = ControlPlane::start(&args.deployment(server)).await?;
     let webhook = SlowWebhook::start(&plane.certificate).await?;
     let fixtures = Fixtures::create(&plane, &webhook, args.pods.get()).await?;
 
@@ -88,11 +89,4 @@ async fn measure_server(server: Server, args: &FloodArgs) -> Result<(), Failure>
 
     println!();
     Ok(())
-}
-
-/// Each client of a flood may have a connection. The servers inherit the limit.
-fn raise_open_files_limit() -> std::io::Result<()> {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    Ok(setrlimit(Resource::Nofile, limit)?)
 }

@@ -10,9 +10,6 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -35,7 +32,7 @@ pub(crate) struct SlowWebhook {
 impl SlowWebhook {
     /// Starts on a free loopback port.
     pub(crate) async fn start(certificate: &Certificate) -> io::Result<SlowWebhook> {
-        let tls = acceptor(certificate).map_err(io::Error::other)?;
+        let tls = acceptor(certificate)?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
 
@@ -50,13 +47,8 @@ impl SlowWebhook {
     }
 }
 
-fn acceptor(certificate: &Certificate) -> Result<TlsAcceptor, Box<dyn std::error::Error + Send + Sync>> {
-    let chain = vec![CertificateDer::from_pem_slice(certificate.pem.as_bytes())?];
-    let key = PrivateKeyDer::from_pem_slice(certificate.key_pem.as_bytes())?;
-
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let mut config = builder.with_no_client_auth().with_single_cert(chain, key)?;
+fn acceptor(certificate: &Certificate) -> io::Result<TlsAcceptor> {
+    let mut config = certificate.server_config(rustls::crypto::aws_lc_rs::default_provider())?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(TlsAcceptor::from(Arc::new(config)))
 }

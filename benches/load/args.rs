@@ -1,5 +1,7 @@
 //! Flags of `pintle-load`.
 
+use crate::cluster::ClusterArgs;
+use crate::compare::CompareArgs;
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags, KubeconfigChoice};
@@ -15,7 +17,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
     name = "pintle-load",
     version,
     after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
-`pintle-load clean` deletes only namespaces and CRDs with that label.
+`pintle-load clean` deletes only namespaces, CRDs, Nodes and their Leases with that label.
 
 Examples with the kubeconfig of `pintle dev`:
   export KUBECONFIG=.pintle/kubeconfig
@@ -24,6 +26,7 @@ Examples with the kubeconfig of `pintle dev`:
   pintle-load lease --clients 64 --seconds 10 --pid ..
   pintle-load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
   pintle-load idle --watchers 10000 --connections 112 --pid ..
+  pintle-load cluster --nodes 500 --pid ..
 
 CPU time and memory are measured for the processes in --pid: the API server, and its storage if that is another process."
 )]
@@ -128,6 +131,10 @@ pub(crate) enum Work {
     /// Create CustomResourceDefinitions, and wait until they are established
     #[command(name = "definitions")]
     Crds(Crds),
+    /// Play the kubelets, the scheduler and the controllers of a cluster
+    Cluster(ClusterArgs),
+    /// Start several API servers, and compare the costs of the same requests
+    Compare(CompareArgs),
     /// Delete all namespaces and objects that this program has created
     Clean,
 }
@@ -293,11 +300,11 @@ pub(crate) struct Crds {
     pub(crate) clients: usize,
 }
 
-fn at_least_one() -> RangedU64ValueParser<usize> {
+pub(crate) fn at_least_one() -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..)
 }
 
-fn positive(text: &str) -> Result<f64, String> {
+pub(crate) fn positive(text: &str) -> Result<f64, String> {
     let number: f64 = text.parse().map_err(|_| "expected a number".to_owned())?;
     if number > 0.0 && number.is_finite() { Ok(number) } else { Err("must be greater than 0".to_owned()) }
 }

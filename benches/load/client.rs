@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use bytes::Bytes;
-use http::{Request, StatusCode, Uri, header};
+use http::{HeaderMap, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{self, SendRequest};
@@ -50,6 +50,8 @@ pub(crate) struct RequestOptions<'a> {
     pub(crate) accept: &'a str,
     pub(crate) content_type: &'a str,
     pub(crate) gzip: bool,
+    /// Additional headers, such as those of impersonation.
+    pub(crate) headers: Option<&'a HeaderMap>,
     pub(crate) body: Bytes,
 }
 
@@ -134,6 +136,9 @@ impl Client {
         }
         if options.gzip {
             request = request.header(header::ACCEPT_ENCODING, "gzip");
+        }
+        for (name, value) in options.headers.into_iter().flatten() {
+            request = request.header(name, value);
         }
         let mut request = request.body(Full::new(options.body.clone()))?;
 

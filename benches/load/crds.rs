@@ -66,8 +66,14 @@ pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Re
 async fn create(client: &mut Client, number: usize, size: usize, meter: &Meter) -> Result<(), Failure> {
     let (sent_at, crd) = (Instant::now(), crd(number, size));
     let body = Bytes::from(to_json(&crd));
-    let options =
-        RequestOptions { method: "POST", path: PATH, accept: JSON, content_type: JSON, body, gzip: false };
+    let options = RequestOptions {
+        method: "POST",
+        path: PATH,
+        accept: JSON,
+        content_type: JSON,
+        body,
+        ..RequestOptions::default()
+    };
     let response = client.request(&options).await?;
     if !response.status.is_success() {
         meter.failed(format!("{}: {}", response.status, short(&response.body)));

@@ -31,70 +31,108 @@ const DRAIN: Duration = Duration::from_secs(20);
 /// Time for memory usage to become stable.
 const SETTLE: Duration = Duration::from_secs(3);
 
+/// Open watches, and the objects that will change.
+pub(crate) struct Watchers {
+    objects: Vec<TestObject>,
+    meter: Arc<Meter>,
+    tally: Arc<Tally>,
+    _readers: JoinSet<()>,
+    _connections: Pool,
+    /// Those of stuck and slow watchers.
+    _narrow_connections: Vec<Client>,
+    _unread: Vec<Incoming>,
+}
+
 /// Runs and measures a fan-out.
 ///
 /// # Errors
 /// If the server can't be reached, or rejects a request.
 pub(crate) async fn run(args: &Fanout, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
-    let mut writer = Client::connect(endpoint).await?;
-    let objects = objects(args, &mut writer).await?;
-    let since = revision(&mut writer, objects[0].kind).await?;
-    let pool = Pool::open(endpoint, args.connections).await?;
-    let everything =
-        WatchTarget { path: format!("/api/v1/{}", objects[0].kind.plural()), objects: objects.len() };
-    let mut targets = vec![everything.clone(); args.all_watchers];
-    targets.extend((0..args.narrow_watchers).map(|number| narrow(args.by, &objects[number % objects.len()])));
-    let (meter, tally) = (Arc::new(Meter::new()), Arc::new(Tally::default()));
-    let mut tasks = JoinSet::new();
-    for (body, objects) in open_all(&pool, &targets, &since, args.encoding).await? {
-        tasks.spawn(read(body, args.encoding, objects, Arc::clone(&meter), Arc::clone(&tally)));
-    }
-    let mut stuck = Vec::new();
-    for number in 0..args.stuck + args.slow {
-        let mut client = Client::narrow(endpoint).await?;
-        let body = open(&mut client, &everything.path, &since, args.encoding).await?;
-        if number < args.stuck {
-            stuck.push(body);
-        } else {
-            tasks.spawn(read_slowly(body, args.slow_bytes));
-        }
-        stuck_client(&mut tasks, client);
-    }
-    let sent: Vec<AtomicU64> = objects.iter().map(|_| AtomicU64::new(0)).collect();
-    let writes = Meter::new();
-    let work = async {
-        write_all(args, endpoint, &objects, &sent, &meter, &writes).await?;
-        drain(&meter, &tally, expected(args, &sent)).await;
-        Ok(())
-    };
-    let mut measured = measure(title(args), "deliveries", pids, &meter, work).await?;
-    let expected = expected(args, &sent);
-    let came = measured.count();
-    let count = |of: &AtomicU64| of.load(Ordering::Relaxed);
-    let missed = expected.saturating_sub(came - count(&tally.doubled).min(came));
-    for (number, message) in [
-        (missed, "missed events"),
-        (count(&tally.doubled), "repeated events"),
-        (count(&tally.ended), "watches that ended early"),
-    ] {
-        if number > 0 {
-            measured.failures.insert(message.to_owned(), number);
-        }
-    }
-    let written: u64 = sent.iter().map(count).sum();
-    measured.facts.push(("writes", format!("{written}")));
-    measured.facts.push(("expected deliveries", format!("{expected}")));
-    measured.facts.push(("blocked and slow watchers", format!("{} and {}", args.stuck, args.slow)));
-    drop(stuck);
-    Ok(measured)
+    Watchers::open(args, endpoint).await?.deliver(args, endpoint, pids).await
 }
 
-/// Keeps a connection open until the end.
-fn stuck_client(tasks: &mut JoinSet<()>, client: Client) {
-    tasks.spawn(async move {
-        std::future::pending::<()>().await;
-        drop(client);
-    });
+impl Watchers {
+    /// Creates the objects, and opens all watches.
+    pub(crate) async fn open(args: &Fanout, endpoint: &ApiEndpoint) -> Result<Watchers, Failure> {
+        let mut writer = Client::connect(endpoint).await?;
+        let objects = objects(args, &mut writer).await?;
+        let since = revision(&mut writer, objects[0].kind).await?;
+
+        let everything =
+            WatchTarget { path: format!("/api/v1/{}", objects[0].kind.plural()), objects: objects.len() };
+        let mut targets = vec![everything.clone(); args.all_watchers];
+        targets.extend(
+            (0..args.narrow_watchers).map(|number| narrow(args.by, &objects[number % objects.len()])),
+        );
+
+        let pool = Pool::open(endpoint, args.connections).await?;
+        let meter = Arc::new(Meter::new());
+        let tally = Arc::new(Tally::default());
+        let mut readers = JoinSet::new();
+        for (body, objects) in open_all(&pool, &targets, &since, args.encoding).await? {
+            readers.spawn(read(body, args.encoding, objects, Arc::clone(&meter), Arc::clone(&tally)));
+        }
+
+        let mut narrow_connections = Vec::new();
+        let mut unread = Vec::new();
+        for number in 0..args.stuck + args.slow {
+            let mut client = Client::narrow(endpoint).await?;
+            let body = open(&mut client, &everything.path, &since, args.encoding).await?;
+            if number < args.stuck {
+                unread.push(body);
+            } else {
+                readers.spawn(read_slowly(body, args.slow_bytes));
+            }
+            narrow_connections.push(client);
+        }
+
+        Ok(Watchers {
+            objects,
+            meter,
+            tally,
+            _readers: readers,
+            _connections: pool,
+            _narrow_connections: narrow_connections,
+            _unread: unread,
+        })
+    }
+
+    /// Changes the objects, and measures the delivery of their events.
+    pub(crate) async fn deliver(
+        &self,
+        args: &Fanout,
+        endpoint: &ApiEndpoint,
+        pids: &[u32],
+    ) -> Result<Measured, Failure> {
+        let Watchers { objects, meter, tally, .. } = self;
+        let sent: Vec<AtomicU64> = objects.iter().map(|_| AtomicU64::new(0)).collect();
+        let writes = Meter::new();
+        let work = async {
+            write_all(args, endpoint, objects, &sent, meter, &writes).await?;
+            drain(meter, tally, expected(args, &sent)).await;
+            Ok(())
+        };
+        let mut measured = measure(title(args), "deliveries", pids, meter, work).await?;
+
+        let count = |of: &AtomicU64| of.load(Ordering::Relaxed);
+        let expected = expected(args, &sent);
+        let distinct = measured.count().saturating_sub(count(&tally.doubled));
+        for (number, message) in [
+            (expected.saturating_sub(distinct), "missed events"),
+            (count(&tally.doubled), "repeated events"),
+            (count(&tally.ended), "watches that ended early"),
+        ] {
+            if number > 0 {
+                measured.failures.insert(message.to_owned(), number);
+            }
+        }
+
+        let written: u64 = sent.iter().map(count).sum();
+        measured.facts.push(("writes", format!("{written}")));
+        measured.facts.push(("expected deliveries", format!("{expected}")));
+        measured.facts.push(("blocked and slow watchers", format!("{} and {}", args.stuck, args.slow)));
+        Ok(measured)
+    }
 }
 
 fn title(args: &Fanout) -> String {
@@ -113,7 +151,7 @@ async fn objects(args: &Fanout, client: &mut Client) -> Result<Vec<TestObject>, 
     let kind = if args.by == By::Node { Kind::Pod } else { Kind::Configmap };
     let objects = args.objects.max(1);
     let namespaces = make_namespaces(client, if args.by == By::Namespace { objects } else { 1 }).await?;
-    let run = std::process::id();
+    let run: u32 = rand::random();
     let object = |number: usize| TestObject {
         kind,
         namespace: namespaces[number % namespaces.len()].clone(),
@@ -140,7 +178,7 @@ fn narrow(by: By, object: &TestObject) -> WatchTarget {
 }
 
 /// Current resourceVersion.
-async fn revision(client: &mut Client, kind: Kind) -> Result<String, Failure> {
+pub(crate) async fn revision(client: &mut Client, kind: Kind) -> Result<String, Failure> {
     let path = format!("/api/v1/{}?limit=1", kind.plural());
     let options = RequestOptions {
         method: "GET",

@@ -1,6 +1,7 @@
 //! Description of the machine.
 
 use aws_lc_rs::digest::{SHA256, digest};
+use std::fmt;
 use std::fs;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,6 +28,13 @@ impl Machine {
             kernel: kernel.trim().to_owned(),
             sha256: sha256(),
         }
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Machine { processor, processors, kernel, sha256 } = self;
+        write!(f, "{processor}, {processors} cores, kernel {kernel}, SHA-256 {sha256} MB/s")
     }
 }
 

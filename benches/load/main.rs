@@ -3,13 +3,19 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod args;
+mod call;
 mod client;
+mod cluster;
+mod compare;
+#[allow(dead_code, reason = "only the flood benchmark shows a kubeconfig")]
+mod control_plane;
 mod crds;
 mod failure;
 mod fanout;
 mod frames;
 mod livez;
 mod machine;
+mod manifests;
 mod measure;
 mod objects;
 mod plot;
@@ -17,12 +23,13 @@ mod pool;
 mod progress;
 mod report;
 mod requests;
+mod retry;
 #[path = "../src/usage.rs"]
 #[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
 mod usage;
 mod watchers;
 
-use args::{LoadArgs, OutputArgs, Work};
+use args::{LoadArgs, OutputArgs, Requests, Work};
 use clap::Parser;
 use client::{Client, RequestOptions};
 use failure::Failure;
@@ -53,30 +60,38 @@ async fn main() -> ExitCode {
 }
 
 async fn run(args: &LoadArgs) -> Result<(), Failure> {
-    let endpoint = args.endpoint.endpoint()?;
     let pids = &args.report.pids;
-    warn_if_not_optimized(&endpoint).await?;
-    let machine = Machine::look();
     let measured = match &args.work {
-        Work::Create(requests) | Work::Fill(requests) => {
-            requests::run(Verb::Create, requests, &endpoint, pids).await?
-        }
-        Work::Update(requests) => requests::run(Verb::Update, requests, &endpoint, pids).await?,
-        Work::Patch(requests) => requests::run(Verb::Patch, requests, &endpoint, pids).await?,
-        Work::Get(requests) => requests::run(Verb::Get, requests, &endpoint, pids).await?,
-        Work::Lease(requests) => requests::run(Verb::Lease, requests, &endpoint, pids).await?,
-        Work::List(lists) => requests::lists(lists, &endpoint, pids).await?,
-        Work::Watch(fanout) => fanout::run(fanout, &endpoint, pids).await?,
-        Work::Idle(idle) => fanout::idle(idle, &endpoint, pids).await?,
-        Work::Livez(args) => livez::run(args, &endpoint, pids).await?,
-        Work::Crds(args) => crds::run(args, &endpoint, pids).await?,
+        Work::Create(requests) | Work::Fill(requests) => repeat(Verb::Create, requests, args).await?,
+        Work::Update(requests) => repeat(Verb::Update, requests, args).await?,
+        Work::Patch(requests) => repeat(Verb::Patch, requests, args).await?,
+        Work::Get(requests) => repeat(Verb::Get, requests, args).await?,
+        Work::Lease(requests) => repeat(Verb::Lease, requests, args).await?,
+        Work::List(lists) => requests::lists(lists, &endpoint(args).await?, pids).await?,
+        Work::Watch(fanout) => fanout::run(fanout, &endpoint(args).await?, pids).await?,
+        Work::Idle(idle) => fanout::idle(idle, &endpoint(args).await?, pids).await?,
+        Work::Livez(livez) => livez::run(livez, &endpoint(args).await?, pids).await?,
+        Work::Crds(crds) => crds::run(crds, &endpoint(args).await?, pids).await?,
+        Work::Cluster(cluster) => cluster::run(cluster, &endpoint(args).await?, pids).await?,
+        Work::Compare(compare) => return compare::run(compare, args).await,
         Work::Clean => {
-            let namespaces = requests::clean(&endpoint).await?;
+            let namespaces = requests::clean(&endpoint(args).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");
             return Ok(());
         }
     };
-    write_report(&measured, &machine, &args.report)
+    write_report(&measured, &Machine::look(), &args.report)
+}
+
+async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
+    requests::run(verb, requests, &endpoint(args).await?, &args.report.pids).await
+}
+
+/// The server that the flags name.
+async fn endpoint(args: &LoadArgs) -> Result<ApiEndpoint, Failure> {
+    let endpoint = args.endpoint.endpoint()?;
+    warn_if_not_optimized(&endpoint).await?;
+    Ok(endpoint)
 }
 
 /// Warns about a Pintle server without a build date, which only release builds have.

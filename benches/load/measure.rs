@@ -67,9 +67,18 @@ pub(crate) struct Measured {
 
 impl Meter {
     pub(crate) fn new() -> Meter {
-        let histogram = || Histogram::new_with_bounds(1, LATENCY_MAX, 3).expect("good bounds");
-        let counts = Counts { all: histogram(), recent: histogram(), bytes: 0, failures: BTreeMap::new() };
+        let counts = Counts {
+            all: Meter::histogram(),
+            recent: Meter::histogram(),
+            bytes: 0,
+            failures: BTreeMap::new(),
+        };
         Meter { begun: Instant::now(), counts: Mutex::new(counts) }
+    }
+
+    /// An empty histogram of latencies in microseconds.
+    pub(crate) fn histogram() -> Histogram<u64> {
+        Histogram::new_with_bounds(1, LATENCY_MAX, 3).expect("the bounds are valid")
     }
 
     /// Nanoseconds since the start.

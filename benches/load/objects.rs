@@ -13,8 +13,8 @@ use std::sync::Arc;
 /// Prefix of the namespaces that this program creates.
 pub(crate) const NAMESPACE: &str = "load-";
 /// Label of everything that this program creates. It deletes nothing that lacks the label.
-const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-const PROGRAM: &str = "pintle-load";
+pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+pub(crate) const PROGRAM: &str = "pintle-load";
 /// Annotation with the time stamp.
 pub(crate) const STAMP: &str = "pintle-load/sent";
 

@@ -98,7 +98,7 @@ fn short(value: f64) -> String {
     if value >= 10.0 || value == value.trunc() { format!("{value:.0}") } else { format!("{value:.2}") }
 }
 
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 

@@ -1,11 +1,28 @@
 //! Progress bars.
 
+use crate::failure::Failure;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// Progress bar with this length and message.
 pub(crate) fn bar(of: u64, what: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos} of {human_len}, {eta} left");
     styled(of, what, style)
+}
+
+/// Runs a step for each number below `count`, several at once, with a progress bar. Returns the results in order.
+pub(crate) async fn for_each<T>(
+    count: usize,
+    concurrency: usize,
+    what: &'static str,
+    step: impl AsyncFn(usize) -> Result<T, Failure>,
+) -> Result<Vec<T>, Failure> {
+    let progress = bar(count as u64, what);
+    let steps = stream::iter(0..count).map(|number| step(number)).buffered(concurrency);
+
+    let results = steps.inspect(|_| progress.inc(1)).try_collect().await;
+    progress.finish_and_clear();
+    results
 }
 
 fn styled(

@@ -41,11 +41,7 @@ pub(crate) fn table(measured: &Measured, machine: &Machine) -> String {
     rows.extend(
         measured.failures.iter().map(|(words, count)| ("FAILED".to_owned(), format!("{count} x {words}"))),
     );
-    let text = format!(
-        "{}, {} cores, kernel {}, SHA-256 {} MB/s",
-        machine.processor, machine.processors, machine.kernel, machine.sha256
-    );
-    rows.push(("machine".to_owned(), text));
+    rows.push(("machine".to_owned(), machine.to_string()));
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
     let mut table = format!("{}\n", measured.title);
     for (name, value) in rows {

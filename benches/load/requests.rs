@@ -2,6 +2,7 @@
 
 use crate::args::{Encoding, Kind, Lists, Requests};
 use crate::client::{Client, RequestOptions};
+use crate::cluster;
 use crate::crds;
 use crate::failure::Failure;
 use crate::frames::Stamp;
@@ -381,6 +382,7 @@ async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>
 pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
     crds::clean(&mut client).await?;
+    cluster::clean(&mut client).await?;
     let accept = Encoding::Json.media_type();
     let mut namespaces = namespaces(&mut client).await?;
     namespaces.retain(is_managed);

@@ -5,6 +5,7 @@ use crate::client::{Client, RequestOptions};
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::measure::Meter;
+use http::HeaderMap;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::sync::Arc;
@@ -42,12 +43,24 @@ pub(crate) async fn open(
     since: &str,
     encoding: Encoding,
 ) -> Result<Incoming, Failure> {
+    open_as(client, path, since, encoding, None).await
+}
+
+/// Like [`open`], with additional headers.
+pub(crate) async fn open_as(
+    client: &mut Client,
+    path: &str,
+    since: &str,
+    encoding: Encoding,
+    headers: Option<&HeaderMap>,
+) -> Result<Incoming, Failure> {
     let join = if path.contains('?') { '&' } else { '?' };
     let path = format!("{path}{join}watch=true&timeoutSeconds=86400&resourceVersion={since}");
     let options = RequestOptions {
         method: "GET",
         path: &path,
         accept: encoding.media_type(),
+        headers,
         ..RequestOptions::default()
     };
     let (status, body) = client.open(&options).await?;

@@ -118,6 +118,35 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
 }
 
 #[tokio::test]
+async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
+    let server = Server::start();
+    let loads = Loads(&server);
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    assert_eq!(connection.post("/api/v1/nodes", r#"{"metadata":{"name":"other"}}"#).await.status, 201);
+    let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
+
+    let account = loads.counted("cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --seconds 1").await;
+    assert!(count(&account) >= 3 * 16, "{account:?}");
+    assert!(account.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{account:?}");
+
+    let pods = list("/api/v1/pods").await;
+    assert_eq!(pods.items_at(&[]).len(), 2);
+    for pod in pods.items_at(&[]) {
+        assert_eq!(pod.text_at(&["status", "phase"]), "Running");
+        assert!(pod.name().ends_with("-3") || pod.name().ends_with("-4"), "{}", pod.name());
+    }
+
+    let cleaned = loads.run("clean").await;
+    assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
+    assert_eq!(
+        list("/api/v1/nodes").await.items_at(&[]).iter().map(Object::name).collect::<Vec<_>>(),
+        ["other"]
+    );
+    assert!(list("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases").await.is_empty());
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn unreachable_server_is_reported() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
     command.args(["get", "--server", "https://127.0.0.1:1", "--insecure-skip-tls-verify", "--count", "1"]);

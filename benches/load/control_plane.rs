@@ -1,17 +1,22 @@
 //! Processes of an API server and its storage, in a temporary directory. Both implementations get the same
 //! flags, and keep their defaults for flow control.
 
-use crate::args::{FloodArgs, Server};
 use crate::client::{Client, RequestOptions};
 use crate::failure::Failure;
 use pintle_storage::suite::free_ports;
 use pintle_transport::{ApiEndpoint, EndpointFlags};
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
+use rustix::process::{Resource, getrlimit, setrlimit};
+use rustls::ServerConfig;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
@@ -37,6 +42,29 @@ const APISERVER_FLAGS: &[&str] = &[
     "--token-auth-file=tokens.csv",
 ];
 
+/// With `--audit-policy-file=audit-policy.yaml`, all requests are logged.
+const AUDIT_POLICY: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}\n";
+
+/// What to start.
+#[derive(Clone, Debug)]
+pub(crate) struct Deployment {
+    pub(crate) apiserver: Program,
+    /// `None` for Pintle's embedded storage.
+    pub(crate) storage: Option<Program>,
+    /// Command that executes the API server in its own process, such as `taskset -c 0`; or empty.
+    pub(crate) wrapper: String,
+    /// Additional flags of the API server.
+    pub(crate) flags: Vec<String>,
+}
+
+/// Path of an API server or a storage.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Program {
+    Pintle(PathBuf),
+    /// kube-apiserver or etcd.
+    Upstream(PathBuf),
+}
+
 /// Running control plane. Dropping it kills the processes, and then deletes their files.
 pub(crate) struct ControlPlane {
     /// The API server is last.
@@ -61,29 +89,29 @@ struct Process {
 
 impl ControlPlane {
     /// Starts the processes, and waits until the API server is ready.
-    pub(crate) async fn start(server: Server, args: &FloodArgs) -> Result<ControlPlane, Failure> {
+    pub(crate) async fn start(deployment: &Deployment) -> Result<ControlPlane, Failure> {
+        raise_open_files_limit()?;
+
         let port = free_ports(1)?[0];
         let private = Permissions::from_mode(0o700);
         let mut plane = ControlPlane {
             processes: Vec::new(),
-            directory: tempfile::Builder::new().prefix("flood-bench-").permissions(private).tempdir()?,
+            directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
             url: format!("https://127.0.0.1:{port}"),
             admin_token: format!("{:032x}", rand::random::<u128>()),
             certificate: Certificate::generate().map_err(io::Error::other)?,
         };
         plane.write_files()?;
 
-        let storage_flag = match server {
-            Server::PintleEmbedded => "--embedded-storage=data".to_owned(),
-            Server::Pintle => {
-                let mut storage = Command::new(program(&args.pintle)?);
-                storage.args(["storage", "--disk-reserve-bytes=0"]);
-                plane.start_storage(storage)?
+        let storage_flag = match &deployment.storage {
+            None => "--embedded-storage=data".to_owned(),
+            Some(storage) => {
+                plane.start_storage(storage.command(&["storage", "--disk-reserve-bytes=0"], "")?)?
             }
-            Server::KubeApiserver => plane.start_storage(Command::new(program(&args.etcd)?))?,
         };
 
-        let mut apiserver = apiserver_command(server, args)?;
+        let mut apiserver = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
+        apiserver.args(APISERVER_FLAGS).args(&deployment.flags);
         apiserver.arg(storage_flag).arg(format!("--secure-port={port}"));
         plane.spawn("apiserver", apiserver)?;
 
@@ -95,7 +123,12 @@ impl ControlPlane {
         self.processes.last().expect("`start` has spawned the API server").child.id()
     }
 
-    /// Kubeconfig of the administrator, for looking at the server during a flood.
+    /// The API server, and its storage if that is another process.
+    pub(crate) fn pids(&self) -> Vec<u32> {
+        self.processes.iter().map(|process| process.child.id()).collect()
+    }
+
+    /// Kubeconfig of the administrator, for looking at the server during a benchmark.
     pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.path("kubeconfig")
     }
@@ -133,13 +166,14 @@ impl ControlPlane {
             "apiVersion: v1\n\
              kind: Config\n\
              current-context: admin\n\
-             contexts: [{{name: admin, context: {{cluster: flood, user: admin}}}}]\n\
-             clusters: [{{name: flood, cluster: {{server: '{url}', certificate-authority: server.crt}}}}]\n\
+             contexts: [{{name: admin, context: {{cluster: bench, user: admin}}}}]\n\
+             clusters: [{{name: bench, cluster: {{server: '{url}', certificate-authority: server.crt}}}}]\n\
              users: [{{name: admin, user: {{token: '{admin_token}'}}}}]\n"
         );
 
         fs::write(self.kubeconfig(), kubeconfig)?;
         fs::write(self.path("tokens.csv"), format!("{admin_token},admin,1,system:masters\n"))?;
+        fs::write(self.path("audit-policy.yaml"), AUDIT_POLICY)?;
         fs::write(self.path("server.crt"), &self.certificate.pem)?;
         fs::write(self.path("server.key"), &self.certificate.key_pem)
     }
@@ -169,13 +203,7 @@ impl ControlPlane {
         command.current_dir(self.directory.path());
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log)?);
 
-        let child = command.spawn().map_err(|error| {
-            Failure::Server(format!(
-                "cannot start {}: {error}\nhelp: set its path with --pintle, --kube-apiserver or --etcd, or \
-                 choose other --servers",
-                command.get_program().display()
-            ))
-        })?;
+        let child = command.spawn()?;
         self.processes.push(Process { name, child, log });
         Ok(())
     }
@@ -196,7 +224,8 @@ impl ControlPlane {
         Ok(())
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    /// A file in the working directory of the processes.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
 }
@@ -206,6 +235,16 @@ impl Certificate {
         let key = KeyPair::generate_for(&PKCS_RSA_SHA256)?;
         let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
         Ok(Certificate { pem: certificate.pem(), key_pem: key.serialize_pem() })
+    }
+
+    /// TLS of a server with this certificate.
+    pub(crate) fn server_config(&self, provider: CryptoProvider) -> io::Result<ServerConfig> {
+        let certificate = CertificateDer::from_pem_slice(self.pem.as_bytes()).map_err(io::Error::other)?;
+        let key = PrivateKeyDer::from_pem_slice(self.key_pem.as_bytes()).map_err(io::Error::other)?;
+
+        let builder = ServerConfig::builder_with_provider(Arc::new(provider));
+        let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+        builder.with_no_client_auth().with_single_cert(vec![certificate], key).map_err(io::Error::other)
     }
 }
 
@@ -226,20 +265,29 @@ impl Drop for Process {
     }
 }
 
-fn apiserver_command(server: Server, args: &FloodArgs) -> io::Result<Command> {
-    // `env` executes the first word after it, with or without a wrapper.
-    let mut command = Command::new("env");
-    command.args(args.wrapper.as_deref().unwrap_or_default().split_whitespace());
+impl Program {
+    /// Only Pintle takes the `subcommand`.
+    fn command(&self, subcommand: &[&str], wrapper: &str) -> io::Result<Command> {
+        // `env` executes the first word after it, with or without a wrapper, and logs a missing program.
+        let mut command = Command::new("env");
+        command.args(wrapper.split_whitespace());
 
-    if server == Server::KubeApiserver {
-        command.arg(program(&args.kube_apiserver)?).args(APISERVER_FLAGS);
-    } else {
-        command.arg(program(&args.pintle)?).arg("apiserver").args(APISERVER_FLAGS).args(&args.pintle_flags);
+        match self {
+            Program::Pintle(path) => command.arg(resolve(path)?).args(subcommand),
+            Program::Upstream(path) => command.arg(resolve(path)?),
+        };
+        Ok(command)
     }
-    Ok(command)
 }
 
 /// Makes a relative path absolute, since processes start in another directory. A name is left for `$PATH`.
-fn program(path: &Path) -> io::Result<PathBuf> {
+fn resolve(path: &Path) -> io::Result<PathBuf> {
     if path.components().count() == 1 { Ok(path.to_owned()) } else { std::path::absolute(path) }
+}
+
+/// Each of thousands of clients may have a connection. Servers inherit the limit.
+pub(crate) fn raise_open_files_limit() -> io::Result<()> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    Ok(setrlimit(Resource::Nofile, limit)?)
 }

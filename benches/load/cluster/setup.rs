@@ -1,0 +1,76 @@
+//! Creation and deletion of the objects that a cluster has before the test.
+
+use super::ClusterArgs;
+use super::kubelet::LEASES;
+use super::layout::{Layout, NODES_PER_NAMESPACE};
+use crate::args::Encoding::{Json, Protobuf};
+use crate::call::Call;
+use crate::client::Client;
+use crate::failure::Failure;
+use crate::manifests::status::{self, Container};
+use crate::manifests::{self, POD_CONFIG_MAP, named, set};
+use crate::objects::{MANAGED_BY, PROGRAM};
+use crate::pool::Pool;
+use crate::progress::for_each;
+use crate::requests::{make_namespaces, short};
+use http::StatusCode;
+use pintle_meta::Object;
+use pintle_transport::ApiEndpoint;
+
+const CONNECTIONS: usize = 4;
+const CONCURRENT_CREATES: usize = 64;
+
+/// Creates namespaces, Nodes and running Pods.
+pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -> Result<Layout, Failure> {
+    let Some(pods) = args.nodes.checked_mul(args.pods_per_node) else {
+        return Err(Failure::Wrong("too many Pods\nhelp: lower --nodes or --pods-per-node".to_owned()));
+    };
+
+    let pool = Pool::open(endpoint, CONNECTIONS).await?;
+    let namespaces = make_namespaces(&mut pool.client(0), args.nodes.div_ceil(NODES_PER_NAMESPACE)).await?;
+    for namespace in &namespaces {
+        prepare_namespace(&mut pool.client(0), namespace).await?;
+    }
+    let layout = Layout { nodes: args.nodes, pods, namespaces, run: rand::random() };
+
+    let create_node = async |node| {
+        let object = manifests::node(&layout.node_name(node));
+        Call::create("/api/v1/nodes".to_owned(), Protobuf, &object)?.ensure(&mut pool.client(node)).await
+    };
+    for_each(layout.nodes, CONCURRENT_CREATES, "Nodes", create_node).await?;
+
+    let create_pod = async |pod| create_running_pod(&mut pool.client(pod), &layout, pod).await;
+    for_each(layout.pods, CONCURRENT_CREATES, "Pods", create_pod).await?;
+    Ok(layout)
+}
+
+async fn prepare_namespace(client: &mut Client, namespace: &str) -> Result<(), Failure> {
+    let path = |resource| format!("/api/v1/namespaces/{namespace}/{resource}");
+
+    Call::create(path("serviceaccounts"), Json, &named("ServiceAccount", "default"))?.ensure(client).await?;
+    Call::create(path("configmaps"), Json, &manifests::config_map(POD_CONFIG_MAP))?.ensure(client).await
+}
+
+async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {
+    let node = layout.node_of(pod);
+    let mut object = manifests::pod(&layout.pod_name(pod));
+    set(&mut object, &["spec", "nodeName"], layout.node_name(node));
+    let created = Call::create(layout.pods_path(node), Protobuf, &object)?.fetch(client).await?;
+
+    let patch = status::pod(created.uid(), Container::Ready, pod, None);
+    let call = Call::patch(format!("{}/status?fieldManager=kubelet", layout.pod_path(pod)), Protobuf, patch);
+    client.must(&call.options()).await.map(drop)
+}
+
+/// Deletes the Nodes and their Leases. A user who may not do that has created none.
+pub(crate) async fn clean(client: &mut Client) -> Result<(), Failure> {
+    for collection in ["/api/v1/nodes", LEASES] {
+        let call = Call::delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"), Json);
+        let response = client.request(&call.options()).await?;
+
+        if !response.status.is_success() && response.status != StatusCode::FORBIDDEN {
+            return Err(Failure::Server(format!("DELETE {collection}: {}", short(&response.body))));
+        }
+    }
+    Ok(())
+}

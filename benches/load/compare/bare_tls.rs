@@ -1,0 +1,112 @@
+//! The physical limit of a fan-out: a thread that only encrypts the bytes of the events, and writes them to the same
+//! number of connections, with one write for each.
+
+use crate::args::Fanout;
+use crate::control_plane::Certificate;
+use crate::failure::Failure;
+use rustix::time::{ClockId, clock_gettime};
+use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::Instant;
+use tokio_rustls::TlsConnector;
+
+/// Size of the header of an HTTP/2 frame.
+const FRAME_HEADER: usize = 9;
+
+/// Returns the CPU time for an event of `event_size` bytes and one watcher, in microseconds.
+pub(super) async fn measure(
+    load: &Fanout,
+    event_size: usize,
+    certificate: &Certificate,
+) -> Result<f64, Failure> {
+    let mut provider = default_provider();
+    provider.cipher_suites = vec![cipher_suite::TLS13_AES_128_GCM_SHA256];
+    let config = certificate.server_config(provider)?;
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+
+    let connector = connector(certificate)?;
+    let mut readers = JoinSet::new();
+    for _ in 0..load.connections {
+        readers.spawn(read(listener.local_addr()?, connector.clone()));
+    }
+
+    let load = load.clone();
+    let writer = spawn_blocking(move || write(&listener, config, &load, event_size));
+    while let Some(result) = readers.join_next().await {
+        result.map_err(io::Error::other)??;
+    }
+    Ok(writer.await.map_err(io::Error::other)??)
+}
+
+fn write(listener: &TcpListener, config: ServerConfig, load: &Fanout, event_size: usize) -> io::Result<f64> {
+    let config = Arc::new(config);
+    let streams = (0..load.connections).map(|_| accept(listener, &config));
+    let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
+
+    let watchers_each = load.all_watchers.div_ceil(load.connections);
+    let frames = vec![b'x'; watchers_each * (FRAME_HEADER + event_size)];
+    let writes = (load.rate * load.seconds) as u32;
+
+    let start = Instant::now();
+    let cpu_before = thread_cpu_seconds();
+    for number in 0..writes {
+        let due = start + Duration::from_secs_f64(f64::from(number) / load.rate);
+        std::thread::sleep(due.saturating_duration_since(Instant::now()));
+
+        for stream in &mut streams {
+            stream.write_all(&frames)?;
+        }
+    }
+    let cpu = thread_cpu_seconds() - cpu_before;
+
+    for stream in &mut streams {
+        stream.conn.send_close_notify();
+        stream.flush()?;
+    }
+    Ok(cpu * 1e6 / f64::from(writes) / (watchers_each * load.connections) as f64)
+}
+
+fn accept(
+    listener: &TcpListener,
+    config: &Arc<ServerConfig>,
+) -> io::Result<StreamOwned<ServerConnection, TcpStream>> {
+    let (mut socket, _) = listener.accept()?;
+    socket.set_nodelay(true)?;
+
+    let mut connection = ServerConnection::new(Arc::clone(config)).map_err(io::Error::other)?;
+    connection.set_buffer_limit(None);
+    connection.complete_io(&mut socket)?;
+    Ok(StreamOwned::new(connection, socket))
+}
+
+fn thread_cpu_seconds() -> f64 {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+}
+
+fn connector(certificate: &Certificate) -> io::Result<TlsConnector> {
+    let certificate = CertificateDer::from_pem_slice(certificate.pem.as_bytes()).map_err(io::Error::other)?;
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate).map_err(io::Error::other)?;
+
+    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+    Ok(TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
+}
+
+async fn read(address: SocketAddr, connector: TlsConnector) -> io::Result<()> {
+    let socket = tokio::net::TcpStream::connect(address).await?;
+    let mut stream = connector.connect(ServerName::from(address.ip()), socket).await?;
+
+    let mut buffer = vec![0; 16 << 10];
+    while stream.read(&mut buffer).await? > 0 {}
+    Ok(())
+}

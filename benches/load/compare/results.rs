@@ -1,0 +1,173 @@
+//! The results of a comparison, as a table and as JSON.
+
+use crate::machine::Machine;
+use pintle_meta::Value;
+use pintle_meta::value::to_pretty_json;
+use std::fmt::Write;
+
+/// Number of characters of the longest bar.
+const BAR_WIDTH: f64 = 30.0;
+
+#[derive(Debug)]
+pub(super) struct Results {
+    pub(super) labels: Vec<String>,
+    pub(super) lines: Vec<Line>,
+    pub(super) machine: Machine,
+}
+
+/// One quantity of all servers.
+#[derive(Debug)]
+pub(super) struct Line {
+    /// Key in JSON and in a baseline.
+    pub(super) name: String,
+    pub(super) title: &'static str,
+    pub(super) unit: &'static str,
+    /// One for each server; less is better.
+    pub(super) values: Vec<f64>,
+    /// For events: the CPU time of a bare TLS server.
+    pub(super) bare_tls: Option<f64>,
+    /// For events: the 99th percentile of their delay on each server, in milliseconds.
+    pub(super) delays: Vec<f64>,
+}
+
+impl Line {
+    pub(super) fn new(name: String, title: &'static str, unit: &'static str, values: Vec<f64>) -> Line {
+        Line { name, title, unit, values, bare_tls: None, delays: Vec::new() }
+    }
+
+    /// How many times more the first server needs than this one. `None` if a cost was too small to measure.
+    pub(super) fn ratio(&self, server: usize) -> Option<f64> {
+        let ratio = self.values[0] / self.values[server];
+        if ratio.is_normal() { Some(ratio) } else { None }
+    }
+
+    pub(super) fn last_ratio(&self) -> Option<f64> {
+        self.ratio(self.values.len() - 1)
+    }
+}
+
+impl Results {
+    pub(super) fn largest_ratio(&self) -> f64 {
+        self.lines.iter().filter_map(Line::last_ratio).fold(1.0, f64::max)
+    }
+
+    pub(super) fn table(&self) -> String {
+        let mut rows = vec![self.header()];
+        for line in &self.lines {
+            rows.push(self.cells(line));
+        }
+
+        let mut table = align(&rows);
+        for line in &self.lines {
+            if let Some(bare_tls) = line.bare_tls {
+                let delays: Vec<String> = line.delays.iter().map(|delay| number(*delay)).collect();
+                // Writing to a `String` never fails.
+                let _ = write!(
+                    table,
+                    "\n{}: bare TLS takes {} µs; p99 of the delay is {} ms",
+                    line.title,
+                    number(bare_tls),
+                    delays.join(" / ")
+                );
+            }
+        }
+        format!("{table}\n{}\n", self.machine)
+    }
+
+    fn header(&self) -> Vec<String> {
+        let mut cells = vec![String::new(), String::new(), self.labels[0].clone()];
+        for label in &self.labels[1..] {
+            cells.extend([label.clone(), "ratio".to_owned()]);
+        }
+
+        cells.push(String::new());
+        cells
+    }
+
+    fn cells(&self, line: &Line) -> Vec<String> {
+        let mut cells = vec![line.title.to_owned(), line.unit.to_owned(), number(line.values[0])];
+        let mut bar = String::new();
+
+        for server in 1..self.labels.len() {
+            let ratio = line.ratio(server);
+            cells.push(number(line.values[server]));
+            cells.push(ratio.map_or("-".to_owned(), |ratio| format!("{ratio:.2}")));
+
+            let length = ratio.unwrap_or_default() / self.largest_ratio() * BAR_WIDTH;
+            bar = "█".repeat(length.min(BAR_WIDTH).round() as usize);
+        }
+
+        cells.push(bar);
+        cells
+    }
+
+    pub(super) fn json(&self) -> Vec<u8> {
+        let floats = |values: &[f64]| values.iter().copied().map(Value::Float).collect::<Value>();
+        let line = |line: &Line| {
+            Value::from([
+                ("name", line.name.as_str().into()),
+                ("unit", line.unit.into()),
+                ("values", floats(&line.values)),
+                ("bareTls", line.bare_tls.map_or(Value::Null, Value::Float)),
+                ("p99DelayMilliseconds", floats(&line.delays)),
+            ])
+        };
+
+        to_pretty_json(&Value::from([
+            ("servers", self.labels.iter().map(|label| Value::from(label.as_str())).collect()),
+            ("rows", self.lines.iter().map(line).collect()),
+            ("machine", self.machine.to_string().into()),
+        ]))
+    }
+}
+
+/// The first and the last column are text, the others numbers.
+fn align(rows: &[Vec<String>]) -> String {
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
+
+    let mut table = String::new();
+    for row in rows {
+        let mut text = String::new();
+        for (column, cell) in row.iter().enumerate() {
+            let width = width(column);
+            if column == 0 || column == row.len() - 1 {
+                text.push_str(&format!("{cell:<width$}  "));
+            } else {
+                text.push_str(&format!("{cell:>width$}  "));
+            }
+        }
+        table.push_str(text.trim_end());
+        table.push('\n');
+    }
+    table
+}
+
+pub(super) fn number(value: f64) -> String {
+    if value < 100.0 { format!("{value:.1}") } else { format!("{value:.0}") }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(in crate::compare) fn example() -> Results {
+        let machine =
+            Machine { processor: "CPU".to_owned(), processors: 2, kernel: "6".to_owned(), sha256: 1 };
+        let lines = vec![
+            Line::new("get-pod".to_owned(), "get", "µs", vec![900.0, 30.0]),
+            Line::new("list-json".to_owned(), "list", "µs", vec![1000.0, 100.0]),
+            Line::new("events".to_owned(), "event", "µs", vec![5.0, 0.0]),
+        ];
+        Results { labels: vec!["a<b".to_owned(), "new".to_owned()], lines, machine }
+    }
+
+    #[test]
+    fn table_has_ratios_and_bars_except_for_costs_of_zero() {
+        let table = example().table();
+        let lines: Vec<&str> = table.lines().collect();
+
+        assert_eq!(lines[1], format!("get    µs   900  30.0  30.00  {}", "█".repeat(30)));
+        assert_eq!(lines[2], format!("list   µs  1000   100  10.00  {}", "█".repeat(10)));
+        assert_eq!(lines[3], "event  µs   5.0   0.0      -");
+    }
+}

@@ -1,0 +1,194 @@
+//! A running server of the comparison, and the measurement of a row on it.
+
+use super::CompareArgs;
+use super::args::Contender;
+use super::counter::{CALLGRIND, Counter};
+use super::rows::Operation;
+use super::worker::Worker;
+use crate::args::Encoding::Json;
+use crate::args::Fanout;
+use crate::call::Call;
+use crate::client::Client;
+use crate::control_plane::{ControlPlane, Deployment};
+use crate::failure::Failure;
+use crate::fanout;
+use crate::manifests::{self, manifest, named};
+use crate::measure::{Measured, used};
+use crate::pool::Pool;
+use crate::retry::retry;
+use futures_util::future::try_join_all;
+use pintle_meta::Value;
+use pintle_transport::ApiEndpoint;
+use std::time::Duration;
+use tokio::time::sleep;
+
+const CONNECTIONS: usize = 4;
+/// Namespace of the Pods that are read.
+const FILLED: &str = "filled";
+/// Time for work that follows the last response, such as events and writes to the state database.
+const SETTLE: Duration = Duration::from_millis(300);
+/// Reads are repeated until they have taken this CPU time in microseconds, as the kernel reports steps of 10 ms.
+const READ_TIME_MIN: f64 = 1e6;
+
+pub(super) struct Server {
+    pub(super) plane: ControlPlane,
+    /// With the token of a service account.
+    endpoint: ApiEndpoint,
+    pool: Pool,
+    counter: Counter,
+    /// Each measurement of writes has a new namespace.
+    namespaces: usize,
+    is_filled: bool,
+}
+
+impl Server {
+    pub(super) async fn start(contender: &Contender, args: &CompareArgs) -> Result<Server, Failure> {
+        let deployment = Deployment {
+            apiserver: contender.apiserver.clone(),
+            storage: contender.storage.clone(),
+            wrapper: if args.instructions { CALLGRIND.to_owned() } else { String::new() },
+            flags: vec![
+                "--audit-policy-file=audit-policy.yaml".to_owned(),
+                "--audit-log-path=audit.log".to_owned(),
+            ],
+        };
+        let plane = ControlPlane::start(&deployment).await?;
+
+        let mut admin = Client::connect(&plane.endpoint(Some(&plane.admin_token))?).await?;
+        let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+        Call::create(crds.to_owned(), Json, &manifests::widget_crd())?.fetch(&mut admin).await?;
+        let endpoint = plane.endpoint(Some(&create_user(&mut admin).await?))?;
+
+        // This list succeeds once the binding and the CRD are in effect.
+        let pool = Pool::open(&endpoint, CONNECTIONS).await?;
+        let widgets = Call::get("/apis/load.example.com/v1/widgets".to_owned(), Json);
+        retry(async || widgets.fetch(&mut pool.client(0)).await.map(drop)).await?;
+
+        let counter = Counter::start(&plane, args.instructions).await?;
+        Ok(Server { plane, endpoint, pool, counter, namespaces: 0, is_filled: false })
+    }
+
+    /// Resident memory of all processes, in MB.
+    pub(super) fn resident(&self) -> Result<f64, Failure> {
+        Ok(used(&self.plane.pids())?.unwrap_or_default().resident as f64 / 1e6)
+    }
+
+    /// Returns the cost of an event for one watcher, with its share of the write.
+    pub(super) async fn measure_events(&mut self, load: &Fanout) -> Result<(f64, Measured), Failure> {
+        let watchers = fanout::Watchers::open(load, &self.endpoint).await?;
+
+        self.counter.lap(&self.plane).await?;
+        let measured = watchers.deliver(load, &self.endpoint, &[]).await?;
+        let spent = self.counter.lap(&self.plane).await?;
+
+        if let Some((reason, count)) = measured.failures.first_key_value() {
+            return Err(Failure::Wrong(format!("{count} {reason}")));
+        }
+        Ok((spent / measured.count() as f64, measured))
+    }
+
+    /// Returns the cost of a request.
+    pub(super) async fn measure_requests(
+        &mut self,
+        operation: Operation,
+        args: &CompareArgs,
+    ) -> Result<f64, Failure> {
+        let mut workers = self.workers(operation, args).await?;
+        let each = ((operation.requests() as f64 * args.scale) as usize).div_ceil(workers.len()).max(1);
+
+        try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
+        send(&mut workers, each.div_ceil(10)).await?;
+        self.counter.lap(&self.plane).await?;
+
+        let mut requests = 0;
+        let mut spent = 0.0;
+        loop {
+            send(&mut workers, each).await?;
+            requests += each * workers.len();
+            spent += self.counter.lap(&self.plane).await?;
+
+            // All servers get the same number of writes, so that their memory can be compared.
+            if !operation.is_read() || spent >= READ_TIME_MIN * args.scale {
+                return Ok(spent / requests as f64);
+            }
+        }
+    }
+
+    async fn workers(&mut self, operation: Operation, args: &CompareArgs) -> Result<Vec<Worker>, Failure> {
+        let namespace = if operation.is_read() {
+            self.filled_namespace(args).await?
+        } else {
+            self.new_namespace().await?
+        };
+        let clients = if matches!(operation, Operation::List(_)) { 1 } else { args.clients };
+
+        let worker = |number: usize| Worker {
+            client: self.pool.client(number),
+            operation,
+            namespace: namespace.clone(),
+            name: if operation.is_read() { pod_name(number % args.pods) } else { pod_name(number) },
+            turn: 0,
+            object: Value::Null,
+        };
+        Ok((0..clients).map(worker).collect())
+    }
+
+    async fn new_namespace(&mut self) -> Result<String, Failure> {
+        self.namespaces += 1;
+        let name = format!("writes-{}", self.namespaces);
+
+        create_namespace(&mut self.pool.client(0), &name).await?;
+        Ok(name)
+    }
+
+    async fn filled_namespace(&mut self, args: &CompareArgs) -> Result<String, Failure> {
+        if !self.is_filled {
+            create_namespace(&mut self.pool.client(0), FILLED).await?;
+
+            let create = async |number| {
+                let pod = manifests::pod(&pod_name(number));
+                let call = Call::create(format!("/api/v1/namespaces/{FILLED}/pods"), Json, &pod)?;
+                call.ensure(&mut self.pool.client(number)).await
+            };
+            crate::progress::for_each(args.pods, args.clients, "Pods", create).await?;
+            self.is_filled = true;
+        }
+        Ok(FILLED.to_owned())
+    }
+}
+
+fn pod_name(number: usize) -> String {
+    format!("web-{number}")
+}
+
+async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {
+    try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await?;
+    sleep(SETTLE).await;
+    Ok(())
+}
+
+/// With the service account that Pods need; no controller creates it here.
+async fn create_namespace(client: &mut Client, name: &str) -> Result<(), Failure> {
+    Call::create("/api/v1/namespaces".to_owned(), Json, &named("Namespace", name))?.ensure(client).await?;
+
+    let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
+    Call::create(accounts, Json, &named("ServiceAccount", "default"))?.ensure(client).await
+}
+
+/// Creates a service account that RBAC allows everything, and returns its token.
+async fn create_user(admin: &mut Client) -> Result<String, Failure> {
+    create_namespace(admin, "clients").await?;
+
+    let binding = manifest(
+        r#"{"metadata": {"name": "clients"},
+            "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+            "subjects": [{"kind": "ServiceAccount", "namespace": "clients", "name": "default"}]}"#,
+    );
+    let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+    Call::create(bindings.to_owned(), Json, &binding)?.fetch(admin).await?;
+
+    let request = manifest(r#"{"spec": {"expirationSeconds": 604800}}"#);
+    let tokens = "/api/v1/namespaces/clients/serviceaccounts/default/token";
+    let response = Call::create(tokens.to_owned(), Json, &request)?.fetch(admin).await?;
+    Ok(response.text_at(&["status", "token"]).to_owned())
+}

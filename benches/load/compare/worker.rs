@@ -1,0 +1,114 @@
+//! One client of a row, which sends one request after the other.
+
+use super::rows::Operation;
+use crate::args::Encoding::Json;
+use crate::call::Call;
+use crate::client::Client;
+use crate::failure::Failure;
+use crate::manifests::status::{self, Container};
+use crate::{manifests, objects};
+use http_body_util::BodyExt;
+use pintle_meta::{Object, Value};
+
+pub(super) struct Worker {
+    pub(super) client: Client,
+    pub(super) operation: Operation,
+    pub(super) namespace: String,
+    /// Name of the object that this client changes or gets, or prefix of those that it creates.
+    pub(super) name: String,
+    /// Number of requests so far.
+    pub(super) turn: usize,
+    /// The Pod or Lease that this client changes, as the server has returned it.
+    pub(super) object: Value,
+}
+
+impl Worker {
+    /// Creates the object that the requests change. An apply creates its own.
+    pub(super) async fn prepare(&mut self) -> Result<(), Failure> {
+        let create = match self.operation {
+            Operation::PatchStatus => Call::create(self.pods(), Json, &manifests::pod(&self.name))?,
+            Operation::RenewLease => Call::create(self.leases(), Json, &self.lease())?,
+            _ => return Ok(()),
+        };
+
+        self.object = create.fetch(&mut self.client).await?;
+        Ok(())
+    }
+
+    pub(super) async fn send(&mut self, requests: usize) -> Result<(), Failure> {
+        for _ in 0..requests {
+            self.turn += 1;
+            let call = self.next_call()?;
+
+            match self.operation {
+                Operation::RenewLease => self.object = call.fetch(&mut self.client).await?,
+                Operation::List(_) => self.discard_list(&call).await?,
+                _ => drop(self.client.must(&call.options()).await?),
+            }
+        }
+        Ok(())
+    }
+
+    fn next_call(&self) -> Result<Call, Failure> {
+        let Worker { name, turn, .. } = self;
+        let new_name = format!("{name}-{turn}");
+        let widgets = || self.collection("/apis/load.example.com/v1", "widgets");
+
+        match self.operation {
+            Operation::CreateConfigMap => Call::create(
+                self.collection("/api/v1", "configmaps"),
+                Json,
+                &manifests::config_map(&new_name),
+            ),
+            Operation::CreatePod(encoding) => Call::create(self.pods(), encoding, &manifests::pod(&new_name)),
+            Operation::PatchStatus => {
+                let container = if turn % 2 == 0 { Container::Waiting } else { Container::Ready };
+                let patch = status::pod(self.object.uid(), container, *turn, None);
+                Ok(Call::patch(format!("{}/{name}/status", self.pods()), Json, patch))
+            }
+            Operation::RenewLease => Call::update(format!("{}/{name}", self.leases()), Json, &self.lease()),
+            Operation::ApplyDeployment => {
+                let deployments = self.collection("/apis/apps/v1", "deployments");
+                Call::apply(&format!("{deployments}/{name}"), &manifests::deployment(name, *turn))
+            }
+            Operation::CreateCustom => Call::create(widgets(), Json, &manifests::widget(&new_name, 3)),
+            Operation::ApplyCustom => {
+                Call::apply(&format!("{}/{name}", widgets()), &manifests::widget(name, *turn))
+            }
+            Operation::GetPod => Ok(Call::get(format!("{}/{name}", self.pods()), Json)),
+            Operation::List(encoding) => Ok(Call::get(self.pods(), encoding)),
+            Operation::ListByLabel => {
+                Ok(Call::get(format!("{}?labelSelector=app%3Dnone", self.pods()), Json))
+            }
+        }
+    }
+
+    /// Reads a list without keeping it, as it may have a gigabyte.
+    async fn discard_list(&mut self, call: &Call) -> Result<(), Failure> {
+        let (status, mut body) = self.client.open(&call.options()).await?;
+        if !status.is_success() {
+            return Err(Failure::Server(format!("GET {}: {status}", self.pods())));
+        }
+
+        while let Some(frame) = body.frame().await {
+            frame?;
+        }
+        Ok(())
+    }
+
+    fn lease(&self) -> Value {
+        objects::lease(&self.namespace, &self.name, self.turn as u64, self.object.resource_version())
+    }
+
+    fn pods(&self) -> String {
+        self.collection("/api/v1", "pods")
+    }
+
+    fn leases(&self) -> String {
+        self.collection("/apis/coordination.k8s.io/v1", "leases")
+    }
+
+    fn collection(&self, prefix: &str, resource: &str) -> String {
+        format!("{prefix}/namespaces/{}/{resource}", self.namespace)
+    }
+}
