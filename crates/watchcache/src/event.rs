@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pintle_meta::Str;
 use pintle_storage::Revision;
 use tokio::time::Instant;
 
@@ -32,6 +33,19 @@ pub struct WatchEvent {
     pub previous: Option<Arc<Entry>>,
     /// When the cache received the change; `None` for initial events.
     pub received: Option<Instant>,
+    /// Number of the change within its resource; `None` for initial events.
+    pub sequence: Option<u64>,
+}
+
+/// Identifies an encoding of events. Watchers with the same format get the same bytes for an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EventFormat {
+    /// A number that the caller assigns to each media type.
+    pub media_type: u32,
+    /// Generation of the resource's CRD.
+    pub generation: u64,
+    /// Group and version of the objects.
+    pub version: Str,
 }
 
 /// Type of a watch event.

@@ -59,7 +59,14 @@ impl Informer {
                 &Delivery::InitialEventsEnd(revision) => {
                     for entry in std::mem::take(&mut missing).into_values() {
                         let kind = EventKind::Deleted;
-                        let event = WatchEvent { kind, revision, entry, previous: None, received: None };
+                        let event = WatchEvent {
+                            kind,
+                            revision,
+                            entry,
+                            previous: None,
+                            received: None,
+                            sequence: None,
+                        };
                         handler(&Delivery::Event(event));
                     }
                 }

@@ -12,7 +12,7 @@
 //!      |-- map          key -> entry; persistent, so a list is a clone of it at one revision
 //!      |-- checkpoints  the map as of some recent revisions, for lists at a past revision
 //!      |-- ring buffer  recent changes, each with the previous and the current entry
-//!      '-- watchers     idle watchers, indexed by namespace, name and field value
+//!      '-- watchers     idle watchers, indexed by namespace, name, field value and label
 //!              |
 //!              v
 //!   watchers            each has a position in the ring buffer, and no queue of its own
@@ -43,6 +43,7 @@ mod encodings;
 mod entry;
 mod error;
 mod event;
+mod filter;
 mod freshness;
 mod informer;
 mod outage;
@@ -58,10 +59,10 @@ pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};
 pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};
 pub use error::{Error, Result};
-pub use event::{Delivery, EndReason, EventKind, WatchEvent};
+pub use event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
 pub use read::{Converter, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use stats::{ResourceStats, Stats};
-pub use watch::{Filter, Start, WatchRequest, WatchScope, Watcher};
+pub use watch::{EncodedEvent, Filter, Start, WatchRequest, WatchScope, Watcher};

@@ -12,6 +12,8 @@ use tokio::time::Instant;
 
 /// Estimate of what the connection spends on a frame besides its bytes.
 const FRAME_COST: Duration = Duration::from_micros(1);
+/// Estimate of what it takes to find a frame that another body has made.
+const SHARED_FRAME_TIME: Duration = Duration::from_nanos(250);
 /// Cost from which it is charged. Threads would slow each other down if they did that for each small frame.
 const CHARGE_MIN: Duration = Duration::from_micros(16);
 /// Items that a selector has skipped in one poll, from which a watch is behind. The watch cache yields after 32
@@ -31,9 +33,12 @@ pub struct BodyCpu {
     flow: Arc<Flow>,
     usage: Arc<RequestUsage>,
     is_long_running: bool,
-    turns: Turns,
+    /// Boxed, because a watch rarely needs it.
+    turns: Box<Turns>,
     phase: Phase,
     uncharged: Duration,
+    /// Cost of the shared frames since the body was last idle or asked for a turn.
+    shared_cost: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -59,9 +64,10 @@ impl CpuScheduler {
             flow: Arc::clone(flow),
             usage: Arc::clone(usage),
             is_long_running,
-            turns: Turns::default(),
+            turns: Box::default(),
             phase: Phase::NeedsTurn,
             uncharged: Duration::ZERO,
+            shared_cost: Duration::ZERO,
         }
     }
 
@@ -76,6 +82,31 @@ impl CpuScheduler {
 }
 
 impl BodyCpu {
+    /// Whether a long-running body may send a frame that another body has made, such as the event of a watch,
+    /// without [`poll_frame`](Self::poll_frame). After a wake-up it may for about a slice.
+    #[inline]
+    pub fn may_send_shared(&self) -> bool {
+        matches!(self.phase, Phase::Idle | Phase::Woken { .. })
+    }
+
+    /// Records such a frame. Its cost is estimated, because reading the clock would take as long as the work.
+    #[inline]
+    pub fn sent_shared(&mut self, bytes: usize) {
+        self.usage.add_cpu_time(SHARED_FRAME_TIME);
+        self.shared_cost += sending_cost(bytes as u64);
+        if self.shared_cost >= SLICE {
+            self.shared_cost = Duration::ZERO;
+            self.phase = Phase::NeedsTurn;
+        }
+    }
+
+    /// Records that a long-running body has sent all that it has.
+    #[inline]
+    pub fn set_idle(&mut self) {
+        self.phase = Phase::Idle;
+        self.shared_cost = Duration::ZERO;
+    }
+
     /// Calls `poll` for the next frame if the flow has its turn. `length` returns the bytes in a frame.
     pub fn poll_frame<T>(
         &mut self,
@@ -94,7 +125,7 @@ impl BodyCpu {
         }
         let is_behind = polled.has_more || polled.items >= SKIPPED_MAX;
         if self.is_long_running && polled.result.is_pending() && !is_behind {
-            self.phase = Phase::Idle;
+            self.set_idle();
         }
         polled.result
     }

@@ -290,6 +290,22 @@ async fn watch_needs_turns_only_at_first_and_when_it_is_behind() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn watch_sends_shared_frames_without_a_turn_for_a_slice() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let flow = flow("watcher");
+    let mut watch = cpu.body(&flow, &usage_of(&flow), true);
+    assert!(!watch.may_send_shared());
+
+    for _ in 0..3 {
+        watch.set_idle();
+        watch.sent_shared(300_000);
+        assert!(watch.may_send_shared());
+    }
+    watch.sent_shared(300_000);
+    assert!(!watch.may_send_shared());
+}
+
+#[tokio::test(start_paused = true)]
 async fn watch_is_behind_if_its_selector_skips_many_changes() {
     for (skipped, needs_turn) in [(2, false), (32, true)] {
         let cpu = CpuScheduler::for_current_runtime();

@@ -96,7 +96,7 @@ impl OpenRequest {
 
         // After compression, which is a part of the work.
         let is_long_running = self.deadline.is_none();
-        response = response.map(|body| respond::scheduled(&server.cpu, &self.usage, is_long_running, body));
+        response = respond::scheduled(&server.cpu, &self.usage, is_long_running, response);
 
         response = respond::finish(response, &self.audit_id, &self.warnings);
         response = flow_control::finish(server, &self.head, &self.usage, response);

@@ -9,7 +9,7 @@ use super::view::ResourceView;
 use crate::error::{Error, Result};
 use crate::freshness::Freshness;
 use crate::reflector::ReflectorStatus;
-use crate::resource::{Snapshot, WatcherState};
+use crate::resource::Snapshot;
 use crate::watch::{InitialEvents, InitialEventsFilter, Start, WatchRequest, Watcher};
 
 impl ResourceView {
@@ -23,8 +23,8 @@ impl ResourceView {
         if *self.reflector.status().borrow() != ReflectorStatus::Live {
             return Err(Error::NotReady);
         }
-        let WatchRequest { scope, filter, start } = request;
-        let (initial, after) = match start {
+        let WatchRequest { scope, filter, start, .. } = &request;
+        let (initial, after) = match *start {
             Start::After(revision) | Start::Live(Freshness::Exact(revision)) => {
                 self.reject_lost_revision(revision).await?;
                 (None, Some(revision))
@@ -47,14 +47,18 @@ impl ResourceView {
                 (Some(initial), Some(revision))
             }
         };
-        let watcher_state = Arc::new(WatcherState::new());
+
         let registration = self
             .resource
-            .add_watcher(|fields| scope.group(fields), after, &watcher_state)
+            .add_watcher(|fields| request.group(fields), after)
             .map_err(|oldest| Error::Expired { oldest })?;
-        let after = after.unwrap_or(registration.applied);
-        let source = (Arc::clone(&self.resource), Arc::clone(&self.reflector));
-        Ok(Watcher::new(source, (scope, filter), watcher_state, registration, after, initial))
+        Ok(Watcher::new(
+            Arc::clone(&self.resource),
+            Arc::clone(&self.reflector),
+            request,
+            registration,
+            initial,
+        ))
     }
 
     /// Fails for a revision that only another storage had: the one before a restore, or the cluster from which

@@ -7,9 +7,10 @@ use pintle_storage::Revision;
 use tokio::time::Instant;
 
 use crate::entry::{Entry, IndexedField};
+use crate::event::EventKind;
 
 /// Estimated size of a change without its entries.
-const OVERHEAD: usize = 128;
+const OVERHEAD: usize = 144;
 
 #[derive(Debug)]
 pub(crate) struct Change {
@@ -20,7 +21,33 @@ pub(crate) struct Change {
     pub(crate) previous: Option<Arc<Entry>>,
     /// When the cache received the change.
     pub(crate) received: Instant,
+    /// Lengths of the last two segments of the key, so that watchers need not split it.
+    namespace_length: usize,
+    name_length: usize,
     fields: OnceLock<Box<[FieldValues]>>,
+}
+
+/// Whether a watcher selects the object before and after a change. One that does not exist is not selected.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Selected {
+    pub(crate) previous: bool,
+    pub(crate) current: bool,
+}
+
+impl Selected {
+    pub(crate) fn and(self, other: Selected) -> Selected {
+        Selected { previous: self.previous && other.previous, current: self.current && other.current }
+    }
+
+    /// Type of the event that the watcher gets, if any.
+    pub(crate) fn kind(self) -> Option<EventKind> {
+        match (self.previous, self.current) {
+            (false, false) => None,
+            (false, true) => Some(EventKind::Added),
+            (true, true) => Some(EventKind::Modified),
+            (true, false) => Some(EventKind::Deleted),
+        }
+    }
 }
 
 /// Value of an indexed field before and after the change; `None` if the object did not exist.
@@ -36,8 +63,16 @@ impl Change {
         current: Option<Arc<Entry>>,
         previous: Option<Arc<Entry>>,
     ) -> Change {
-        assert!(current.is_some() || previous.is_some(), "a change is of an object that is or was");
-        Change { revision, current, previous, received: Instant::now(), fields: OnceLock::new() }
+        let entry = current.as_ref().or(previous.as_ref()).expect("a change is of an object that is or was");
+        Change {
+            revision,
+            received: Instant::now(),
+            namespace_length: entry.namespace().len(),
+            name_length: entry.name().len(),
+            fields: OnceLock::new(),
+            current,
+            previous,
+        }
     }
 
     /// The same change with other entries of the object, or without cached fields.
@@ -48,6 +83,23 @@ impl Change {
     /// The current entry, or the previous one of a deleted object. Both have the same key.
     pub(crate) fn either(&self) -> &Arc<Entry> {
         self.current.as_ref().or(self.previous.as_ref()).expect("checked when it was made")
+    }
+
+    /// Namespace of the object; empty if it is cluster-scoped.
+    pub(crate) fn namespace(&self) -> &[u8] {
+        if self.namespace_length == 0 {
+            return b"";
+        }
+
+        let key = self.either().key();
+        let slash = key.len() - self.name_length - 1;
+        &key[slash - self.namespace_length..slash]
+    }
+
+    /// Name of the object.
+    pub(crate) fn name(&self) -> &[u8] {
+        let key = self.either().key();
+        &key[key.len() - self.name_length..]
     }
 
     /// Whether the new value is [opaque](Entry::is_opaque), so that the change concerns the watchers of all

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use pintle_storage::{Event, KeyValue};
 use tokio::time::Instant;
 
 use super::change::Change;
 use super::entry_map::EntryMap;
 use super::resource_cache::{ResourceCache, State};
+use super::ring::Seq;
 use super::watcher_state::WatcherState;
 use crate::entry::Entry;
+use crate::event::{EventFormat, EventKind};
 
 impl ResourceCache {
     /// Applies events in order. They must contain all events of a revision that belong to the resource.
@@ -75,6 +78,14 @@ impl ResourceCache {
     pub(super) fn insert_within_limit(&self, map: &mut EntryMap, entry: Arc<Entry>) -> Option<Arc<Entry>> {
         let complete = map.bytes() + entry.size() <= self.retention.max_bytes;
         map.insert(if complete { entry } else { entry.without_value() })
+    }
+}
+
+impl ResourceCache {
+    /// Keeps an event of the change with this number for other watchers.
+    pub(crate) fn keep_encoded(&self, seq: Seq, kind: EventKind, format: &EventFormat, bytes: Bytes) {
+        let now = Instant::now();
+        self.update(|state, _| state.ring.keep_encoded(seq, kind, format, bytes, now));
     }
 }
 

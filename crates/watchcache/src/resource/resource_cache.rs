@@ -12,7 +12,8 @@ use super::checkpoints::Checkpoints;
 use super::entry_map::EntryMap;
 use super::revocable_snapshot::RevocableSnapshot;
 use super::ring::Ring;
-use super::watcher_index::{GroupKey, WatcherGroup, WatcherIndex};
+use super::shared_filter::SharedFilters;
+use super::watcher_index::WatcherIndex;
 use super::watcher_state::WatcherState;
 use crate::entry::{IndexedField, ValueBuffers};
 use crate::event::EndReason;
@@ -25,6 +26,7 @@ pub(crate) struct ResourceCache {
     pub(crate) prefix: Box<[u8]>,
     pub(crate) retention: Retention,
     state: RwLock<State>,
+    pub(crate) filters: SharedFilters,
     /// False while values are missing after the resource was registered.
     pub(super) all_loaded: watch::Sender<bool>,
     ring_bytes: AtomicUsize,
@@ -79,6 +81,7 @@ impl ResourceCache {
             prefix: prefix.into(),
             retention,
             state: RwLock::new(state),
+            filters: SharedFilters::default(),
             all_loaded: watch::Sender::new(true),
             ring_bytes: AtomicUsize::new(0),
             checkpoint_bytes: AtomicUsize::new(0),
@@ -103,46 +106,8 @@ impl ResourceCache {
             result
         };
         self.wakeups.fetch_add(woken.len() as u64, Ordering::Relaxed);
-        woken.iter().for_each(|watcher| watcher.wake());
+        woken.iter().for_each(|watcher| watcher.wake_task());
         result
-    }
-
-    /// Registers a watcher that has seen every change up to `after`, or up to now.
-    ///
-    /// # Errors
-    /// The lowest revision after which a watch can start, if changes after the requested one were dropped.
-    pub(crate) fn add_watcher(
-        &self,
-        key: impl FnOnce(&[IndexedField]) -> GroupKey,
-        after: Option<Revision>,
-        watcher: &Arc<WatcherState>,
-    ) -> Result<Registration, Revision> {
-        self.update(|state, _| {
-            let after = after.unwrap_or(state.applied);
-            let position = state.ring.first_after(after).ok_or(state.ring.floor())?;
-            let next = state.ring.next();
-            let key = key(state.map.fields());
-            let group = state.watchers.add(&key, next);
-            match position {
-                position if position == next => group.set_idle(watcher),
-                position => watcher.set_position(Some(position)),
-            }
-            Ok(Registration {
-                group,
-                key,
-                epoch: state.epoch,
-                fields: Arc::clone(state.map.fields()),
-                applied: state.applied,
-            })
-        })
-    }
-
-    pub(crate) fn remove_watcher(&self, registration: &Registration, watcher: &WatcherState) {
-        self.update(|state, _| {
-            if state.epoch == registration.epoch {
-                state.watchers.remove(&registration.key, &registration.group, watcher);
-            }
-        });
     }
 
     /// Drops a list that is still being read when the ring buffer no longer covers its revision.
@@ -225,17 +190,6 @@ impl ResourceCache {
         stats.idle_watchers += idle;
         stats.wakeups += self.wakeups.load(Ordering::Relaxed);
     }
-}
-
-/// Registration of a watcher.
-#[derive(Debug)]
-pub(crate) struct Registration {
-    pub(crate) group: Arc<WatcherGroup>,
-    pub(crate) key: GroupKey,
-    pub(crate) epoch: u64,
-    pub(crate) fields: Arc<[IndexedField]>,
-    /// Revision of the resource at the registration.
-    pub(crate) applied: Revision,
 }
 
 impl State {

@@ -1,38 +1,79 @@
 //! Ring buffer of a resource: its recent changes in order, shared by all watchers. The oldest are dropped when all ring
 //! buffers together exceed their memory budget.
+//!
+//! A change also keeps its encoded events, for as long as other watchers are likely to need them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
+use bytes::Bytes;
 use pintle_storage::Revision;
+use tokio::time::Instant;
 
 use super::change::Change;
+use crate::event::{EventFormat, EventKind};
+
+/// Most bytes of encoded events. The newest one is kept whatever its size.
+const ENCODED_BYTES_MAX: usize = 4 << 20;
+/// Age from which an encoded event is dropped at the next change. A watcher that comes later encodes it again.
+const ENCODED_AGE_MAX: Duration = Duration::from_secs(2);
+/// Estimated size of an encoded event without its bytes.
+const ENCODED_OVERHEAD: usize = 160;
 
 /// Sequence number of a change. Never reused within a resource.
 pub(crate) type Seq = u64;
 
 #[derive(Debug)]
 pub(crate) struct Ring {
-    changes: VecDeque<Arc<Change>>,
+    slots: VecDeque<Slot>,
     /// Sequence number of the oldest change.
     first: Seq,
     /// Every change after this revision is included.
     floor: Revision,
-    bytes: usize,
+    change_bytes: usize,
+    encoded_bytes: usize,
+    /// Change and time of each encoded event, in the order in which they were made.
+    encoded_order: VecDeque<(Seq, Instant)>,
     cached: bool,
+}
+
+#[derive(Debug)]
+struct Slot {
+    change: Arc<Change>,
+    /// In the order in which they were made.
+    events: Vec<Encoded>,
+}
+
+#[derive(Debug)]
+struct Encoded {
+    kind: EventKind,
+    format: EventFormat,
+    bytes: Bytes,
+}
+
+impl Encoded {
+    fn size(&self) -> usize {
+        ENCODED_OVERHEAD + self.bytes.len()
+    }
 }
 
 impl Ring {
     pub(crate) fn new(cached: bool) -> Ring {
-        Ring { changes: VecDeque::new(), first: 0, floor: Revision::ZERO, bytes: 0, cached }
+        Ring {
+            slots: VecDeque::new(),
+            first: 0,
+            floor: Revision::ZERO,
+            change_bytes: 0,
+            encoded_bytes: 0,
+            encoded_order: VecDeque::new(),
+            cached,
+        }
     }
 
     /// Drops all changes. Changes after `floor` follow.
     pub(crate) fn reset(&mut self, floor: Revision) {
-        self.first += self.changes.len() as u64;
-        self.changes = VecDeque::new();
-        self.bytes = 0;
-        self.floor = floor;
+        *self = Ring { first: self.next(), floor, ..Ring::new(self.cached) };
     }
 
     /// Adds a change. It is ignored if it is not after `floor`, which happens when the ring buffer was reset within its
@@ -41,10 +82,12 @@ impl Ring {
         if change.revision <= self.floor {
             return None;
         }
-        let last = self.changes.back().map_or(self.floor, |last| last.revision);
+        let last = self.slots.back().map_or(self.floor, |last| last.change.revision);
         assert!(change.revision >= last, "changes come in the order of revisions");
-        self.bytes += change.size(self.cached);
-        self.changes.push_back(change);
+
+        self.drop_old_encoded(change.received);
+        self.change_bytes += change.size(self.cached);
+        self.slots.push_back(Slot { change, events: Vec::new() });
         Some(self.next() - 1)
     }
 
@@ -57,28 +100,84 @@ impl Ring {
 
     /// Drops the oldest changes, always whole revisions, until `bytes` are freed.
     pub(crate) fn shrink(&mut self, bytes: usize) {
-        let target = self.bytes.saturating_sub(bytes);
-        while let Some(oldest) = self.changes.front() {
-            if self.bytes <= target && oldest.revision > self.floor {
+        let target = self.bytes().saturating_sub(bytes);
+        while let Some(Slot { change, events }) = self.slots.front() {
+            if self.bytes() <= target && change.revision > self.floor {
                 return;
             }
-            self.floor = oldest.revision;
-            self.bytes -= oldest.size(self.cached);
-            self.changes.pop_front();
+            self.floor = change.revision;
+            self.change_bytes -= change.size(self.cached);
+            self.encoded_bytes -= events.iter().map(Encoded::size).sum::<usize>();
+            self.slots.pop_front();
             self.first += 1;
         }
     }
 
     /// Removes and returns all changes, oldest first.
     pub(crate) fn drain(&mut self) -> Vec<Arc<Change>> {
-        self.bytes = 0;
-        self.first = self.next();
-        std::mem::take(&mut self.changes).into()
+        let changes = self.slots.iter().map(|slot| Arc::clone(&slot.change)).collect();
+        self.reset(self.floor);
+        changes
     }
 
     /// The change with this number, if it was not dropped.
     pub(crate) fn get(&self, seq: Seq) -> Option<&Arc<Change>> {
-        self.changes.get(usize::try_from(seq.checked_sub(self.first)?).ok()?)
+        Some(&self.slots[self.index(seq)?].change)
+    }
+
+    /// An encoded event of the change with this number, if it is kept.
+    pub(crate) fn encoded(&self, seq: Seq, kind: EventKind, format: &EventFormat) -> Option<&Bytes> {
+        let events = &self.slots[self.index(seq)?].events;
+        let event = events.iter().find(|event| event.kind == kind && event.format == *format)?;
+        Some(&event.bytes)
+    }
+
+    /// Keeps an encoded event, unless its change was dropped or another watcher was faster.
+    pub(super) fn keep_encoded(
+        &mut self,
+        seq: Seq,
+        kind: EventKind,
+        format: &EventFormat,
+        bytes: Bytes,
+        now: Instant,
+    ) {
+        let Some(index) = self.index(seq) else { return };
+        if self.encoded(seq, kind, format).is_some() {
+            return;
+        }
+
+        let event = Encoded { kind, format: format.clone(), bytes };
+        self.drop_old_encoded(now);
+        while self.encoded_bytes > 0 && self.encoded_bytes + event.size() > ENCODED_BYTES_MAX {
+            self.drop_first_encoded();
+        }
+
+        self.encoded_bytes += event.size();
+        self.encoded_order.push_back((seq, now));
+        let events = &mut self.slots[index].events;
+        events.reserve_exact(1);
+        events.push(event);
+    }
+
+    fn drop_old_encoded(&mut self, now: Instant) {
+        while self.encoded_order.front().is_some_and(|(_, made)| *made + ENCODED_AGE_MAX <= now) {
+            self.drop_first_encoded();
+        }
+    }
+
+    fn drop_first_encoded(&mut self) {
+        let (seq, _) = self.encoded_order.pop_front().expect("every encoded event is in the order");
+        // It was dropped with its change.
+        let Some(index) = self.index(seq) else { return };
+
+        let events = &mut self.slots[index].events;
+        self.encoded_bytes -= events.remove(0).size();
+        events.shrink_to_fit();
+    }
+
+    fn index(&self, seq: Seq) -> Option<usize> {
+        let index = usize::try_from(seq.checked_sub(self.first)?).ok()?;
+        if index < self.slots.len() { Some(index) } else { None }
     }
 
     /// Number of the first change after `revision`, or of the next change if there is none. `None` if changes after
@@ -87,13 +186,13 @@ impl Ring {
         if revision < self.floor {
             return None;
         }
-        Some(self.first + self.changes.partition_point(|change| change.revision <= revision) as u64)
+        Some(self.first + self.slots.partition_point(|slot| slot.change.revision <= revision) as u64)
     }
 
     /// Changes after `low` up to `high`, newest first.
     pub(crate) fn newest_first(&self, high: Revision, low: Revision) -> impl Iterator<Item = &Arc<Change>> {
-        let index = |revision| self.changes.partition_point(|change| change.revision <= revision);
-        self.changes.range(index(low)..index(high).max(index(low))).rev()
+        let index = |revision| self.slots.partition_point(|slot| slot.change.revision <= revision);
+        self.slots.range(index(low)..index(high).max(index(low))).rev().map(|slot| &slot.change)
     }
 
     /// Whether the change with this number was dropped.
@@ -103,7 +202,7 @@ impl Ring {
 
     /// Number of the next change.
     pub(crate) fn next(&self) -> Seq {
-        self.first + self.changes.len() as u64
+        self.first + self.slots.len() as u64
     }
 
     /// The lowest revision after which a watch can start.
@@ -112,10 +211,10 @@ impl Ring {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.changes.len()
+        self.slots.len()
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.change_bytes + self.encoded_bytes
     }
 }

@@ -1,35 +1,26 @@
-//! Index of watchers by scope, so that a change only wakes the watchers that it concerns. Watchers with the same scope
-//! form a group. A change finds its groups by namespace, name, and the old and new value of each indexed field. Active
-//! watchers cost the publisher nothing.
+//! Index of watchers, so that a change only wakes the watchers that it concerns. Watchers with the same scope form a
+//! group. A change finds its groups by namespace, name, and the old and new values of indexed fields and of labels.
+//! Active watchers cost the publisher nothing.
 
 use std::collections::HashMap;
-use std::hash::Hash;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
+use foldhash::fast::FixedState;
 use parking_lot::Mutex;
-use pintle_meta::Str;
 
 use super::change::Change;
+use super::group_key::{GroupKey, Index};
 use super::ring::Seq;
 use super::watcher_state::WatcherState;
 use crate::entry::IndexedField;
 
-/// Key of a group: the narrowest index that covers the scope of its watchers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum GroupKey {
-    All,
-    Namespace(Str),
-    /// In all namespaces.
-    Name(Str),
-    /// Namespace and name.
-    Object(Str, Str),
-    /// Position of an indexed field, and its value.
-    Field(usize, Str),
-}
-
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct WatcherGroup {
+    key: GroupKey,
+    /// Epoch and indexed fields of the resource when the group was created. A change of either removes all groups.
+    pub(crate) epoch: u64,
+    pub(crate) fields: Arc<[IndexedField]>,
     /// Sequence number after the last change that concerns the group.
     end: AtomicU64,
     /// Watchers without undelivered events.
@@ -42,47 +33,47 @@ pub(crate) struct WatcherGroup {
 /// Groups of one resource. Protected by the lock of the resource.
 #[derive(Debug, Default)]
 pub(crate) struct WatcherIndex {
-    all: Option<Arc<WatcherGroup>>,
-    namespaces: HashMap<Str, Arc<WatcherGroup>>,
-    names: HashMap<Str, Arc<WatcherGroup>>,
-    objects: HashMap<Str, HashMap<Str, Arc<WatcherGroup>>>,
-    /// By position of the indexed field, then by value.
-    fields: HashMap<usize, HashMap<Str, Arc<WatcherGroup>>>,
+    /// With a fixed order, so that a simulation wakes the watchers in the same order each time.
+    groups: HashMap<GroupKey, Arc<WatcherGroup>, FixedState>,
+    /// Number of groups in each index.
+    counts: [usize; Index::COUNT],
 }
 
 impl WatcherIndex {
     /// Adds a watcher to the group of `key`. `next` is the number of the next change.
-    pub(crate) fn add(&mut self, key: &GroupKey, next: Seq) -> Arc<WatcherGroup> {
-        let new = || Arc::new(WatcherGroup { end: AtomicU64::new(next), ..WatcherGroup::default() });
-        let group = match key {
-            GroupKey::All => self.all.get_or_insert_with(new),
-            GroupKey::Namespace(namespace) => self.namespaces.entry(namespace.clone()).or_insert_with(new),
-            GroupKey::Name(name) => self.names.entry(name.clone()).or_insert_with(new),
-            GroupKey::Object(namespace, name) => {
-                self.objects.entry(namespace.clone()).or_default().entry(name.clone()).or_insert_with(new)
-            }
-            GroupKey::Field(field, value) => {
-                self.fields.entry(*field).or_default().entry(value.clone()).or_insert_with(new)
-            }
-        };
+    pub(super) fn add(
+        &mut self,
+        key: GroupKey,
+        next: Seq,
+        epoch: u64,
+        fields: &Arc<[IndexedField]>,
+    ) -> Arc<WatcherGroup> {
+        let group = self.groups.entry(key).or_insert_with(|| {
+            self.counts[key.index as usize] += 1;
+            Arc::new(WatcherGroup {
+                key,
+                epoch,
+                fields: Arc::clone(fields),
+                end: AtomicU64::new(next),
+                idle: Mutex::default(),
+                members: AtomicUsize::new(0),
+                is_closed: AtomicBool::new(false),
+            })
+        });
+
         group.members.fetch_add(1, Ordering::Relaxed);
         Arc::clone(group)
     }
 
     /// Removes a watcher that was not removed by [`clear`](Self::clear). The last one removes its group.
-    pub(crate) fn remove(&mut self, key: &GroupKey, group: &WatcherGroup, watcher: &WatcherState) {
+    pub(super) fn remove(&mut self, group: &WatcherGroup, watcher: &WatcherState) {
         if watcher.position().is_none() {
             group.remove_idle(watcher);
         }
-        if group.members.fetch_sub(1, Ordering::Relaxed) > 1 {
-            return;
-        }
-        match key {
-            GroupKey::All => self.all = None,
-            GroupKey::Namespace(namespace) => drop(self.namespaces.remove(namespace)),
-            GroupKey::Name(name) => drop(self.names.remove(name)),
-            GroupKey::Object(namespace, name) => remove_nested(&mut self.objects, namespace, name),
-            GroupKey::Field(field, value) => remove_nested(&mut self.fields, field, value),
+
+        if group.members.fetch_sub(1, Ordering::Relaxed) == 1 {
+            self.groups.remove(&group.key);
+            self.counts[group.key.index as usize] -= 1;
         }
     }
 
@@ -95,39 +86,35 @@ impl WatcherIndex {
         fields: &[IndexedField],
         woken: &mut Vec<Arc<WatcherState>>,
     ) {
-        let entry = change.either();
-        let mut publish = |group: Option<&Arc<WatcherGroup>>| {
-            if let Some(group) = group {
+        let mut publish = |key: GroupKey| {
+            if let Some(group) = self.groups.get(&key) {
                 group.publish(seq, woken);
             }
         };
-        publish(self.all.as_ref());
-        if !self.namespaces.is_empty() {
-            publish(self.namespaces.get(entry.namespace()));
-        }
-        if !self.names.is_empty() {
-            publish(self.names.get(entry.name()));
-        }
-        if !self.objects.is_empty() {
-            publish(self.objects.get(entry.namespace()).and_then(|names| names.get(entry.name())));
-        }
-        for (field, groups) in &self.fields {
-            if change.is_opaque() {
-                groups.values().for_each(|group| publish(Some(group)));
-                continue;
-            }
 
-            let values = &change.fields(fields)[*field];
-            publish(values.current.as_ref().and_then(|value| groups.get(value)));
-            if values.previous != values.current {
-                publish(values.previous.as_ref().and_then(|value| groups.get(value)));
-            }
+        if self.has(Index::All) {
+            publish(GroupKey::ALL);
+        }
+        if self.has(Index::Namespace) {
+            publish(GroupKey::namespace(change.namespace()));
+        }
+        if self.has(Index::Name) {
+            publish(GroupKey::name(change.name()));
+        }
+        if self.has(Index::Object) {
+            publish(GroupKey::object(change.namespace(), change.name()));
+        }
+        if self.has(Index::Field) {
+            self.each_field_key(change, fields, &mut publish);
+        }
+        if self.has(Index::Label) {
+            self.each_label_key(change, &mut publish);
         }
     }
 
     /// Lets all watchers deliver the changes that are published, also after [`clear`](Self::clear).
     pub(crate) fn close(&self, woken: &mut Vec<Arc<WatcherState>>) {
-        for group in self.each() {
+        for group in self.groups.values() {
             group.is_closed.store(true, Ordering::Relaxed);
             group.wake_idle(group.end(), woken);
         }
@@ -135,22 +122,56 @@ impl WatcherIndex {
 
     /// Removes all watchers, and adds the idle ones to `woken`.
     pub(crate) fn clear(&mut self, woken: &mut Vec<Arc<WatcherState>>) {
-        self.each().for_each(|group| group.wake_idle(0, woken));
+        for group in self.groups.values() {
+            group.wake_idle(0, woken);
+        }
         *self = WatcherIndex::default();
     }
 
     /// Number of watchers, and of idle ones.
     pub(crate) fn count(&self) -> (usize, usize) {
-        self.each().fold((0, 0), |(members, idle), group| {
+        self.groups.values().fold((0, 0), |(members, idle), group| {
             (members + group.members.load(Ordering::Relaxed), idle + group.idle.lock().len())
         })
     }
 
-    fn each(&self) -> impl Iterator<Item = &Arc<WatcherGroup>> {
-        let nested = self.objects.values().flat_map(HashMap::values);
-        let fields = self.fields.values().flat_map(HashMap::values);
-        let flat = self.namespaces.values().chain(self.names.values());
-        self.all.iter().chain(flat).chain(nested).chain(fields)
+    fn has(&self, index: Index) -> bool {
+        self.counts[index as usize] > 0
+    }
+
+    fn each_key(&self, index: Index, visit: impl FnMut(GroupKey)) {
+        self.groups.keys().copied().filter(|key| key.index == index).for_each(visit);
+    }
+
+    fn each_field_key(&self, change: &Change, fields: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
+        if change.is_opaque() {
+            return self.each_key(Index::Field, visit);
+        }
+
+        for (position, values) in change.fields(fields).iter().enumerate() {
+            if let Some(current) = &values.current {
+                visit(GroupKey::field(position, current));
+            }
+            if let Some(previous) = &values.previous
+                && values.previous != values.current
+            {
+                visit(GroupKey::field(position, previous));
+            }
+        }
+    }
+
+    fn each_label_key(&self, change: &Change, mut visit: impl FnMut(GroupKey)) {
+        for entry in change.current.iter().chain(&change.previous) {
+            // Every filter selects it.
+            if entry.is_opaque() {
+                return self.each_key(Index::Label, visit);
+            }
+
+            for (key, value) in entry.labels().iter() {
+                visit(GroupKey::label(b"", key, value));
+                visit(GroupKey::label(change.namespace(), key, value));
+            }
+        }
     }
 }
 
@@ -167,10 +188,12 @@ impl WatcherGroup {
 
     /// Marks a watcher as idle. The caller holds the lock of the resource, shared.
     pub(crate) fn set_idle(&self, watcher: &Arc<WatcherState>) {
-        let mut idle = self.idle.lock();
+        let member = Arc::clone(watcher);
         watcher.set_position(None);
+
+        let mut idle = self.idle.lock();
         watcher.index_in_group.store(idle.len(), Ordering::Relaxed);
-        idle.push(Arc::clone(watcher));
+        idle.push(member);
     }
 
     fn publish(&self, seq: Seq, woken: &mut Vec<Arc<WatcherState>>) {
@@ -178,12 +201,14 @@ impl WatcherGroup {
         self.wake_idle(seq, woken);
     }
 
-    /// Sets the change as the position of all idle watchers. Active watchers have a position already.
+    /// Sets the change as the position of all idle watchers. Active watchers have a position already. The order is that
+    /// in which they became idle, so those of one connection are woken one after the other.
     fn wake_idle(&self, seq: Seq, woken: &mut Vec<Arc<WatcherState>>) {
-        for watcher in self.idle.lock().drain(..) {
+        let mut idle = self.idle.lock();
+        for watcher in idle.iter() {
             watcher.set_position(Some(seq));
-            woken.push(watcher);
         }
+        woken.append(&mut idle);
     }
 
     fn remove_idle(&self, watcher: &WatcherState) {
@@ -193,19 +218,6 @@ impl WatcherGroup {
         idle.swap_remove(index);
         if let Some(moved) = idle.get(index) {
             moved.index_in_group.store(index, Ordering::Relaxed);
-        }
-    }
-}
-
-fn remove_nested<K: Eq + Hash>(
-    groups: &mut HashMap<K, HashMap<Str, Arc<WatcherGroup>>>,
-    outer: &K,
-    inner: &Str,
-) {
-    if let Some(nested) = groups.get_mut(outer) {
-        nested.remove(inner);
-        if nested.is_empty() {
-            groups.remove(outer);
         }
     }
 }

@@ -1,9 +1,10 @@
-//! State of a watcher that it shares with the publisher of changes.
+//! State of a watcher that it shares with the publisher of changes. It fits in one cache line.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::task::Waker;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::task::{Wake, Waker};
 
-use futures_util::task::AtomicWaker;
+use parking_lot::Mutex;
 
 use super::ring::Seq;
 
@@ -13,12 +14,17 @@ const IDLE: Seq = Seq::MAX;
 /// Position and waker of one watcher. The position changes only under the lock of the resource. The publisher, with the
 /// exclusive lock, sets the position of an idle watcher. The watcher, with the shared lock, advances its own position
 /// or becomes idle.
+///
+/// As a [`Waker`] it belongs to the interrupts of the watch, such as its timer.
 #[derive(Debug)]
 pub(crate) struct WatcherState {
     position: AtomicU64,
     /// Index among the idle watchers of its group.
     pub(super) index_in_group: AtomicUsize,
-    waker: AtomicWaker,
+    /// Whether the interrupts have to be polled.
+    has_interrupt: AtomicBool,
+    /// It stays after a wake-up, because the same task mostly waits again.
+    task: Mutex<Option<Waker>>,
 }
 
 impl WatcherState {
@@ -26,26 +32,51 @@ impl WatcherState {
         WatcherState {
             position: AtomicU64::new(IDLE),
             index_in_group: AtomicUsize::new(0),
-            waker: AtomicWaker::new(),
+            has_interrupt: AtomicBool::new(true),
+            task: Mutex::new(None),
         }
     }
 
     /// The next change to look at; `None` if the watcher is idle.
     pub(crate) fn position(&self) -> Option<Seq> {
-        Some(self.position.load(Ordering::Acquire)).filter(|&position| position != IDLE)
+        let position = self.position.load(Ordering::Acquire);
+        if position == IDLE { None } else { Some(position) }
     }
 
     pub(crate) fn set_position(&self, position: Option<Seq>) {
         self.position.store(position.unwrap_or(IDLE), Ordering::Release);
     }
 
-    /// Call it after the position was set and the lock released.
-    pub(crate) fn wake(&self) {
-        self.waker.wake();
+    pub(crate) fn has_interrupt(&self) -> bool {
+        self.has_interrupt.load(Ordering::Acquire)
     }
 
-    /// Call it before the last check of the position.
-    pub(crate) fn register_waker(&self, waker: &Waker) {
-        self.waker.register(waker);
+    /// Returns the value before.
+    pub(crate) fn replace_interrupt(&self, has_interrupt: bool) -> bool {
+        self.has_interrupt.swap(has_interrupt, Ordering::AcqRel)
+    }
+
+    /// Call it after the position was set and the lock released.
+    pub(crate) fn wake_task(&self) {
+        if let Some(task) = &*self.task.lock() {
+            task.wake_by_ref();
+        }
+    }
+
+    /// Call it before the last check of the position or of the interrupts.
+    pub(crate) fn set_task(&self, task: Waker) {
+        // Dropped after the lock is released.
+        let _before = self.task.lock().replace(task);
+    }
+}
+
+impl Wake for WatcherState {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        self.has_interrupt.store(true, Ordering::Release);
+        self.wake_task();
     }
 }

@@ -19,13 +19,13 @@ impl Watcher {
             if self.end_reason(state).is_some() {
                 return None;
             }
-            match self.state.position() {
+            match self.registration.state.position() {
                 None => Some(reached.max(state.applied)),
                 Some(position) => {
                     state.ring.get(position).map(|change| Revision::new(change.revision.get() - 1))
                 }
             }
         })?;
-        Some(safe.max(self.after))
+        Some(safe.max(self.registration.after))
     }
 }

@@ -7,10 +7,11 @@ use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use pintle_storage::Revision;
 
-use super::request::{Filter, WatchScope, passes};
+use super::request::WatchScope;
 use crate::entry::{Entry, IndexedField};
 use crate::error::{Error, Result};
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
+use crate::filter::{Filter, passes};
 
 /// Initial events of a watch.
 pub(crate) struct InitialEvents {
@@ -34,6 +35,7 @@ impl InitialEvents {
                     entry,
                     previous: None,
                     received: None,
+                    sequence: None,
                 })
             }
             None => Delivery::InitialEventsEnd(self.revision),
@@ -60,6 +62,6 @@ impl Filter for InitialEventsFilter {
                 .scope
                 .field_of(&self.fields)
                 .is_none_or(|(field, value)| entry.is_opaque() || self.fields[field].value(entry) == *value)
-            && passes(self.filter.as_deref(), entry)
+            && self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
     }
 }

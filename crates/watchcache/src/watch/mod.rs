@@ -13,11 +13,16 @@
 //! slow its client is.
 
 mod bookmark;
+mod encoded;
 mod initial_events;
+mod interrupts;
 mod request;
+mod scan;
 mod watcher;
 
-pub use request::{Filter, Start, WatchRequest, WatchScope};
+pub use crate::filter::Filter;
+pub use encoded::EncodedEvent;
+pub use request::{Start, WatchRequest, WatchScope};
 pub use watcher::Watcher;
 
 pub(crate) use initial_events::{InitialEvents, InitialEventsFilter};

@@ -6,21 +6,9 @@ use pintle_meta::Str;
 use pintle_storage::{KeyRange, Revision};
 
 use crate::entry::{Entry, IndexedField};
+use crate::filter::Filter;
 use crate::freshness::Freshness;
-use crate::resource::{Change, GroupKey};
-
-/// Selects objects, for example by a label selector. It must always return the same for the same entry. Entries that
-/// could not be decrypted, or are no objects, are delivered without asking the filter, so that the client gets an error.
-pub trait Filter: Send + Sync {
-    /// Whether the object is selected.
-    fn matches(&self, entry: &Entry) -> bool;
-}
-
-impl<F: Fn(&Entry) -> bool + Send + Sync> Filter for F {
-    fn matches(&self, entry: &Entry) -> bool {
-        self(entry)
-    }
-}
+use crate::resource::{Change, GroupKey, Selected};
 
 /// Request to watch a resource.
 #[derive(Clone)]
@@ -29,6 +17,10 @@ pub struct WatchRequest {
     pub scope: WatchScope,
     /// Further selection; `None` selects all.
     pub filter: Option<Arc<dyn Filter>>,
+    /// Identifies the filter among those of the resource. Watchers with the same key share one filter and its results.
+    pub filter_key: Option<Str>,
+    /// Key and value of a label that the filter requires. Changes of objects without it do not wake the watcher.
+    pub required_label: Option<(Str, Str)>,
     /// First event to deliver.
     pub start: Start,
 }
@@ -60,7 +52,13 @@ pub enum Start {
 impl WatchRequest {
     /// Watches every object of a resource.
     pub fn new(start: Start) -> WatchRequest {
-        WatchRequest { scope: WatchScope::default(), filter: None, start }
+        WatchRequest {
+            scope: WatchScope::default(),
+            filter: None,
+            filter_key: None,
+            required_label: None,
+            start,
+        }
     }
 
     /// Limits the watch to a scope.
@@ -75,6 +73,24 @@ impl WatchRequest {
     pub fn filter(mut self, filter: impl Filter + 'static) -> WatchRequest {
         self.filter = Some(Arc::new(filter));
         self
+    }
+
+    /// The narrowest group of watchers that gets every change of the watch.
+    pub(crate) fn group(&self, fields: &[IndexedField]) -> GroupKey {
+        let namespace = self.scope.namespace.as_ref().map(|namespace| namespace.as_bytes());
+        if let Some(name) = &self.scope.name {
+            return match namespace {
+                Some(namespace) => GroupKey::object(namespace, name.as_bytes()),
+                None => GroupKey::name(name.as_bytes()),
+            };
+        }
+        if let Some((position, value)) = self.scope.field_of(fields) {
+            return GroupKey::field(position, value);
+        }
+        if let Some((key, value)) = &self.required_label {
+            return GroupKey::label(namespace.unwrap_or_default(), key, value);
+        }
+        namespace.map_or(GroupKey::ALL, GroupKey::namespace)
     }
 }
 
@@ -94,17 +110,6 @@ impl WatchScope {
     pub fn named(mut self, name: impl Into<Str>) -> WatchScope {
         self.name = Some(name.into());
         self
-    }
-
-    /// The narrowest group of watchers that gets every change in this scope.
-    pub(crate) fn group(&self, fields: &[IndexedField]) -> GroupKey {
-        match (self.namespace.clone(), self.name.clone(), self.field_of(fields)) {
-            (Some(namespace), Some(name), _) => GroupKey::Object(namespace, name),
-            (None, Some(name), _) => GroupKey::Name(name),
-            (_, None, Some((field, value))) => GroupKey::Field(field, value.clone()),
-            (Some(namespace), None, None) => GroupKey::Namespace(namespace),
-            (None, None, None) => GroupKey::All,
-        }
     }
 
     /// Position of the field among the indexed ones, and its value.
@@ -135,23 +140,23 @@ impl WatchScope {
             && self.name.as_ref().is_none_or(|name| name == entry.name())
     }
 
-    /// Whether the object was in scope before a change, and is after it.
-    pub(crate) fn matches_change(&self, change: &Change, fields: &[IndexedField]) -> (bool, bool) {
-        if !self.matches_key(change.either()) {
-            return (false, false);
+    /// Whether the object was in scope before a change, and is after it. `field` is the position of the scope's field
+    /// among the indexed `fields`.
+    pub(crate) fn select(&self, change: &Change, field: Option<usize>, fields: &[IndexedField]) -> Selected {
+        let matches_key =
+            self.namespace.as_ref().is_none_or(|namespace| namespace.as_bytes() == change.namespace())
+                && self.name.as_ref().is_none_or(|name| name.as_bytes() == change.name());
+        if !matches_key {
+            return Selected { previous: false, current: false };
         }
-        match self.field_of(fields) {
-            None => (change.previous.is_some(), change.current.is_some()),
-            Some((field, value)) => {
-                let values = &change.fields(fields)[field];
-                let matches = |found: &Option<Str>| found.as_ref() == Some(value);
-                (matches(&values.previous), matches(&values.current) || change.is_opaque())
-            }
+
+        let (Some(field), Some((_, value))) = (field, &self.field) else {
+            return Selected { previous: change.previous.is_some(), current: change.current.is_some() };
+        };
+        let values = &change.fields(fields)[field];
+        Selected {
+            previous: values.previous.as_ref() == Some(value),
+            current: values.current.as_ref() == Some(value) || change.is_opaque(),
         }
     }
-}
-
-/// Whether the filter selects the object. One that is [opaque](Entry::is_opaque) is always selected.
-pub(super) fn passes(filter: Option<&dyn Filter>, entry: &Entry) -> bool {
-    filter.is_none_or(|filter| entry.is_opaque() || filter.matches(entry))
 }

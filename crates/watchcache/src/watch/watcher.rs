@@ -2,20 +2,19 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
-use pintle_storage::Revision;
 use tokio::task::coop::consume_budget;
 
 use super::initial_events::InitialEvents;
-use super::request::{Filter, WatchScope, passes};
-use crate::entry::Entry;
+use super::request::{WatchRequest, WatchScope};
+use super::scan::{Scan, Visit};
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
 use crate::reflector::Reflector;
-use crate::resource::{Change, Registration, ResourceCache, State, WatcherState};
+use crate::resource::{Change, Registration, ResourceCache, Selected, Seq, SharedFilter};
 
 /// Most changes to look at before the lock of the resource is released.
-const CHANGES_PER_SCAN: usize = 512;
+const CHANGES_PER_SCAN: u64 = 512;
 
 /// Most scans without a result before other tasks can run.
 const SCANS_PER_POLL: usize = 32;
@@ -25,38 +24,38 @@ const SCANS_PER_POLL: usize = 32;
 pub struct Watcher {
     pub(super) resource: Arc<ResourceCache>,
     pub(super) reflector: Arc<Reflector>,
-    scope: WatchScope,
-    filter: Option<Arc<dyn Filter>>,
-    pub(super) state: Arc<WatcherState>,
-    registration: Registration,
-    pub(super) initial: Option<InitialEvents>,
-    /// Changes up to this revision are not delivered.
-    pub(super) after: Revision,
+    pub(super) scope: WatchScope,
+    /// Position of the scope's field among the indexed ones.
+    pub(super) field: Option<usize>,
+    pub(super) filter: Option<Arc<SharedFilter>>,
+    pub(super) registration: Registration,
+    pub(super) initial: Option<Box<InitialEvents>>,
     pub(super) ended: Option<EndReason>,
-}
-
-/// Result of a scan of the ring buffer.
-enum Scan {
-    /// The next change in scope.
-    Change(Arc<Change>),
-    /// None yet, but there are more changes to look at.
-    Continue,
-    /// None. The watcher is woken by the next matching change.
-    Idle,
-    Ended(EndReason),
+    /// Copy of the waker that the publisher has, which can be compared without a lock.
+    task: Option<Waker>,
 }
 
 impl Watcher {
     /// Creates the watch of a registered watcher. `initial` has the initial events, if they were requested.
     pub(crate) fn new(
-        (resource, reflector): (Arc<ResourceCache>, Arc<Reflector>),
-        (scope, filter): (WatchScope, Option<Arc<dyn Filter>>),
-        state: Arc<WatcherState>,
+        resource: Arc<ResourceCache>,
+        reflector: Arc<Reflector>,
+        request: WatchRequest,
         registration: Registration,
-        after: Revision,
         initial: Option<InitialEvents>,
     ) -> Watcher {
-        Watcher { resource, reflector, scope, filter, state, registration, initial, after, ended: None }
+        let WatchRequest { scope, filter, filter_key, .. } = request;
+        Watcher {
+            field: scope.field_of(&registration.group.fields).map(|(position, _)| position),
+            filter: filter.map(|filter| resource.filters.share(filter_key, filter)),
+            initial: initial.map(Box::new),
+            ended: None,
+            task: None,
+            resource,
+            reflector,
+            scope,
+            registration,
+        }
     }
 
     /// Waits for the next item. After [`Delivery::Ended`] it returns the same again. Safe to cancel: no item is lost.
@@ -67,7 +66,7 @@ impl Watcher {
 
     /// The next item if it is available without waiting or a long scan. Use it to fill a buffer before sending.
     pub fn try_next(&mut self) -> Option<Delivery> {
-        match self.poll_next(&mut Context::from_waker(std::task::Waker::noop())) {
+        match self.poll_next(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(delivery) => Some(delivery),
             Poll::Pending => None,
         }
@@ -82,19 +81,16 @@ impl Watcher {
             return self.poll_initial(context);
         }
         for _ in 0..SCANS_PER_POLL {
-            match self.scan() {
-                Scan::Change(change) => {
-                    if let Some(event) = self.event_for(&change) {
+            let take =
+                |_: &_, seq, change: &Arc<Change>, selected| Visit::Take((seq, Arc::clone(change), selected));
+            match self.scan(CHANGES_PER_SCAN, take) {
+                Scan::Found((seq, change, selected)) => {
+                    if let Some(event) = self.event_for(seq, &change, selected) {
                         return Poll::Ready(Delivery::Event(event));
                     }
                 }
                 Scan::Continue => {}
-                Scan::Idle => {
-                    self.state.register_waker(context.waker());
-                    if self.state.position().is_none() {
-                        return Poll::Pending;
-                    }
-                }
+                Scan::Idle => ready!(self.poll_active(context)),
                 Scan::Ended(reason) => {
                     self.ended = Some(reason);
                     return Poll::Ready(Delivery::Ended(reason));
@@ -108,7 +104,11 @@ impl Watcher {
     /// Whether the watcher stands between two changes of one transaction. A client that resumes a watch from the revision
     /// of its last event would miss the second, so this is no place to end the watch.
     pub fn is_within_revision(&self) -> bool {
-        let Some(position) = self.state.position().filter(|_| self.initial.is_none()) else { return false };
+        if self.initial.is_some() {
+            return false;
+        }
+
+        let Some(position) = self.registration.state.position() else { return false };
         self.resource.read(|state| {
             let revision = |seq: u64| state.ring.get(seq).map(|change| change.revision);
             revision(position).is_some_and(|next| position.checked_sub(1).and_then(revision) == Some(next))
@@ -117,7 +117,7 @@ impl Watcher {
 
     /// The next initial event, or their end. Ends the watch early if a later change was dropped already.
     fn poll_initial(&mut self, context: &mut Context<'_>) -> Poll<Delivery> {
-        let position = self.state.position();
+        let position = self.registration.state.position();
         let missed =
             position.and_then(|position| self.resource.read(|state| self.abort_reason(state, position)));
         let delivery = match (missed, &mut self.initial) {
@@ -132,95 +132,41 @@ impl Watcher {
         Poll::Ready(delivery)
     }
 
-    /// Takes the next change in scope. With the last one the watcher becomes idle, so that the watch cannot expire
-    /// while its client is busy.
-    fn scan(&self) -> Scan {
-        // No lock is needed: an idle watcher gets a position only from the publisher, which then wakes it.
-        let Some(_) = self.state.position() else { return Scan::Idle };
-        self.resource.read(|state| {
-            let Some(position) = self.state.position() else { return Scan::Idle };
-            if let Some(reason) = self.abort_reason(state, position) {
-                return Scan::Ended(reason);
-            }
-            let group = &self.registration.group;
-            let end = group.end().min(state.ring.next());
-            if group.is_closed() && position >= end {
-                return Scan::Ended(EndReason::Stopped);
-            }
-
-            for seq in position..end.min(position + CHANGES_PER_SCAN as u64) {
-                let change =
-                    state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
-                let (matched, matches) = self.scope.matches_change(change, &self.registration.fields);
-                if change.revision <= self.after || !(matched || matches) {
-                    continue;
-                }
-                self.advance_to(seq + 1, end);
-                return Scan::Change(Arc::clone(change));
-            }
-            match self.advance_to(position + CHANGES_PER_SCAN as u64, end) {
-                true => Scan::Continue,
-                false => Scan::Idle,
-            }
-        })
+    /// Waits until the publisher gives the watcher a position.
+    pub(super) fn poll_active(&mut self, context: &Context<'_>) -> Poll<()> {
+        self.set_task(context.waker());
+        if self.registration.state.position().is_some() { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Moves on to `position`, or becomes idle if there is no change from there on. Returns whether the watcher is
-    /// active. In a closed group it stays so, because nobody would wake it.
-    fn advance_to(&self, position: u64, end: u64) -> bool {
-        let group = &self.registration.group;
-        let is_active = position < end || group.is_closed();
-        if is_active {
-            self.state.set_position(Some(position.min(end)));
-        } else {
-            group.set_idle(&self.state);
+    pub(super) fn set_task(&mut self, task: &Waker) {
+        if !self.task.as_ref().is_some_and(|known| known.will_wake(task)) {
+            self.registration.state.set_task(task.clone());
+            self.task = Some(task.clone());
         }
-        is_active
     }
 
-    /// Why the watcher can't deliver the changes from `position` on.
-    fn abort_reason(&self, state: &State, position: u64) -> Option<EndReason> {
-        let group = &self.registration.group;
-        if let Some(reason) = self.end_reason(state)
-            && !group.is_closed()
-        {
-            return Some(reason);
+    /// The event that a change in scope is for this watcher, if any.
+    fn event_for(&self, seq: Seq, change: &Change, mut selected: Selected) -> Option<WatchEvent> {
+        if let Some(filter) = &self.filter {
+            selected = selected.and(filter.select(seq, change));
         }
-        let has_missed = position < group.end() && state.ring.has_dropped(position);
-        has_missed.then_some(EndReason::Expired)
-    }
 
-    pub(super) fn end_reason(&self, state: &State) -> Option<EndReason> {
-        (state.epoch != self.registration.epoch).then_some(state.end_reason)
-    }
-
-    /// The event that the change is for this watcher, if any.
-    fn event_for(&self, change: &Change) -> Option<WatchEvent> {
-        let (matched, matches) = self.scope.matches_change(change, &self.registration.fields);
-        let filter = self.filter.as_deref();
-        let chosen = |entry: &&Arc<Entry>| passes(filter, entry);
-        let before = change.previous.as_ref().filter(|_| matched).filter(chosen);
-        let after = change.current.as_ref().filter(|_| matches).filter(chosen);
-        let (kind, entry) = match (before, after) {
-            (None, None) => return None,
-            (None, Some(after)) => (EventKind::Added, after),
-            (Some(_), Some(after)) => (EventKind::Modified, after),
-            (Some(before), None) => (EventKind::Deleted, before),
-        };
-        let entry = Arc::clone(entry);
+        let kind = selected.kind()?;
+        let entry = if kind == EventKind::Deleted { &change.previous } else { &change.current };
         Some(WatchEvent {
             kind,
             revision: change.revision,
-            entry,
+            entry: entry.clone().expect("only an existing object is selected"),
             previous: change.previous.clone(),
             received: Some(change.received),
+            sequence: Some(seq),
         })
     }
 }
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        self.resource.remove_watcher(&self.registration, &self.state);
+        self.resource.remove_watcher(&self.registration);
     }
 }
 
@@ -228,7 +174,7 @@ impl std::fmt::Debug for Watcher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Watcher")
             .field("scope", &self.scope)
-            .field("state", &self.state)
+            .field("state", &self.registration.state)
             .finish_non_exhaustive()
     }
 }

@@ -13,6 +13,7 @@ mod past_revisions;
 mod random_operations;
 mod reads;
 mod scopes;
+mod shared_events;
 mod slow_watchers;
 mod uncached;
 mod undecryptable;

@@ -20,17 +20,17 @@ const NODES: [&str; 4] = ["n0", "n1", "n2", ""];
 const NAMESPACES: [&str; 3] = ["x", "y", "z"];
 
 /// Random numbers (xorshift), so that a seed can be replayed.
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn range(&mut self, range: Range<u64>) -> u64 {
+    pub(crate) fn range(&mut self, range: Range<u64>) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
         range.start + self.0 % (range.end - range.start)
     }
 
-    fn one<T: Copy>(&mut self, of: &[T]) -> T {
+    pub(crate) fn one<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.range(0..of.len() as u64) as usize]
     }
 

@@ -10,11 +10,12 @@ mod list;
 mod list_options;
 mod list_query;
 mod open_watch;
-mod poll_on_wake;
 mod selection_predicate;
 mod watch;
+mod watch_body;
 mod watch_events;
 mod watch_metrics;
+mod watch_selection;
 mod watch_timer;
 
 pub use all_objects::all_objects;

@@ -3,9 +3,11 @@
 use super::conversion::ConvertingSelection;
 use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
+use super::watch_body::WatchBody;
 use super::watch_events::WatchEvents;
 use super::watch_metrics::WatchMetrics;
-use crate::request::respond::{Format, Negotiated, ResponseEncoder, scheduled};
+use super::watch_selection;
+use crate::request::respond::{Format, Negotiated, ResponseEncoder, SchedulesItself};
 use crate::server::Server;
 use bytes::Bytes;
 use http::request::Parts;
@@ -51,10 +53,10 @@ pub(super) async fn watch(
     let start = start(&options)?;
     let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
 
-    let mut watch = WatchRequest::new(start).scope(selection.scope(namespace));
+    let mut watch = WatchRequest::new(start).scope(watch_selection::scope(&endpoint, &selection, namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection);
-    if converting_selection.is_none() && !selection.is_everything() {
-        watch = watch.filter(selection);
+    if converting_selection.is_none() {
+        watch = watch_selection::filtered(watch, &endpoint, &options, selection);
     }
 
     let oldest = Revision::new(endpoint.resource.generation);
@@ -71,10 +73,13 @@ pub(super) async fn watch(
             let draining = request.received.client.draining.clone();
             let open = server.watches.open();
             let metrics = WatchMetrics::new(&server, &request.received, view.cluster());
-            WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
+            let events = WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
                 .listed_as(listed)
-                .selected_by(converting_selection)
-                .boxed_unsync()
+                .selected_by(converting_selection);
+
+            let usage = &request.received.usage;
+            let flow = usage.flow.get().expect("flow control comes before routing");
+            WatchBody { events, cpu: server.cpu.body(flow, usage, true) }.boxed_unsync()
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.
@@ -83,7 +88,6 @@ pub(super) async fn watch(
 
     if websocket::is_wanted(&request.received.head.headers) {
         // These events are not the body of the response.
-        let events = scheduled(&server.cpu, &request.received.usage, true, events);
         let events = crate::request::accounting::counted(events, &request.received.usage);
         return over_websocket(&server, &request.received.head, format, events);
     }
@@ -151,6 +155,7 @@ fn select_name(options: &mut ListOptions, name: &str) -> Result<(), Status> {
 fn streamed(content_type: &'static str, body: Body) -> Response {
     let mut response = http::Response::new(body);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response.extensions_mut().insert(SchedulesItself);
     response
 }
 

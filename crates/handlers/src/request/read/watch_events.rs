@@ -1,19 +1,16 @@
-//! Response body of a watch: events of the watch cache, bookmarks, and the end by timeout or shutdown.
+//! Events of a watch: those of the watch cache, bookmarks, and the end by timeout or shutdown.
 
 use super::conversion::ConvertingSelection;
 use super::list_options::ListOptions;
-use super::poll_on_wake::OnWake;
 use super::watch_metrics::WatchMetrics;
 use super::watch_timer::{Due, WatchTimer};
 use crate::request::respond::ResponseEncoder;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http_body::{Body, Frame};
 use pintle_config::OpenWatch;
 use pintle_flowcontrol::cpu::yield_while_busy;
 use pintle_meta::Status;
-use pintle_transport::BodyError;
-use pintle_watchcache::{Delivery, EndReason, WatchEvent, Watcher};
+use pintle_watchcache::{Delivery, EndReason, EventFormat, WatchEvent, Watcher};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -23,10 +20,12 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 /// Events that a busy watch sends before it yields to other tasks and checks its timer.
 const STREAK_MAX: u8 = 32;
 
-/// Response body of one watch.
+/// Encoded events of one watch. What a shared event does not need is boxed, so that it touches little memory.
 pub(super) struct WatchEvents {
     watcher: Watcher,
-    encoder: ResponseEncoder,
+    /// `None` if the events are encoded for this watch alone.
+    shared_format: Option<EventFormat>,
+    encoder: Box<ResponseEncoder>,
     metrics: WatchMetrics,
     /// Its entry in the list of open watches.
     _listed: Option<pintle_resources::ListedWatch>,
@@ -35,7 +34,7 @@ pub(super) struct WatchEvents {
     /// Event whose object a webhook converts. It becomes `None` if it is not selected.
     converting: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
     /// What can happen between events.
-    interrupts: OnWake<Interrupts>,
+    interrupts: Box<Interrupts>,
     /// Send a bookmark after the initial events: the client requested both.
     marks_initial_events_end: bool,
     bookmarks: bool,
@@ -76,12 +75,13 @@ impl WatchEvents {
 
         WatchEvents {
             watcher,
-            encoder,
+            shared_format: encoder.shared_event_format(),
+            encoder: Box::new(encoder),
             metrics,
             _listed: None,
             selection: None,
             converting: None,
-            interrupts: OnWake::new(interrupts),
+            interrupts: Box::new(interrupts),
             marks_initial_events_end: options.bookmarks && options.initial_events == Some(true),
             bookmarks: options.bookmarks,
             streak: 0,
@@ -100,8 +100,31 @@ impl WatchEvents {
         WatchEvents { selection, ..self }
     }
 
+    /// Polls for an event that another watch has encoded. `None` means that there is work for
+    /// [`poll_next`](Self::poll_next).
+    pub(super) fn poll_shared(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        let Some(format) = &self.shared_format else { return Poll::Ready(None) };
+        if self.is_over || self.streak >= STREAK_MAX {
+            return Poll::Ready(None);
+        }
+
+        match self.watcher.poll_encoded(format, cx) {
+            Poll::Ready(Some(event)) => {
+                self.streak += 1;
+                self.is_first = false;
+                self.metrics.event(event.revision, Some(event.received), event.bytes.len());
+                Poll::Ready(Some(event.bytes))
+            }
+            Poll::Pending if !self.watcher.has_interrupt() => {
+                self.streak = 0;
+                Poll::Pending
+            }
+            Poll::Ready(None) | Poll::Pending => Poll::Ready(None),
+        }
+    }
+
     /// Encodes the next event; `None` at the end.
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         while !self.is_over {
             if self.streak >= STREAK_MAX {
                 self.streak = 0;
@@ -168,7 +191,7 @@ impl WatchEvents {
 
     /// Waits for the timer or the shutdown signal, and handles it.
     fn poll_interrupts(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let due = ready!(self.interrupts.poll_with(cx, Interrupts::poll_next));
+        let due = ready!(self.watcher.poll_interrupts(cx, |cx| self.interrupts.poll_next(cx)));
         self.is_over = due != Some(Due::Bookmark);
 
         Poll::Ready(match due {
@@ -202,9 +225,15 @@ impl WatchEvents {
     }
 
     fn event(&mut self, event: &WatchEvent) -> Bytes {
-        match self.encoder.event(event.kind, &event.entry, event.revision, self.is_first) {
+        let encode = || self.encoder.event(event.kind, &event.entry, event.revision, self.is_first);
+        let encoded = match &self.shared_format {
+            Some(format) => self.watcher.encode_once(event, format, encode),
+            None => encode(),
+        };
+
+        match encoded {
             Ok(bytes) => {
-                self.metrics.event(event, bytes.len());
+                self.metrics.event(event.revision, event.received, bytes.len());
                 bytes
             }
             Err(status) => self.error(&status),
@@ -234,17 +263,5 @@ impl Interrupts {
 
         let due = ready!(self.timer.poll_next(cx));
         Poll::Ready(if self.is_draining && due == Due::End { None } else { Some(due) })
-    }
-}
-
-impl Body for WatchEvents {
-    type Data = Bytes;
-    type Error = BodyError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        self.poll_next(cx).map(|bytes| bytes.map(|bytes| Ok(Frame::data(bytes))))
     }
 }

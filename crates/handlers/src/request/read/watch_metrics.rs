@@ -1,10 +1,10 @@
 //! Metrics of one watch.
 
 use crate::server::Server;
+use metrics::{Counter, Histogram};
 use pintle_config::{ChangeOrigin, CommitTimes, Scope, UnsentChanges};
 use pintle_resources::{MeasuredRequest, Received};
-use pintle_storage::ClusterIndex;
-use pintle_watchcache::WatchEvent;
+use pintle_storage::{ClusterIndex, Revision};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -12,6 +12,8 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub(super) struct WatchMetrics {
     request: Arc<MeasuredRequest>,
+    /// Number and sizes of events. Their series exist from the first event on.
+    events: Option<(Counter, Histogram)>,
     scope: Scope,
     /// Earlier changes are those that the client requested, and not late.
     started: Instant,
@@ -36,6 +38,7 @@ impl WatchMetrics {
 
         WatchMetrics {
             request: Arc::clone(&received.measured),
+            events: None,
             scope,
             started: Instant::now(),
             cluster,
@@ -45,18 +48,20 @@ impl WatchMetrics {
         }
     }
 
-    /// Records an event of `size` bytes that is about to be sent.
+    /// Records an event of `size` bytes that is about to be sent. `received` is `None` for initial events.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-    pub(super) fn event(&self, event: &WatchEvent, size: usize) {
+    pub(super) fn event(&mut self, revision: Revision, received: Option<Instant>, size: usize) {
         self.usage.sent.add_event();
-        if let Some(endpoint) = self.request.endpoint.get() {
-            let (total, sizes) = endpoint.watch_events();
+        if self.events.is_none() {
+            self.events = self.request.endpoint.get().map(|endpoint| endpoint.watch_events().clone());
+        }
+        if let Some((total, sizes)) = &self.events {
             total.increment(1);
             sizes.record(size as f64);
         }
 
-        let Some(received) = event.received.filter(|received| *received >= self.started) else { return };
-        match self.commits.get(self.cluster, event.revision) {
+        let Some(received) = received.filter(|received| *received >= self.started) else { return };
+        match self.commits.get(self.cluster, revision) {
             Some(committed) => self.unsent.add(ChangeOrigin::Commit, committed),
             None => self.unsent.add(ChangeOrigin::Cache, received),
         }

@@ -16,4 +16,4 @@ pub(crate) use negotiate::{
     As, DISCOVERY, Format, Negotiated, Route, negotiate, negotiate_kind, negotiate_plain, negotiate_stream,
 };
 pub(crate) use protobuf::enveloped;
-pub(crate) use scheduled::scheduled;
+pub(crate) use scheduled::{SchedulesItself, scheduled};

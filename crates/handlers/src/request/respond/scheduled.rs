@@ -5,28 +5,35 @@ use http_body::{Body as _, Frame, SizeHint};
 use http_body_util::BodyExt;
 use pintle_flowcontrol::RequestUsage;
 use pintle_flowcontrol::cpu::{BodyCpu, CpuScheduler};
-use pintle_transport::{Body, BodyError};
+use pintle_transport::{Body, BodyError, Response};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 type NextFrame = Option<Result<Frame<Bytes>, BodyError>>;
 
-/// Makes the flow of the request pay for `body`. A streamed one also waits for turns.
+/// Extension that marks a long-running response whose body has a [`BodyCpu`] of its own.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SchedulesItself;
+
+/// Makes the flow of the request pay for the body of `response`. A streamed one also waits for turns.
 pub(crate) fn scheduled(
     cpu: &CpuScheduler,
     usage: &Arc<RequestUsage>,
     is_long_running: bool,
-    body: Body,
-) -> Body {
+    response: Response,
+) -> Response {
     // A request that ends before it has a flow gets only a Status.
-    let Some(flow) = usage.flow.get() else { return body };
-    if let Some(length) = body.size_hint().exact() {
+    let Some(flow) = usage.flow.get() else { return response };
+    if let Some(length) = response.body().size_hint().exact() {
         cpu.charge_whole_body(flow, usage, length);
-        return body;
+        return response;
+    }
+    if response.extensions().get::<SchedulesItself>().is_some() {
+        return response;
     }
 
-    ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }.boxed_unsync()
+    response.map(|body| ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }.boxed_unsync())
 }
 
 struct ScheduledBody {

@@ -25,7 +25,7 @@ use pintle_schema::table::{self, IncludeObject};
 use pintle_schema::{form, partial};
 use pintle_storage::Revision;
 use pintle_transport::{Response, response};
-use pintle_watchcache::{Entry, EventKind, ListReader};
+use pintle_watchcache::{Entry, EventFormat, EventKind, ListReader};
 use shared::{SharedForm, event_type};
 use std::sync::Arc;
 
@@ -205,6 +205,20 @@ impl ResponseEncoder {
         })
     }
 
+    /// Format of the watch events if they can be shared with other watches: whole objects that no webhook
+    /// converts.
+    pub(crate) fn shared_event_format(&self) -> Option<EventFormat> {
+        if self.negotiated.shape != As::Object || self.has_webhook() {
+            return None;
+        }
+
+        Some(EventFormat {
+            media_type: self.event_form() as u32,
+            generation: self.endpoint.resource.generation,
+            version: self.group_version.clone(),
+        })
+    }
+
     /// Encodes a watch event for `entry` at `revision`. `first`: it is the first event of the watch.
     ///
     /// # Errors
@@ -218,7 +232,7 @@ impl ResponseEncoder {
     ) -> Result<Bytes, Status> {
         let form = self.event_form();
         if self.negotiated.shape == As::Object {
-            return self.encoded_event(form, kind, entry, revision);
+            return Ok(form.event(event_type(kind), &self.encoded(form, entry, revision)?));
         }
 
         let value = self.value(entry, revision)?;

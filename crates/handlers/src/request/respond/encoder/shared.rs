@@ -1,4 +1,4 @@
-//! Encodings that all clients share: objects and watch events are encoded once and then cached.
+//! Encodings that all clients share: objects are encoded once and then cached.
 
 use super::{ResponseEncoder, json, protobuf};
 use crate::request::respond::{self, As, Format};
@@ -32,16 +32,6 @@ impl SharedForm {
             SharedForm::Json => json::event(kind, object),
             SharedForm::Protobuf => protobuf::event(kind, object),
         }
-    }
-
-    /// Number of watch events of this type in the keys of the cache.
-    fn event_number(self, kind: EventKind) -> u32 {
-        let kind = match kind {
-            EventKind::Added => 1,
-            EventKind::Modified => 2,
-            EventKind::Deleted => 3,
-        };
-        kind << 1 | self as u32
     }
 }
 
@@ -94,18 +84,6 @@ impl ResponseEncoder {
             SharedForm::Json => serve::json(resource, version, stored, revision.get()).map(Bytes::from),
             SharedForm::Protobuf => serve::protobuf(resource, version, stored, revision.get()),
         }
-    }
-
-    /// Encodes a watch event, or gets it from the shared cache: thousands of watches may send it.
-    pub(super) fn encoded_event(
-        &self,
-        form: SharedForm,
-        kind: EventKind,
-        entry: &Entry,
-        revision: Revision,
-    ) -> Result<Bytes, Status> {
-        let make = || Ok(form.event(event_type(kind), &self.encoded(form, entry, revision)?));
-        self.get_or_encode(form.event_number(kind), entry, revision, make)
     }
 
     /// Gets an encoding from the shared cache, or makes and caches it.

@@ -1,0 +1,77 @@
+//! Selectors of a watch as the watch cache takes them: as much as possible in an index, and the rest in a
+//! filter that all watches with these selectors share.
+
+use super::list_options::ListOptions;
+use super::selection_predicate::SelectionPredicate;
+use pintle_meta::Str;
+use pintle_meta::selector::FieldRequirement;
+use pintle_resources::ResourceEndpoint;
+use pintle_watchcache::{WatchRequest, WatchScope};
+
+/// The objects that an index of the watch cache finds. `namespace` is "" for all.
+pub(super) fn scope(
+    endpoint: &ResourceEndpoint,
+    selection: &SelectionPredicate,
+    namespace: &str,
+) -> WatchScope {
+    let mut scope = selection.scope(namespace);
+    // Then the initial events of a Node are one key, and not a search through all Nodes.
+    if !endpoint.is_namespaced() && scope.name.is_some() {
+        scope.namespace = Some(Str::new());
+    }
+    scope
+}
+
+/// Adds the selectors to a request that has its scope. They must apply to objects as they are stored.
+pub(super) fn filtered(
+    mut request: WatchRequest,
+    endpoint: &ResourceEndpoint,
+    options: &ListOptions,
+    selection: SelectionPredicate,
+) -> WatchRequest {
+    let ListOptions { labels, fields, .. } = options;
+    let mut requirements = fields.requirements().iter();
+    if labels.is_everything() && requirements.all(|field| is_in_scope(field, &request.scope, endpoint)) {
+        return request;
+    }
+
+    // With defaults, an object can have a label that is not stored.
+    if endpoint.resource.strategy.label_default().is_none() {
+        request.required_label = labels.requirements().iter().find_map(|label| {
+            let value = labels.exact(label.key())?;
+            Some((Str::from(label.key()), Str::from(value)))
+        });
+    }
+
+    let version = endpoint.version().group_version();
+    let generation = endpoint.resource.generation;
+    request.filter_key =
+        Some(Str::from(format!("{version} {generation} {labels} {:?}", fields.requirements())));
+    request.filter(selection)
+}
+
+/// Whether all objects in `scope` meet the requirement.
+fn is_in_scope(requirement: &FieldRequirement, scope: &WatchScope, endpoint: &ResourceEndpoint) -> bool {
+    if requirement.negated {
+        return false;
+    }
+
+    let value = match requirement.field.as_str() {
+        "metadata.name" => scope.name.as_ref(),
+        "metadata.namespace" => scope.namespace.as_ref(),
+        label => indexed_value(label, scope, endpoint),
+    };
+    value == Some(&requirement.value)
+}
+
+/// The value that `scope` requires of the field with this label.
+fn indexed_value<'a>(label: &str, scope: &'a WatchScope, endpoint: &ResourceEndpoint) -> Option<&'a Str> {
+    // A change of the CRD may remove the index before the watch begins.
+    if endpoint.resource.is_custom() {
+        return None;
+    }
+
+    let (path, value) = scope.field.as_ref()?;
+    let selectable = endpoint.version().selectable_fields.iter().find(|field| field.label == label)?;
+    if selectable.field == *path { Some(value) } else { None }
+}

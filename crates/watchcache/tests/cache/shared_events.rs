@@ -1,0 +1,214 @@
+//! Work that watchers share: encoded events and the results of filters. Also their interrupts.
+
+use std::cell::Cell;
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use bytes::Bytes;
+use pintle_watchcache::{
+    Delivery, Entry, EventFormat, Freshness, Start, WatchEvent, WatchRequest, WatchScope, Watcher,
+};
+use tokio::time::{Instant, advance, interval, sleep};
+
+use crate::fixture::{Fixture, app_is, drain, pod, settle, summary};
+use crate::random_operations::Random;
+
+fn live() -> WatchRequest {
+    WatchRequest::new(Start::Live(Freshness::Any))
+}
+
+fn format(media_type: u32) -> EventFormat {
+    EventFormat { media_type, generation: 0, version: "v1".into() }
+}
+
+fn encode(event: &WatchEvent, format: &EventFormat) -> Bytes {
+    Bytes::from(format!("{} {:?}", format.media_type, summary(event)))
+}
+
+/// The next event that another watcher has encoded.
+fn shared(watcher: &mut Watcher, format: &EventFormat) -> Option<Bytes> {
+    match watcher.poll_encoded(format, &mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(event) => event.map(|event| event.bytes),
+        Poll::Pending => None,
+    }
+}
+
+/// The next event, which `encode` encodes unless another watcher has.
+fn encoded(
+    watcher: &mut Watcher,
+    format: &EventFormat,
+    encode: impl Fn(&WatchEvent) -> Bytes,
+) -> Option<Bytes> {
+    let Delivery::Event(event) = watcher.try_next()? else { panic!("the watch has ended") };
+    let Ok(bytes) = watcher.encode_once(&event, format, || Ok::<_, Infallible>(encode(&event)));
+    Some(bytes)
+}
+
+/// A watcher that shares all that it can, and one with the same selectors that shares nothing.
+struct Pair {
+    sharing: Watcher,
+    alone: Watcher,
+    format: EventFormat,
+}
+
+impl Pair {
+    async fn open(fixture: &Fixture, random: &mut Random) -> Pair {
+        let scope = match random.range(0..5) {
+            0 => WatchScope::namespace("x"),
+            1 => WatchScope::field("spec.nodeName", "n1"),
+            2 => WatchScope::default().named("p1"),
+            3 => WatchScope::namespace("y").named("p1"),
+            _ => WatchScope::default(),
+        };
+        let mut alone = live().scope(scope);
+        let mut sharing = alone.clone();
+        if let Some(app) = random.one(&[None, Some("a"), Some("b")]) {
+            alone = alone.filter(app_is(app));
+            sharing = sharing.filter(app_is(app));
+            sharing.filter_key = Some(app.into());
+            sharing.required_label = Some(("app".into(), app.into()));
+        }
+
+        Pair {
+            sharing: fixture.pods().watch(sharing).await.unwrap(),
+            alone: fixture.pods().watch(alone).await.unwrap(),
+            format: format(random.one(&[0, 1])),
+        }
+    }
+
+    /// Compares all pending events. Returns the number of those that were encoded already.
+    fn compare(&mut self, seed: u64) -> usize {
+        let Pair { sharing, alone, format } = self;
+        let mut shared_events = 0;
+        for delivery in drain(alone) {
+            let Delivery::Event(wanted) = delivery else { panic!("seed {seed}: {delivery:?}") };
+            let found = shared(sharing, format);
+            shared_events += usize::from(found.is_some());
+
+            let found = found.or_else(|| encoded(sharing, format, |event| encode(event, format)));
+            assert_eq!(found, Some(encode(&wanted, format)), "seed {seed}");
+        }
+
+        assert_eq!(shared(sharing, format), None, "seed {seed}");
+        assert!(sharing.try_next().is_none(), "seed {seed}");
+        shared_events
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn shared_events_equal_those_of_a_watcher_that_shares_nothing() {
+    for seed in 1..=5 {
+        let mut random = Random(seed);
+        let fixture = Fixture::new().await;
+        let mut pairs = Vec::new();
+        for _ in 0..40 {
+            pairs.push(Pair::open(&fixture, &mut random).await);
+        }
+
+        let mut shared_events = 0;
+        for _ in 0..300 {
+            let key = format!("/registry/pods/{}/p{}", random.one(&["x", "y"]), random.range(0..3));
+            match random.range(0..10) {
+                0 => drop(fixture.put(&key, "no object").await),
+                1 | 2 => drop(fixture.delete(&key).await),
+                _ => drop(
+                    fixture.put(&key, pod(random.one(&["a", "b", "c"]), random.one(&["n1", "n2"]))).await,
+                ),
+            }
+            advance(Duration::from_millis(random.range(0..100))).await;
+            shared_events += pairs[random.range(0..40) as usize].compare(seed);
+        }
+
+        for pair in &mut pairs {
+            shared_events += pair.compare(seed);
+        }
+        assert!(shared_events > 100, "seed {seed}: {shared_events}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn filter_is_applied_once_and_only_watchers_of_the_label_are_woken() {
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    let calls = Arc::new(AtomicUsize::new(0));
+    let mut watchers = Vec::new();
+    for app in ["a", "a", "a", "b"] {
+        let calls = Arc::clone(&calls);
+        let mut request = live().filter(move |entry: &Entry| {
+            calls.fetch_add(1, Ordering::Relaxed);
+            app_is(app)(entry)
+        });
+        request.filter_key = Some(app.into());
+        request.required_label = Some(("app".into(), app.into()));
+        watchers.push(pods.watch(request).await.unwrap());
+    }
+
+    let before = fixture.cache.stats().wakeups;
+    fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+    settle(&pods).await;
+
+    let events: Vec<usize> = watchers.iter_mut().map(|watcher| drain(watcher).len()).collect();
+    assert_eq!(events, [1, 1, 1, 0]);
+    assert_eq!(fixture.cache.stats().wakeups - before, 3);
+    assert_eq!(calls.load(Ordering::Relaxed), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn encoded_events_are_bounded_in_size_and_age() {
+    const MIB: usize = 1 << 20;
+
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    let mut watcher = pods.watch(live()).await.unwrap();
+    let large = Bytes::from(vec![0; MIB]);
+    for _ in 0..10 {
+        fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+        settle(&pods).await;
+        encoded(&mut watcher, &format(0), |_| large.clone()).unwrap();
+    }
+    assert!((3 * MIB..4 * MIB).contains(&fixture.cache.stats().ring_bytes));
+
+    advance(Duration::from_secs(2)).await;
+    fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+    settle(&pods).await;
+    assert!(large.is_unique());
+    assert!(fixture.cache.stats().ring_bytes < MIB);
+}
+
+#[tokio::test(start_paused = true)]
+async fn interrupts_are_polled_only_after_their_own_wake_up() {
+    let fixture = Fixture::new().await;
+    let mut watcher = fixture.pods().watch(live()).await.unwrap();
+    let started = Instant::now();
+    let polls = Cell::new(0);
+    let mut slow = Box::pin(sleep(Duration::from_secs(10)));
+    let mut often = interval(Duration::from_secs(1));
+
+    poll_fn(|context| {
+        while often.poll_tick(context).is_ready() {}
+        watcher.poll_interrupts(context, |context| {
+            polls.set(polls.get() + 1);
+            slow.as_mut().poll(context)
+        })
+    })
+    .await;
+
+    assert_eq!((started.elapsed().as_secs(), polls.get()), (10, 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn interrupts_are_polled_again_after_they_were_ready() {
+    let fixture = Fixture::new().await;
+    let mut watcher = fixture.pods().watch(live()).await.unwrap();
+    let mut ticks = interval(Duration::from_secs(5));
+    let started = Instant::now();
+    for tick in 0..4 {
+        poll_fn(|context| watcher.poll_interrupts(context, |context| ticks.poll_tick(context))).await;
+        assert_eq!(started.elapsed().as_secs(), 5 * tick);
+        assert!(watcher.has_interrupt());
+    }
+}
