@@ -3,6 +3,7 @@
 
 mod memory;
 pub(crate) mod permissions;
+pub(crate) mod removal;
 pub(crate) mod reserve;
 mod system;
 
@@ -40,7 +41,7 @@ pub trait Files: Debug + Send + Sync {
     /// An I/O error.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Removes a file.
+    /// Removes a file. It stays readable where it is open.
     ///
     /// # Errors
     /// An I/O error.

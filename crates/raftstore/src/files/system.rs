@@ -1,6 +1,6 @@
 //! Files on a real file system.
 
-use super::{File, Files, permissions};
+use super::{File, Files, permissions, removal};
 use rustix::fs::FallocateFlags;
 use std::fs;
 use std::io;
@@ -42,6 +42,7 @@ impl Files for SystemFiles {
         let path = self.directory.join(name);
         let mut options = permissions::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(&path)?;
+        removal::protect(&file)?;
         if size == 0 {
             return Ok(Arc::new(SystemFile(file)));
         }
@@ -62,6 +63,7 @@ impl Files for SystemFiles {
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
         let file = fs::File::options().read(true).write(true).open(self.directory.join(name))?;
+        removal::protect(&file)?;
         Ok(Arc::new(SystemFile(file)))
     }
 
@@ -70,7 +72,7 @@ impl Files for SystemFiles {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.directory.join(name))
+        removal::remove_file(&self.directory.join(name))
     }
 
     fn sync(&self) -> io::Result<()> {
