@@ -1,67 +1,117 @@
 //! Keeps sled within its cache size. sled accounts for its nodes in shards, and evicts nodes only when it checks a
 //! shard, after every 64th use of the shard's nodes. A few large nodes are rarely used that often, and nearly all would
-//! stay in memory. So a tree of many tiny nodes is read often enough that sled checks all shards.
+//! stay in memory. So tiny nodes in all shards are read often enough that sled checks each of them: a sweep.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-/// Number of sled's shards.
+/// Number of sled's shards. Nodes are distributed to them in turn, except for those that replace others.
 const SHARDS: u32 = 256;
 /// Uses of a shard's nodes after which sled checks it.
 const USES: usize = 64;
+/// Number of empty trees that cover all shards: each has a root and a leaf.
+const PROBE_TREES: u32 = SHARDS / 2;
+
+/// Name of the tree whose leaves cover all shards in a database without the empty trees.
+const PACE_TREE: &[u8] = b"pace";
 /// Keys of a node that was filled in order: sled splits one that has more than 16.
 const NODE_KEYS: u32 = 8;
-/// Nodes are distributed to the shards in turn, except for a few that replace others.
-const KEYS: u32 = SHARDS * NODE_KEYS * 5 / 4;
-/// Name of the tree.
-const NAME: &[u8] = b"pace";
+/// Keys of that tree.
+const PACE_KEYS: u32 = SHARDS * NODE_KEYS * 5 / 4;
 /// Value of its keys.
 const NOTHING: &[u8] = &[];
+
+/// Bytes between two sweeps until the first write. A start reads everything, before others need their memory.
+const LOADING_BYTES: u64 = 32 << 20;
+/// Upper limit of the speed at which sled reads from the operating system's cache.
+const BYTES_PER_MICROSECOND: u128 = 4 << 10;
 
 /// Cache limit of one database.
 #[derive(Debug)]
 pub(super) struct CacheBound {
     bytes: u64,
-    /// Bytes that sled may have cached since it last checked all shards.
+    /// Value of `added` at which the next sweep is due.
+    sweep_at: AtomicU64,
+    /// Bytes that sled may have cached since the last sweep.
     added: AtomicU64,
-    pace: OnceLock<sled::Tree>,
+    probes: OnceLock<Vec<Probe>>,
+}
+
+/// A lookup that uses only tiny nodes.
+#[derive(Debug)]
+struct Probe {
+    tree: sled::Tree,
+    key: [u8; 4],
 }
 
 impl CacheBound {
-    pub(super) fn new(bytes: u64) -> CacheBound {
-        CacheBound { bytes, added: AtomicU64::new(0), pace: OnceLock::new() }
+    /// Creates the limit of a database that was just opened.
+    pub(super) fn new(db: &sled::Db, bytes: u64) -> sled::Result<CacheBound> {
+        // The empty trees are cheaper to read, but get consecutive nodes only in a new database.
+        let has_probe_trees = db.tree_names().iter().any(|name| *name == probe_tree_name(PROBE_TREES - 1));
+        let mut probes = OnceLock::new();
+        if has_probe_trees || !db.was_recovered() {
+            probes = OnceLock::from(open_probe_trees(db)?);
+        }
+
+        let sweep_at = AtomicU64::new(bytes.max(LOADING_BYTES));
+        Ok(CacheBound { bytes, sweep_at, added: AtomicU64::new(0), probes })
+    }
+
+    /// Ends the start, which may exceed the limit.
+    pub(super) fn end_loading(&self) {
+        self.sweep_at.store(self.bytes, Ordering::Relaxed);
     }
 
     /// Records that sled may have cached `bytes` more, and makes it evict nodes when the limit is exceeded.
     pub(super) fn note(&self, db: &sled::Db, bytes: usize) -> sled::Result<()> {
         let bytes = bytes as u64;
-        if self.added.fetch_add(bytes, Ordering::Relaxed) + bytes < self.bytes {
+        if self.added.fetch_add(bytes, Ordering::Relaxed) + bytes < self.sweep_at.load(Ordering::Relaxed) {
             return Ok(());
         }
         self.added.store(0, Ordering::Relaxed);
-        let pace = match self.pace.get() {
-            Some(pace) => pace,
+
+        let probes = match self.probes.get() {
+            Some(probes) => probes,
             None => {
-                let opened = open(db)?;
-                self.pace.get_or_init(|| opened)
+                let opened = open_pace_tree(db)?;
+                self.probes.get_or_init(|| opened)
             }
         };
-        for _ in 0..USES {
-            for key in (0..KEYS).step_by(NODE_KEYS as usize) {
-                pace.contains_key(key.to_be_bytes())?;
+        for Probe { tree, key } in probes {
+            for _ in 0..USES {
+                tree.contains_key(key)?;
             }
         }
         Ok(())
     }
 }
 
+/// The most bytes that a call of this duration can have read. sled does not report whether a node was cached.
+pub(super) fn readable_in(duration: Duration) -> usize {
+    usize::try_from(duration.as_micros() * BYTES_PER_MICROSECOND).unwrap_or(usize::MAX)
+}
+
+fn probe_tree_name(number: u32) -> [u8; 5] {
+    let [a, b, c, d] = number.to_be_bytes();
+    [b'p', a, b, c, d]
+}
+
+fn open_probe_trees(db: &sled::Db) -> sled::Result<Vec<Probe>> {
+    let probe = |number| Ok(Probe { tree: db.open_tree(probe_tree_name(number))?, key: [0; 4] });
+    (0..PROBE_TREES).map(probe).collect()
+}
+
 /// Opens the tree, and fills it when it is needed for the first time.
-fn open(db: &sled::Db) -> sled::Result<sled::Tree> {
-    let pace = db.open_tree(NAME)?;
-    if !pace.contains_key((KEYS - 1).to_be_bytes())? {
-        for key in 0..KEYS {
+fn open_pace_tree(db: &sled::Db) -> sled::Result<Vec<Probe>> {
+    let pace = db.open_tree(PACE_TREE)?;
+    if !pace.contains_key((PACE_KEYS - 1).to_be_bytes())? {
+        for key in 0..PACE_KEYS {
             pace.insert(key.to_be_bytes(), NOTHING)?;
         }
     }
-    Ok(pace)
+
+    let keys = (0..PACE_KEYS).step_by(NODE_KEYS as usize);
+    Ok(keys.map(|key| Probe { tree: pace.clone(), key: key.to_be_bytes() }).collect())
 }

@@ -7,17 +7,23 @@ mod cache;
 
 use super::buffered::FREE_MIN;
 use super::{Batch, BufferedDisk, Cause, Disk, DiskError, VALUE_MAX, Visit, Volume};
-use cache::CacheBound;
+use crate::files::removal;
+use cache::{CacheBound, readable_in};
 use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Prefix of a disk's directory, before its number.
 const PREFIX: &str = "state-";
 /// Directory of a disk that was set aside.
 const ASIDE: &str = "damaged";
+/// sled's file in the directory of a disk.
+const FILE: &str = "db";
+/// Smallest cache in bytes. sled rejects a tiny one, and each eviction costs milliseconds.
+const CACHE_MIN: u64 = 1 << 20;
 /// sled writes values longer than a quarter of this to separate files, which it never syncs. It stores up to 16 values
 /// together.
 const SEGMENT: usize = 2 << 20;
@@ -29,6 +35,8 @@ const PLACEHOLDER: &[u8] = &[];
 
 /// Approximate number of values in a node that was filled in order.
 const NODE_VALUES: usize = 8;
+/// Approximate size of a node of blocks, in bytes.
+const NODE_BYTES: usize = NODE_VALUES * VALUE_MAX / 2;
 
 /// A directory of sled databases.
 #[derive(Debug)]
@@ -51,7 +59,7 @@ impl SledVolume {
     /// An I/O error.
     pub fn open_in(directory: &Path, cache_bytes: u64) -> io::Result<SledVolume> {
         fs::create_dir_all(directory)?;
-        Ok(SledVolume { directory: directory.to_owned(), cache_bytes })
+        Ok(SledVolume { directory: directory.to_owned(), cache_bytes: cache_bytes.max(CACHE_MIN) })
     }
 
     /// Numbers of the existing disks, in order.
@@ -84,17 +92,25 @@ impl SledVolume {
             .segment_size(SEGMENT)
             // Flushes are explicit; no thread flushes periodically.
             .flush_every_ms(None);
-        let db = catch_panics("can't be opened", || config.open())?;
-        let disk = SledDisk { db: Some(db), cache: CacheBound::new(self.cache_bytes) };
+        let disk = catch_panics("can't be opened", || SledDisk::open(&config, self.cache_bytes))?;
         let directory = self.directory.clone();
         Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&directory)))))
     }
 
     fn remove_all(&self, keep: Option<u64>) -> io::Result<()> {
         for number in self.numbers()?.into_iter().filter(|number| Some(*number) != keep) {
-            fs::remove_dir_all(self.path(number))?;
+            self.remove(number)?;
         }
         Ok(())
+    }
+
+    fn remove(&self, number: u64) -> io::Result<()> {
+        let directory = self.path(number);
+        let file = directory.join(FILE);
+        if file.is_file() {
+            removal::remove_file(&file)?;
+        }
+        fs::remove_dir_all(directory)
     }
 }
 
@@ -118,9 +134,8 @@ impl Volume for SledVolume {
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {
-        let removed = self.numbers().and_then(|numbers| {
-            numbers.last().map_or(Ok(()), |number| fs::remove_dir_all(self.path(*number)))
-        });
+        let removed =
+            self.numbers().and_then(|numbers| numbers.last().map_or(Ok(()), |number| self.remove(*number)));
         removed.map_err(|error| failed("can't be removed", &error))
     }
 
@@ -149,9 +164,11 @@ impl Volume for SledVolume {
 
 impl Disk for SledDisk {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
+        let began = Instant::now();
         let value = catch_panics("can't be read", || self.db().get(key))?;
-        // sled reads the whole node.
-        self.note_cached(value.as_ref().map_or(0, |value| value.len()) * NODE_VALUES)?;
+
+        // sled reads the whole node, unless it has cached it.
+        self.note_cached(NODE_BYTES.min(readable_in(began.elapsed())))?;
         Ok(value.filter(|value| *value != PLACEHOLDER).map(|value| value.to_vec()))
     }
 
@@ -170,17 +187,28 @@ impl Disk for SledDisk {
     }
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
+        self.cache.end_loading();
         self.insert_placeholders(&batch)?;
-        let bytes = batch.changes.iter().filter_map(|(_, value)| value.as_ref()).map(Vec::len).sum();
+
         let mut changes = sled::Batch::default();
+        let mut inserted_bytes = 0;
+        let mut removed_keys = 0;
         for (key, value) in batch.changes {
-            match value {
-                Some(value) => changes.insert(key, value),
-                None => changes.remove(key),
+            if let Some(value) = value {
+                inserted_bytes += value.len();
+                changes.insert(key, value);
+            } else {
+                removed_keys += 1;
+                changes.remove(key);
             }
         }
+
+        let began = Instant::now();
         catch_panics("can't be written", || self.db().apply_batch(changes))?;
-        self.note_cached(bytes)
+
+        // To remove a key, sled reads its whole node.
+        let read_bytes = (removed_keys * NODE_BYTES).min(readable_in(began.elapsed()));
+        self.note_cached(inserted_bytes + read_bytes)
     }
 
     fn flush(&self) -> Result<(), DiskError> {
@@ -193,6 +221,12 @@ impl Disk for SledDisk {
 }
 
 impl SledDisk {
+    fn open(config: &sled::Config, cache_bytes: u64) -> sled::Result<SledDisk> {
+        let db = config.open()?;
+        let cache = CacheBound::new(&db, cache_bytes)?;
+        Ok(SledDisk { db: Some(db), cache })
+    }
+
     /// Writes placeholders for the large values of a batch. sled splits a node that has more than 16 values, and writes
     /// both halves again with all their values: when values are added in key order, three bytes are written for each.
     /// With placeholders nodes are split while they are small. Placeholders of a batch that was never written are
@@ -282,8 +316,8 @@ mod tests {
 
     fn disk(name: &str, cache_bytes: u64) -> (Arc<SledDisk>, Directory) {
         let directory = std::env::temp_dir().join(format!("pintle-sled-{name}-{}", std::process::id()));
-        let db = sled::Config::new().path(&directory).segment_size(SEGMENT).open().unwrap();
-        (Arc::new(SledDisk { db: Some(db), cache: CacheBound::new(cache_bytes) }), Directory(directory))
+        let config = sled::Config::new().path(&directory).segment_size(SEGMENT);
+        (Arc::new(SledDisk::open(&config, cache_bytes).unwrap()), Directory(directory))
     }
 
     fn keys(disk: &SledDisk) -> Vec<Vec<u8>> {
