@@ -11,7 +11,7 @@
 use bytes::Bytes;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
-use pintle_raftstore::key_index::{ChangeId, KeyIndex, Span, Version};
+use pintle_raftstore::key_index::{ChangeId, KeyIndex, Record, Span, Version};
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::store::{EntryContent, MemoryLimits, OpenError, Options, Store};
 use pintle_raftstore::watch::{WatchOptions, Watcher};
@@ -186,9 +186,8 @@ fn index() {
     let mut index = KeyIndex::default();
     for n in 0..count {
         let at = ChangeId { revision: n, sub: 0 };
-        index.push_newer(&Bytes::from(name(n)), Version { at, created: n, version: 1, lease: 0 });
-        // As the store does when a key is put a second time.
-        let _ = index.shared_key(name(n).as_bytes()).cloned();
+        let version = Version { at, created: n, version: 1, lease: 0 };
+        index.push(&Record { key: Bytes::from(name(n)), value: Bytes::new(), version });
     }
     let each = (resident() - before) as f64 / count as f64;
     println!("index: {:.0} bytes for each key beyond its {}", each - name(0).len() as f64, name(0).len());

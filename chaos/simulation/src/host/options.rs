@@ -58,6 +58,7 @@ impl Flags {
             cached_bytes: 8000 * factor,
             write_after: Duration::from_millis(100),
             write_bytes: 1500 * factor,
+            shares_values: false,
         };
         let log = log::Options {
             segment_bytes: 8000 * scale,

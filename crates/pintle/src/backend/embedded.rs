@@ -15,6 +15,7 @@ use pintle_raftstore::node::{self, DataDirError, Node, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{Listener, ServerTls, TlsFiles, serve};
+use pintle_raftstore::store::MemoryLimits;
 use pintle_storage::{Limits, Storage};
 use pintle_telemetry::ScrapeHook;
 use std::collections::BTreeMap;
@@ -164,7 +165,11 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         token: TOKEN.to_owned(),
         settings: SINGLE_MEMBER,
         limits: Limits::default(),
-        bounds: ResourceLimits { cache_bytes: config.cache_bytes, ..ResourceLimits::default() },
+        bounds: ResourceLimits {
+            store: MemoryLimits::embedded(),
+            cache_bytes: config.cache_bytes,
+            ..ResourceLimits::default()
+        },
         since_epoch: clock::since_epoch,
     }
 }

@@ -29,7 +29,7 @@ const OWN: [(&str, &str, &str, &str); 15] = [
     ("Etcd", "embedded-storage-cert-file", "string", ""),
     ("Etcd", "embedded-storage-key-file", "string", ""),
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
-    ("Etcd", "embedded-storage-state-cache-bytes", "int", "67108864"),
+    ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
     ("Etcd", "watch-history-bytes", "int", "67108864"),
 ];
 

@@ -207,7 +207,7 @@ mod tests {
         let directory = EmbeddedStorage {
             directory: "/data".into(),
             client_urls: Vec::new(),
-            cache_bytes: 64 << 20,
+            cache_bytes: 4 << 20,
             tls: None,
         };
         assert_eq!(

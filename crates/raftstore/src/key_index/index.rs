@@ -1,8 +1,9 @@
 //! Ordered index of all keys with their versions (etcd's treeIndex).
 
-use super::{ChangeId, KeyVersions, Version};
+use super::{ChangeId, KeyVersions, Record, Version};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
 /// Bounds of an iteration over keys.
@@ -81,35 +82,68 @@ impl Span {
 /// All keys that exist or have existed since the last compaction.
 #[derive(Clone, Debug, Default)]
 pub struct KeyIndex {
-    keys: BTreeMap<Bytes, KeyVersions>,
+    keys: BTreeMap<Bytes, IndexEntry>,
+    keeps_values: bool,
+}
+
+#[derive(Clone, Debug)]
+struct IndexEntry {
+    versions: KeyVersions,
+    /// Value of the newest version, if it is kept in memory.
+    value: Option<Bytes>,
+}
+
+/// A key as a read at some revision finds it.
+#[derive(Clone, Copy, Debug)]
+pub struct IndexedKey<'a> {
+    /// The key.
+    pub key: &'a Bytes,
+    /// Its version at that revision.
+    pub version: &'a Version,
+    /// The value of that version, if the index has it.
+    pub value: Option<&'a Bytes>,
+}
+
+impl IndexEntry {
+    /// The key at `revision`, or now; `None` when it does not exist then.
+    fn read<'a>(&'a self, key: &'a Bytes, revision: Option<u64>) -> Option<IndexedKey<'a>> {
+        let version = match revision {
+            None => self.versions.live()?,
+            Some(revision) => self.versions.live_at(revision)?,
+        };
+        let is_newest = version.at == self.versions.latest().at;
+        let value = if is_newest { self.value.as_ref() } else { None };
+
+        Some(IndexedKey { key, version, value })
+    }
 }
 
 impl KeyIndex {
+    /// An empty index. With `keeps_values` it holds the current value of each key, in an allocation of exactly its
+    /// size, until [`KeyIndex::release_values`] finds that nobody shares it.
+    pub fn new(keeps_values: bool) -> KeyIndex {
+        KeyIndex { keys: BTreeMap::new(), keeps_values }
+    }
+
     /// The current version of a key; `None` when it does not exist.
     pub fn get(&self, key: &[u8]) -> Option<&Version> {
-        self.keys.get(key)?.live()
+        self.keys.get(key)?.versions.live()
     }
 
-    /// The versions of all keys in `span` at `revision`, or the current ones, ordered by key.
-    pub fn range(&self, span: &Span, revision: Option<u64>) -> impl Iterator<Item = (&Bytes, &Version)> {
+    /// The current value of a key, if the index has it.
+    pub fn value(&self, key: &[u8]) -> Option<&Bytes> {
+        self.keys.get(key)?.value.as_ref()
+    }
+
+    /// All keys in `span` at `revision`, or the current ones, in order.
+    pub fn range(&self, span: &Span, revision: Option<u64>) -> impl Iterator<Item = IndexedKey<'_>> {
         let keys = span.bounds().map(|bounds| self.keys.range::<[u8], _>(bounds));
-        keys.into_iter().flatten().filter_map(move |(key, versions)| {
-            let version = match revision {
-                None => versions.live(),
-                Some(revision) => versions.live_at(revision),
-            };
-            Some((key, version?))
-        })
-    }
-
-    /// The shared bytes of a key that is in the index.
-    pub fn shared_key(&self, key: &[u8]) -> Option<&Bytes> {
-        self.keys.get_key_value(key).map(|(known, _)| known)
+        keys.into_iter().flatten().filter_map(move |(key, entry)| entry.read(key, revision))
     }
 
     /// The version that a change of `key` at `revision` replaced.
     pub fn before(&self, key: &[u8], revision: u64) -> Option<&Version> {
-        self.keys.get(key)?.before(revision)
+        self.keys.get(key)?.versions.before(revision)
     }
 
     /// Visits up to `steps` keys from `from` on, with their versions. Returns the key to continue with, or `None` at
@@ -121,33 +155,38 @@ impl KeyIndex {
         mut visit: impl FnMut(&Bytes, &KeyVersions),
     ) -> Option<Bytes> {
         let mut keys = self.keys.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
-        keys.by_ref().take(steps).for_each(|(key, versions)| visit(key, versions));
+        keys.by_ref().take(steps).for_each(|(key, entry)| visit(key, &entry.versions));
         keys.next().map(|(key, _)| key.clone())
     }
 
-    /// Adds the newest version of a key. The bytes of a new key are kept, so they should not be a slice of a larger
-    /// buffer.
-    pub fn push(&mut self, key: Bytes, version: Version) {
-        match self.keys.get_mut(&key) {
-            Some(versions) => versions.push(version),
-            None => drop(self.keys.insert(key, KeyVersions::new(version))),
-        }
-    }
+    /// Adds the newest version of a key, and returns its record, which shares its bytes with the index. What the index
+    /// keeps is copied, so `record` may be a slice of a larger buffer. `None` if the key has changed at this revision
+    /// or later.
+    pub fn push(&mut self, record: &Record) -> Option<Record> {
+        let version = record.version;
+        let is_kept = self.keeps_values && !version.is_deletion();
+        let kept = is_kept.then(|| Bytes::copy_from_slice(&record.value));
+        let value = kept.as_ref().unwrap_or(&record.value).clone();
 
-    /// Adds a version as [`KeyIndex::push`] does, unless the key has an equal or newer one. Returns whether it was
-    /// added.
-    pub fn push_newer(&mut self, key: &Bytes, version: Version) -> bool {
-        match self.keys.get_mut(key) {
-            Some(versions) if versions.latest().at.revision >= version.at.revision => false,
-            Some(versions) => {
-                versions.push(version);
-                true
+        // Copying a key that exists costs less than searching twice for one that is new.
+        let key = match self.keys.entry(Bytes::copy_from_slice(&record.key)) {
+            Entry::Occupied(mut occupied) => {
+                let entry = occupied.get_mut();
+                if entry.versions.latest().at.revision >= version.at.revision {
+                    return None;
+                }
+                entry.versions.push(version);
+                entry.value = kept;
+                occupied.key().clone()
             }
-            None => {
-                self.keys.insert(Bytes::copy_from_slice(key), KeyVersions::new(version));
-                true
+            Entry::Vacant(vacant) => {
+                let key = vacant.key().clone();
+                vacant.insert(IndexEntry { versions: KeyVersions::new(version), value: kept });
+                key
             }
-        }
+        };
+
+        Some(Record { key, value, version })
     }
 
     /// Removes the versions that no read at `revision` or later can see, for up to `steps` keys from `from` on. Returns
@@ -159,19 +198,38 @@ impl KeyIndex {
         steps: usize,
         mut forgotten: impl FnMut(ChangeId),
     ) -> Option<Bytes> {
-        let (mut removed, mut visited, mut next) = (Vec::new(), 0, None);
-        for (key, versions) in self.keys.range_mut::<[u8], _>((Bound::Included(from), Bound::Unbounded)) {
-            if visited == steps {
-                next = Some(key.clone());
-                break;
-            }
-            visited += 1;
-            if versions.compact(revision, &mut forgotten) {
+        let mut removed = Vec::new();
+        let next = self.walk_mut(from, steps, |key, entry| {
+            if entry.versions.compact(revision, &mut forgotten) {
                 removed.push(key.clone());
             }
+        });
+
+        for key in removed {
+            self.keys.remove(&key);
         }
-        removed.iter().for_each(|key| drop(self.keys.remove(key)));
         next
+    }
+
+    /// Frees the values that only the index holds, for up to `steps` keys from `from` on. Returns the key to continue
+    /// with, or `None` at the end.
+    pub fn release_values(&mut self, from: &[u8], steps: usize) -> Option<Bytes> {
+        self.walk_mut(from, steps, |_, entry| {
+            if entry.value.as_ref().is_some_and(Bytes::is_unique) {
+                entry.value = None;
+            }
+        })
+    }
+
+    fn walk_mut(
+        &mut self,
+        from: &[u8],
+        steps: usize,
+        mut visit: impl FnMut(&Bytes, &mut IndexEntry),
+    ) -> Option<Bytes> {
+        let mut keys = self.keys.range_mut::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+        keys.by_ref().take(steps).for_each(|(key, entry)| visit(key, entry));
+        keys.next().map(|(key, _)| key.clone())
     }
 
     /// Number of keys in the index.
@@ -216,7 +274,7 @@ mod tests {
             } else {
                 Version { at, created: revision, version: 1, lease: 0 }
             };
-            index.push(bytes(key), version);
+            index.push(&Record { key: bytes(key), value: Bytes::new(), version }).unwrap();
         }
         let mut forgotten = Vec::new();
         let mut from = Some(Bytes::new());
@@ -224,7 +282,8 @@ mod tests {
             from = index.compact(7, &key, 1, |at| forgotten.push(at.revision));
         }
         assert_eq!(forgotten, [2, 3, 6]);
-        let left: Vec<_> = index.range(&Span::From(bytes("a")), None).map(|(key, _)| key.clone()).collect();
+        let left: Vec<_> =
+            index.range(&Span::From(bytes("a")), None).map(|found| found.key.clone()).collect();
         assert_eq!(left, [bytes("a"), bytes("c")]);
     }
 }

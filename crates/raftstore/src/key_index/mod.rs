@@ -1,5 +1,5 @@
 //! Multi-version index of the keys (etcd's mvcc): which versions each key has since the last compaction. Values are
-//! read through [`RecordReader`].
+//! read through [`RecordReader`], unless the index keeps the current ones.
 //!
 //! ```text
 //! KeyIndex       key -> versions (mod revision, create revision, version, lease)
@@ -15,7 +15,7 @@ mod key_versions;
 mod lease;
 mod record;
 
-pub use index::{KeyIndex, Span};
+pub use index::{IndexedKey, KeyIndex, Span};
 pub use key_versions::{KeyVersions, Version};
 pub use lease::{Checkpoint, LeaseRecord};
 pub use record::{Change, Record};

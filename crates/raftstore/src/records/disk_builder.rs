@@ -13,8 +13,8 @@ use crate::disk::{Batch, Disk, DiskError};
 use crate::key_index::{LeaseRecord, Record};
 use std::sync::Arc;
 
-/// Size of a batch in bytes.
-const BATCH_BYTES: usize = 2 << 20;
+/// Size of a batch in bytes. Each is flushed, so that a sync of the log never waits behind more.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// A state database that is being created.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl DiskBuilder {
     /// Adds the next record, in the order of change ids.
     pub(crate) fn add(&mut self, record: &Record) -> Result<(), DiskError> {
         self.packing.add(record, &mut self.records);
-        if self.packing.bytes >= BATCH_BYTES { self.write() } else { Ok(()) }
+        if self.packing.bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
     }
 
     /// Completes and flushes the database.

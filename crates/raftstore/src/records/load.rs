@@ -97,6 +97,9 @@ impl DiskReader<'_> {
             None if piece == 0 => {
                 let first_piece = block::read_first_piece(Bytes::copy_from_slice(value));
                 let (frames, length) = first_piece.ok_or_else(|| format!("block {first:?} is damaged"))?;
+                if frames.len() == length {
+                    return self.block(first, frames);
+                }
                 Open { first, next: 1, frames: frames.into(), length }
             }
             Some(mut open) if open.first == first && open.next == piece => {

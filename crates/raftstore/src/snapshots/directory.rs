@@ -12,6 +12,8 @@ use std::sync::Arc;
 /// Number of snapshots kept.
 const KEPT: usize = 2;
 const SUFFIX: &str = ".snapshot";
+/// Bytes of a new snapshot after which it is synced, so that a sync of the log never waits behind more.
+const SYNC_BYTES: usize = 1 << 20;
 /// Name of the directory in error messages.
 const DIRECTORY: &str = "the snapshot directory";
 /// Name given to a damaged snapshot, which is kept for inspection.
@@ -79,7 +81,17 @@ fn write_unfinished<E: From<SnapshotError>>(
 ) -> Result<(), E> {
     let file = create(files, unfinished)?;
     let io = |source| SnapshotError::Io { file: unfinished.to_owned(), source };
-    let mut append = |bytes: &[u8], offset| file.write_at(bytes, offset).map_err(io);
+    let mut unsynced = 0;
+    let mut append = |bytes: &[u8], offset| {
+        file.write_at(bytes, offset).map_err(io)?;
+        unsynced += bytes.len();
+        if unsynced >= SYNC_BYTES {
+            file.sync().map_err(io)?;
+            unsynced = 0;
+        }
+        Ok(())
+    };
+
     let mut writing = SnapshotWriter::begin(&mut append, header)?;
     fill(&mut |record| writing.add(record))?;
     writing.finish()?;

@@ -50,13 +50,15 @@ impl IncomingSnapshot {
         self.received
     }
 
-    /// Appends the next bytes. They are verified by [`verify`](IncomingSnapshot::verify).
+    /// Appends and syncs the next bytes. They are verified by [`verify`](IncomingSnapshot::verify).
     ///
     /// # Errors
     /// [`SnapshotError::Io`]: the same bytes may be written again. [`SnapshotError::NewerClusterVersion`]: returned as
     /// soon as the header is complete.
     pub fn write_chunk(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         self.file.write_at(bytes, self.received).map_err(|source| self.io(source))?;
+        // Otherwise the log's syncs would wait behind the whole snapshot.
+        self.file.sync().map_err(|source| self.io(source))?;
         self.received += bytes.len() as u64;
         CrashPoint::SnapshotPartReceived.reach();
         if !self.version_checked {

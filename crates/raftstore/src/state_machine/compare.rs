@@ -12,13 +12,14 @@ use std::cmp::Ordering;
 pub(super) fn is_true(state: &State, values: &dyn RecordReader, compare: &Compare) -> Result<bool, Damaged> {
     let span = Span::of(&compare.key, &compare.range_end);
     let mut exists = false;
-    for (_, version) in state.index.range(&span, Some(state.revision)) {
+    for found in state.index.range(&span, Some(state.revision)) {
         exists = true;
-        let value = match compare.target() {
-            CompareTarget::Value => values.get(version.at)?.value,
+        let value = match (compare.target(), found.value) {
+            (CompareTarget::Value, Some(value)) => value.clone(),
+            (CompareTarget::Value, None) => values.get(found.version.at)?.value,
             _ => Bytes::new(),
         };
-        if !matches(compare, Some(version), &value) {
+        if !matches(compare, Some(found.version), &value) {
             return Ok(false);
         }
     }

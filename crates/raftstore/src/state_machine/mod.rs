@@ -38,7 +38,7 @@ pub const CLUSTER_VERSION_MAX: u32 = 2;
 /// Revision of an empty store.
 const FIRST: u64 = 1;
 
-/// The replicated state without the values of keys.
+/// The replicated state without its records.
 #[derive(Clone, Debug)]
 pub struct State {
     /// The revision of the last write.

@@ -2,7 +2,7 @@
 //! lock on the state.
 
 use super::State;
-use crate::key_index::{ChangeId, Span, Version};
+use crate::key_index::{ChangeId, IndexedKey, Span, Version};
 use bytes::Bytes;
 use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
@@ -14,10 +14,24 @@ pub struct Selection {
     now: u64,
     count: usize,
     more: bool,
-    chosen: Vec<(Bytes, Version)>,
+    chosen: Vec<SelectedKey>,
     /// Sorting by value, which is done once the values are read.
     by_value: Option<ByValue>,
-    wants_values: bool,
+}
+
+#[derive(Debug)]
+struct SelectedKey {
+    key: Bytes,
+    version: Version,
+    /// `None` if it has to be read.
+    value: Option<Bytes>,
+}
+
+impl SelectedKey {
+    fn new(found: IndexedKey<'_>, wants_value: bool) -> SelectedKey {
+        let value = if wants_value { found.value.cloned() } else { Some(Bytes::new()) };
+        SelectedKey { key: found.key.clone(), version: *found.version, value }
+    }
 }
 
 #[derive(Debug)]
@@ -33,33 +47,31 @@ pub fn select(state: &State, request: &RangeRequest, now: u64) -> Selection {
     // Changes of a command that is being applied are newer than `now`.
     let revision = u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(now);
     let versions = state.index.range(&span, Some(revision));
-    let empty = Selection {
-        now,
-        count: 0,
-        more: false,
-        chosen: Vec::new(),
-        by_value: None,
-        wants_values: !request.keys_only,
-    };
+    let empty = Selection { now, count: 0, more: false, chosen: Vec::new(), by_value: None };
     if request.count_only {
         return Selection { count: versions.count(), ..empty };
     }
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    if is_plain(request) { plain(versions, limit, empty) } else { sorted(request, versions, limit, empty) }
+    if is_plain(request) {
+        plain(request, versions, limit, empty)
+    } else {
+        sorted(request, versions, limit, empty)
+    }
 }
 
 impl Selection {
     /// Records whose values [`Selection::finish`] needs, in order.
     pub fn change_ids(&self) -> impl Iterator<Item = ChangeId> {
-        let wanted = if self.wants_values { &self.chosen[..] } else { &[] };
-        wanted.iter().map(|(_, version)| version.at)
+        self.chosen.iter().filter(|selected| selected.value.is_none()).map(|selected| selected.version.at)
     }
 
-    /// Builds the response. `values` are those of [`Selection::wanted`].
+    /// Builds the response. `values` are those of [`Selection::change_ids`].
     pub fn finish(self, values: impl IntoIterator<Item = Bytes>) -> RangeResponse {
         let mut values = values.into_iter();
-        let key_value =
-            |(key, version): (Bytes, Version)| key_value(key, &version, values.next().unwrap_or_default());
+        let key_value = |SelectedKey { key, version, value }| {
+            let value = value.or_else(|| values.next());
+            key_value(key, &version, value.unwrap_or_default())
+        };
         let mut kvs: Vec<KeyValue> = self.chosen.into_iter().map(key_value).collect();
         let mut more = self.more;
         if let Some(ByValue { descending, limit, keys_only }) = self.by_value {
@@ -76,39 +88,43 @@ impl Selection {
 
 /// Selects keys in their order, up to a limit: the most common request.
 fn plain<'a>(
-    mut versions: impl Iterator<Item = (&'a Bytes, &'a Version)>,
+    request: &RangeRequest,
+    mut versions: impl Iterator<Item = IndexedKey<'a>>,
     limit: usize,
     nothing: Selection,
 ) -> Selection {
-    let chosen: Vec<_> =
-        versions.by_ref().take(limit).map(|(key, version)| (key.clone(), *version)).collect();
+    let selected = |found| SelectedKey::new(found, !request.keys_only);
+    let chosen: Vec<_> = versions.by_ref().take(limit).map(selected).collect();
     let beyond = versions.count();
     Selection { count: chosen.len() + beyond, more: beyond > 0, chosen, ..nothing }
 }
 
 fn sorted<'a>(
     request: &RangeRequest,
-    versions: impl Iterator<Item = (&'a Bytes, &'a Version)>,
+    versions: impl Iterator<Item = IndexedKey<'a>>,
     limit: usize,
     nothing: Selection,
 ) -> Selection {
-    let (mut count, mut chosen) = (0, Vec::new());
-    for (key, version) in versions {
+    let wants_values = !request.keys_only || request.sort_target() == SortTarget::Value;
+    let mut count = 0;
+    let mut chosen = Vec::new();
+    for found in versions {
         count += 1;
-        if is_within(request, version) {
-            chosen.push((key.clone(), *version));
+        if is_within(request, found.version) {
+            chosen.push(SelectedKey::new(found, wants_values));
         }
     }
+
     let descending = request.sort_order() == SortOrder::Descend;
     match request.sort_target() {
         SortTarget::Key if descending => chosen.reverse(),
         SortTarget::Key => {}
-        SortTarget::Version => sort(&mut chosen, descending, |(_, version)| &version.version),
-        SortTarget::Create => sort(&mut chosen, descending, |(_, version)| &version.created),
-        SortTarget::Mod => sort(&mut chosen, descending, |(_, version)| &version.at.revision),
+        SortTarget::Version => sort(&mut chosen, descending, |selected| &selected.version.version),
+        SortTarget::Create => sort(&mut chosen, descending, |selected| &selected.version.created),
+        SortTarget::Mod => sort(&mut chosen, descending, |selected| &selected.version.at.revision),
         SortTarget::Value => {
             let by_value = Some(ByValue { descending, limit, keys_only: request.keys_only });
-            return Selection { count, chosen, by_value, wants_values: true, ..nothing };
+            return Selection { count, chosen, by_value, ..nothing };
         }
     }
     let more = chosen.len() > limit;

@@ -123,8 +123,9 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     fn take(&mut self, request: &TxnRequest, path: &Path) -> Result<TxnResponse, Damaged> {
         let mut within = path.within.iter();
-        let mut responses = Vec::new();
-        for operation in branch(request, path.succeeded) {
+        let operations = branch(request, path.succeeded);
+        let mut responses = Vec::with_capacity(operations.len());
+        for operation in operations {
             let response = match &operation.request {
                 Some(Request::RequestRange(range)) => Some(Response::ResponseRange(self.range(range)?)),
                 Some(Request::RequestPut(put)) => Some(Response::ResponsePut(self.put(put)?)),
@@ -154,6 +155,14 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     fn fetch(&self, at: ChangeId) -> Result<Record, Damaged> {
         fetch(self.state(), self.values, &self.changes, at)
+    }
+
+    /// The value of `version`, which is the current one of `key`.
+    fn current_value(&self, key: &[u8], version: &Version) -> Result<Bytes, Damaged> {
+        match self.state().index.value(key) {
+            Some(value) => Ok(value.clone()),
+            None => Ok(self.fetch(version.at)?.value),
+        }
     }
 
     fn builds_response(&self) -> bool {
@@ -192,7 +201,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
             None => None,
         };
         let value = match before.filter(|_| put.ignore_value) {
-            Some(version) => self.fetch(version.at)?.value,
+            Some(version) => self.current_value(&put.key, &version)?,
             None => put.value.clone(),
         };
         let lease = if put.ignore_lease { before.map_or(0, |version| version.lease) } else { put.lease };
@@ -200,10 +209,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         let (created, count) =
             before.map_or((at.revision, 1), |version| (version.created, version.version + 1));
         let version = Version { at, created, version: count, lease };
-        // A new key is copied, so that the index does not keep the request in memory.
-        let shared_key = self.state().index.shared_key(&put.key).cloned();
-        let key = shared_key.unwrap_or_else(|| Bytes::copy_from_slice(&put.key));
-        self.write(key, before, version, value);
+        self.write(put.key.clone(), before, version, value);
         Ok(PutResponse { header: Some(header(self.now())), prev_kv })
     }
 
@@ -212,7 +218,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         if !self.builds_response() {
             return Ok(None);
         }
-        let kv = key_value(key.clone(), version, self.fetch(version.at)?.value);
+        let kv = key_value(key.clone(), version, self.current_value(key, version)?);
         self.add_to_response(&kv);
         Ok(Some(kv))
     }
@@ -222,7 +228,8 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         let (mut deleted, mut prev_kvs) = (0, Vec::new());
         while let Some(span) = rest {
             let found = self.state().index.range(&span, None).take(CHANGES_AT_ONCE);
-            let found: Vec<(Bytes, Version)> = found.map(|(key, version)| (key.clone(), *version)).collect();
+            let found: Vec<(Bytes, Version)> =
+                found.map(|found| (found.key.clone(), *found.version)).collect();
             let next = found.get(CHANGES_AT_ONCE - 1);
             rest = next.map(|(last, _)| span.after(last));
             deleted += i64::try_from(found.len()).unwrap_or(i64::MAX);
@@ -239,10 +246,11 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     fn write(&mut self, key: Bytes, before: Option<Version>, version: Version, value: Bytes) {
         let state = self.guard.state_mut();
-        state.leases.moved(&key, before.map_or(0, |version| version.lease), version.lease);
-        state.index.push(key.clone(), version);
-        let before = before.map(|version| version.at);
-        self.changes.push(Change { record: Record { key, value, version }, before });
+        let record = state.index.push(&Record { key, value, version });
+        let record = record.expect("a key changes at most once in a revision");
+        state.leases.moved(&record.key, before.map_or(0, |version| version.lease), version.lease);
+
+        self.changes.push(Change { record, before: before.map(|version| version.at) });
         if self.changes.len().is_multiple_of(CHANGES_AT_ONCE) {
             self.guard.yield_lock();
         }

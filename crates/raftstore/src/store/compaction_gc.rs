@@ -1,9 +1,10 @@
 //! Removal of compacted revisions from the index and the state database while requests are served. It runs on a thread,
 //! or as a task in a simulation, and visits a few keys at a time. If only a small part of a large database is still
-//! visible, it is defragmented instead.
+//! visible, it is defragmented instead. Between compactions, the thread releases the values that no reader shares.
 
 use super::defragment;
 use super::shared::Shared;
+use super::shared_values::{RELEASE_INTERVAL, release_values};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
 use crate::key_index::ChangeId;
@@ -16,15 +17,18 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 /// Keys visited per step, while the state is locked.
 const STEP: usize = 256;
 /// Records removed from the state database per batch.
-const BATCH: usize = 1024;
+const BATCH: usize = 256;
 /// Removals wait while more bytes than this are unwritten, so that requests go first.
 const UNWRITTEN_BYTES: usize = 1 << 20;
-/// Retry interval while removals have to wait.
-const RETRY: Duration = Duration::from_millis(50);
+/// Retry interval while removals wait for the writer...
+const WRITER_RETRY: Duration = Duration::from_millis(5);
+/// ...and for a pin.
+const PIN_RETRY: Duration = Duration::from_millis(50);
 /// Retry interval for writing a state that exists only in memory because the disk is full.
 const SPACE_RETRY: Duration = Duration::from_secs(10);
 /// In simulations, every this many compactions cause a defragmentation, whatever the size.
@@ -64,6 +68,15 @@ struct GcProgress {
     closing: bool,
 }
 
+/// What the thread does next.
+enum Work {
+    /// Removes the revisions of the compactions up to this one.
+    Remove {
+        round: u64,
+    },
+    ReleaseValues,
+}
+
 impl CompactionGc {
     pub(super) fn start(shared: Arc<Shared>) -> CompactionGc {
         let queue = Arc::new(GcQueue::default());
@@ -73,13 +86,7 @@ impl CompactionGc {
             task.spawn(work.run_task(Arc::clone(&shared)));
             return CompactionGc { queue, driver: Driver::Task { shared, _task: task } };
         }
-        let run = move || {
-            while let Some(round) = work.next(&shared) {
-                if work.remove_compacted(&shared) {
-                    work.finish(round);
-                }
-            }
-        };
+        let run = move || work.run_thread(&shared);
         let thread = std::thread::Builder::new().name("compaction-gc".to_owned()).spawn(run);
         let thread = thread.expect("the system can start a thread");
         CompactionGc { queue, driver: Driver::Thread(Some(thread)) }
@@ -116,21 +123,48 @@ impl CompactionGc {
 }
 
 impl GcQueue {
-    /// Waits for a compaction, or for the next attempt to write a state that exists only in memory. `None` when the
-    /// store is closed.
-    fn next(&self, shared: &Shared) -> Option<u64> {
+    fn run_thread(&self, shared: &Shared) {
+        let mut released = Instant::now();
+        while let Some(work) = self.next(shared, released) {
+            match work {
+                Work::Remove { round } => {
+                    if self.remove_compacted(shared) {
+                        self.finish(round);
+                    }
+                }
+                Work::ReleaseValues => {
+                    release_values(shared);
+                    released = Instant::now();
+                }
+            }
+        }
+    }
+
+    /// Waits for a compaction, for the next attempt to write a state that exists only in memory, or for the next
+    /// release of values after the one at `released`. `None` when the store is closed.
+    fn next(&self, shared: &Shared, released: Instant) -> Option<Work> {
+        let shares_values = shared.options.bounds.shares_values;
         let mut what = self.progress.lock();
         loop {
             if what.closing {
                 return None;
             }
-            if what.requested > what.done {
-                return Some(what.requested);
+            let until_release = RELEASE_INTERVAL.saturating_sub(released.elapsed());
+            if shares_values && until_release.is_zero() {
+                return Some(Work::ReleaseValues);
             }
-            if !shared.state.read().records.is_temporary() {
+            if what.requested > what.done {
+                return Some(Work::Remove { round: what.requested });
+            }
+
+            if shared.state.read().records.is_temporary() {
+                if self.changed.wait_for(&mut what, SPACE_RETRY).timed_out() {
+                    return Some(Work::Remove { round: what.requested });
+                }
+            } else if shares_values {
+                self.changed.wait_for(&mut what, until_release);
+            } else {
                 self.changed.wait(&mut what);
-            } else if self.changed.wait_for(&mut what, SPACE_RETRY).timed_out() {
-                return Some(what.requested);
             }
         }
     }
@@ -167,42 +201,41 @@ impl GcQueue {
         if defragment_if_worthwhile(shared, &|| !self.progress.lock().closing) || !self.is_due() {
             return true;
         }
+
+        let mut removal = Removal::begin(shared);
         let mut from = Some(Bytes::new());
         while let Some(key) = from {
             if self.progress.lock().closing {
                 return false;
             }
-            from = match Step::take(shared, &key) {
-                Ok(step) => match self.queue_removals(shared, step) {
-                    Some(next) => next,
-                    None => return false,
-                },
+            from = match removal.remove_from_index(shared, &key) {
+                Ok(next) => next,
                 Err(Pinned) => {
-                    self.pause();
+                    self.pause(PIN_RETRY);
                     Some(key)
                 }
             };
         }
-        true
+
+        self.queue_removals(shared, removal)
     }
 
-    /// Queues the removal of a step's records from disk, a batch at a time. Returns the key to continue from; `None`
-    /// when the store is closed.
-    fn queue_removals(&self, shared: &Shared, mut step: Step) -> Option<Option<Bytes>> {
-        loop {
-            while step.records.unwritten() > UNWRITTEN_BYTES {
-                if self.pause() {
-                    return None;
-                }
-                // The state database was replaced by an installed snapshot or a defragmentation.
-                if !Arc::ptr_eq(&step.records, &shared.state.read().records) {
-                    return Some(step.next);
-                }
+    /// Queues the removal of records from disk, a batch at a time. Returns false if it was interrupted.
+    fn queue_removals(&self, shared: &Shared, mut removal: Removal) -> bool {
+        removal.sort();
+
+        while !removal.removed.is_empty() {
+            // The state database was replaced by an installed snapshot or a defragmentation.
+            if !Arc::ptr_eq(&removal.records, &shared.state.read().records) {
+                return true;
             }
-            if !step.queue_next_batch() {
-                return Some(step.next);
+            if removal.records.unwritten() <= UNWRITTEN_BYTES {
+                removal.queue_next_batch();
+            } else if self.pause(WRITER_RETRY) {
+                return false;
             }
         }
+        true
     }
 
     /// Whether a compaction waits for its removal.
@@ -211,11 +244,11 @@ impl GcQueue {
         what.requested > what.done
     }
 
-    /// Waits for the retry interval. Returns true when the store is closed.
-    fn pause(&self) -> bool {
+    /// Waits for a retry interval. Returns true when the store is closed.
+    fn pause(&self, interval: Duration) -> bool {
         let mut what = self.progress.lock();
         if !what.closing {
-            self.changed.wait_for(&mut what, RETRY);
+            self.changed.wait_for(&mut what, interval);
         }
         what.closing
     }
@@ -225,45 +258,68 @@ impl GcQueue {
 struct Pinned;
 
 /// Records that were removed from the index, but not from the disk yet.
-struct Step {
+struct Removal {
+    /// The state database that has them.
     records: Arc<Records>,
     removed: Vec<ChangeId>,
-    next: Option<Bytes>,
 }
 
-impl Step {
-    /// Removes compacted revisions of a few keys from the index.
-    fn take(shared: &Shared, from: &[u8]) -> Result<Step, Pinned> {
-        let Some(_permission) = shared.pins.try_remove() else { return Err(Pinned) };
+impl Removal {
+    fn begin(shared: &Shared) -> Removal {
+        Removal { records: Arc::clone(&shared.state.read().records), removed: Vec::new() }
+    }
+
+    /// Removes compacted revisions of a few keys from the index. Returns the key to continue with, or `None` at the
+    /// end.
+    fn remove_from_index(&mut self, shared: &Shared, from: &[u8]) -> Result<Option<Bytes>, Pinned> {
+        let Some(permission) = shared.pins.try_remove() else { return Err(Pinned) };
         let mut inner = shared.state.write();
         if shared.is_stopped() {
             return Err(Pinned);
         }
+
         let compacted = inner.state.compacted;
-        let mut cleared = Vec::new();
-        let next = inner.state.index.compact(compacted, from, STEP, |at| cleared.push(at));
-        shared.counters.removed_records.fetch_add(cleared.len() as u64, Ordering::Relaxed);
-        Ok(Step { records: Arc::clone(&inner.records), removed: cleared, next })
+        let mut removed = Vec::new();
+        let next = inner.state.index.compact(compacted, from, STEP, |at| removed.push(at));
+        let records = Arc::clone(&inner.records);
+        drop(inner);
+        drop(permission);
+
+        // A new state database has none of the records that were removed from the index before it was filled.
+        if !Arc::ptr_eq(&self.records, &records) {
+            self.records = records;
+            self.removed.clear();
+        }
+        shared.counters.removed_records.fetch_add(removed.len() as u64, Ordering::Relaxed);
+        self.removed.extend(removed);
+        Ok(next)
     }
 
-    /// Queues the next batch of removals. Returns whether there are more. Removals that are pending when the member
-    /// stops are repeated after the next start.
-    fn queue_next_batch(&mut self) -> bool {
+    /// Makes the batches begin with the oldest records. If a deletion were removed before the versions that it deleted,
+    /// a start in between would find the key again. And in this order each block is changed only once.
+    fn sort(&mut self) {
+        self.removed.sort_unstable_by_key(|at| std::cmp::Reverse(*at));
+    }
+
+    /// Queues the next batch of removals. Those that are pending when the member stops are repeated after the next
+    /// start.
+    fn queue_next_batch(&mut self) {
         let left = self.removed.len().saturating_sub(BATCH);
-        let part = self.removed.split_off(left);
-        if !part.is_empty() {
-            self.records.clear(part);
-            CrashPoint::CompactionRemoving.reach();
-        }
-        left > 0
+        self.records.clear(self.removed.split_off(left));
+        CrashPoint::CompactionRemoving.reach();
     }
 }
 
 /// Does one step without waiting for the disk.
 fn step(shared: &Shared, from: &[u8]) -> Result<Option<Bytes>, Pinned> {
-    let mut step = Step::take(shared, from)?;
-    while step.queue_next_batch() {}
-    Ok(step.next)
+    let mut removal = Removal::begin(shared);
+    let next = removal.remove_from_index(shared, from)?;
+
+    removal.sort();
+    while !removal.removed.is_empty() {
+        removal.queue_next_batch();
+    }
+    Ok(next)
 }
 
 /// Defragments the state database if that is better than removing single records. Returns whether it did.

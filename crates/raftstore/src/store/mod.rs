@@ -17,10 +17,12 @@ mod compaction_gc;
 mod defragment;
 mod leases;
 mod open;
+mod pacer;
 mod pins;
 mod read;
 mod scan;
 mod shared;
+mod shared_values;
 mod snapshot;
 mod state_builder;
 
@@ -93,6 +95,9 @@ pub struct MemoryLimits {
     pub write_after: Duration,
     /// Number of unwritten bytes that are written without further delay.
     pub write_bytes: usize,
+    /// Whether current values stay in memory while a reader in this process, such as a watch cache, holds them, too.
+    /// That costs no second copy, and a start reads each value from the disk only once.
+    pub shares_values: bool,
 }
 
 /// Error of [`Store::open`].
@@ -304,8 +309,19 @@ impl Drop for Store {
 }
 
 impl MemoryLimits {
+    /// Limits for a store in the process of an API server, whose watch cache has the current values and their history.
+    pub fn embedded() -> MemoryLimits {
+        MemoryLimits {
+            recent_bytes: 2 << 20,
+            cached_bytes: 1 << 20,
+            shares_values: true,
+            ..MemoryLimits::default()
+        }
+    }
+
     fn limits(&self) -> RecordLimits {
-        let MemoryLimits { recent_bytes, unwritten_bytes, cached_bytes, write_after, write_bytes } = *self;
+        let MemoryLimits { recent_bytes, unwritten_bytes, cached_bytes, write_after, write_bytes, .. } =
+            *self;
         RecordLimits { recent_bytes, unwritten_bytes, cached_bytes, write_after, write_bytes }
     }
 }
@@ -318,6 +334,7 @@ impl Default for MemoryLimits {
             cached_bytes: 16 << 20,
             write_after: Duration::from_millis(500),
             write_bytes: 1 << 20,
+            shares_values: false,
         }
     }
 }

@@ -111,7 +111,7 @@ fn load(
     options: &Options,
     counters: &Arc<Counters>,
 ) -> Result<Option<StoreState>, LoadError> {
-    let mut building = StateBuilder::default();
+    let mut building = StateBuilder::new(&options.bounds);
     let limits = options.bounds.limits();
     let loaded = Records::load(disk, limits, Arc::clone(counters), &mut |record| building.add(&record))?;
     Ok(loaded.map(|(records, (metadata, leases))| building.finish(&metadata, &leases, Arc::new(records))))
@@ -151,7 +151,7 @@ pub(super) fn from_snapshot(
 ) -> Result<StoreState, InstallError> {
     on_new_disk(options, |disk| {
         let mut fill = DiskBuilder::new(disk)?;
-        let mut building = StateBuilder::default();
+        let mut building = StateBuilder::new(&options.bounds);
         let header = snapshot.visit::<InstallError>(|_| Ok(()), &mut |record| {
             building.add(&record).map_err(|reason| {
                 let file = snapshot.name.clone();
@@ -171,7 +171,7 @@ fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, Inst
     on_new_disk(options, |disk| {
         let limits = options.bounds.limits();
         let records = DiskBuilder::new(disk)?.finish(metadata.clone(), &[], limits, Arc::clone(counters))?;
-        Ok(StateBuilder::default().finish(&metadata, &[], Arc::new(records)))
+        Ok(StateBuilder::new(&options.bounds).finish(&metadata, &[], Arc::new(records)))
     })
 }
 

@@ -1,5 +1,6 @@
 //! Range reads and hashes. Keys and versions are selected while the state is locked; values are read afterwards.
 
+use super::pacer::Pacer;
 use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
 use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, Span};
@@ -19,7 +20,7 @@ const LARGE: usize = 1000;
 /// Records read at once.
 const AT_ONCE: usize = 256;
 /// Approximate number of bytes read at once when all records are read.
-const BYTES_AT_ONCE: usize = 2 << 20;
+const BYTES_AT_ONCE: usize = 1 << 20;
 
 impl Store {
     /// Serves a range request from the applied state. The header has only the revision. Blocks when values are on disk.
@@ -189,7 +190,9 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     visit: &mut dyn FnMut(&Record) -> Result<(), E>,
 ) -> Result<(), E> {
     let ids = visible(shared, records, compacted, revision)?;
-    let (mut left, mut at_once) = (ids.as_slice(), 1);
+    let mut left = ids.as_slice();
+    let mut at_once = 1;
+    let mut pacer = Pacer::begin(&shared.counters);
     while !left.is_empty() {
         let (change_ids, rest) = left.split_at(at_once.min(left.len()));
         let mut bytes = 1;
@@ -201,6 +204,7 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
         // A value can have more than a megabyte.
         at_once = (BYTES_AT_ONCE * change_ids.len() / bytes).clamp(1, AT_ONCE.min(2 * at_once));
         left = rest;
+        pacer.rest();
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
-//! Reads all records of a range for exports. Blocks on disk are filled in write order, so reading in key order would
-//! read each block many times. This reads in write order, and each block once.
+//! Reads all records of a range, for exports and the initial list of a watch cache. Values that the index has come
+//! first, in key order. The others follow in write order, in which blocks on disk are filled, so that each block is
+//! read once.
 
 use super::read::missing;
 use super::{ReadError, Store};
@@ -11,11 +12,11 @@ use std::sync::Arc;
 
 /// Keys visited per step, while the state is locked.
 const STEP: usize = 4096;
-/// Number of records in the first part...
+/// Number of records in the first part from disk...
 const FIRST: usize = 512;
 /// ...maximum number of records in later parts...
 const RECORDS_MAX: usize = 8192;
-/// ...and their approximate size in bytes.
+/// ...and the approximate size of any part in bytes.
 const PART_BYTES: usize = 1 << 20;
 
 /// A range read in parts.
@@ -23,32 +24,32 @@ const PART_BYTES: usize = 1 << 20;
 pub struct Scan {
     store: Arc<Store>,
     revision: u64,
-    /// Records still to read, in reverse order.
+    /// The keys that were not visited yet.
+    unvisited: Option<Span>,
+    /// The next part, of values that the index has.
+    in_memory: Vec<KeyValue>,
+    /// Records still to read; in reverse order once all keys are visited.
     remaining: Vec<(Bytes, Version)>,
-    /// Number of records in the next part.
+    /// Number of records in the next part from disk.
     next: usize,
 }
 
 impl Scan {
-    /// Selects everything in `span` at `revision`, which must be applied. Blocks for a short time.
+    /// Begins to read everything in `span` at `revision`, which must be applied. Blocks for a short time.
     ///
     /// # Errors
     /// [`ReadError`].
     pub fn new(store: &Arc<Store>, span: &Span, revision: u64) -> Result<Scan, ReadError> {
-        let mut left = Vec::new();
-        let mut rest = Some(span.clone());
-        while let Some(span) = rest {
-            let inner = store.shared.state.read();
-            store.check_running()?;
-            inner.state.check_readable(i64::try_from(revision).unwrap_or(i64::MAX))?;
-            let step = inner.state.index.range(&span, Some(revision)).take(STEP);
-            let before = left.len();
-            left.extend(step.map(|(key, version)| (key.clone(), *version)));
-            let is_full = left.len() - before == STEP;
-            rest = left.last().filter(|_| is_full).map(|(last, _)| span.after(last));
-        }
-        left.sort_unstable_by_key(|(_, version)| std::cmp::Reverse(version.at));
-        Ok(Scan { store: Arc::clone(store), revision, remaining: left, next: FIRST })
+        let mut scan = Scan {
+            store: Arc::clone(store),
+            revision,
+            unvisited: Some(span.clone()),
+            in_memory: Vec::new(),
+            remaining: Vec::new(),
+            next: FIRST,
+        };
+        scan.visit_keys()?;
+        Ok(scan)
     }
 
     /// Reads the next part. `None` at the end. Blocks.
@@ -56,12 +57,57 @@ impl Scan {
     /// # Errors
     /// [`ReadError`], also if `revision` was compacted meanwhile.
     pub fn read_part(&mut self) -> Result<Option<Vec<KeyValue>>, ReadError> {
+        if self.in_memory.is_empty() && self.unvisited.is_some() {
+            self.visit_keys()?;
+        }
+        if self.in_memory.is_empty() {
+            return self.read_records();
+        }
+        Ok(Some(std::mem::take(&mut self.in_memory)))
+    }
+
+    /// Visits keys until their values in memory fill a part, or to the end.
+    fn visit_keys(&mut self) -> Result<(), ReadError> {
+        let mut bytes = 0;
+        while let Some(span) = self.unvisited.clone() {
+            if bytes >= PART_BYTES {
+                return Ok(());
+            }
+
+            let inner = self.store.shared.state.read();
+            self.store.check_running()?;
+            inner.state.check_readable(i64::try_from(self.revision).unwrap_or(i64::MAX))?;
+
+            self.unvisited = None;
+            for (visited, found) in inner.state.index.range(&span, Some(self.revision)).enumerate() {
+                if let Some(value) = found.value {
+                    bytes += size_of::<KeyValue>() + found.key.len() + value.len();
+                    self.in_memory.push(key_value(found.key.clone(), found.version, value.clone()));
+                } else {
+                    self.remaining.push((found.key.clone(), *found.version));
+                }
+
+                if bytes >= PART_BYTES || visited + 1 == STEP {
+                    self.unvisited = Some(span.after(found.key));
+                    break;
+                }
+            }
+        }
+
+        self.remaining.sort_unstable_by_key(|(_, version)| std::cmp::Reverse(version.at));
+        Ok(())
+    }
+
+    /// Reads the next part of the values that the index does not have.
+    fn read_records(&mut self) -> Result<Option<Vec<KeyValue>>, ReadError> {
         let part = self.remaining.split_off(self.remaining.len().saturating_sub(self.next));
         if part.is_empty() {
             return Ok(None);
         }
         let ids: Vec<ChangeId> = part.iter().rev().map(|(_, version)| version.at).collect();
-        let records = Arc::clone(&self.store.shared.state.read().records).find_all(&ids)?;
+        // In a statement of its own, so that the state is not locked while the disk is read.
+        let records = Arc::clone(&self.store.shared.state.read().records);
+        let records = records.find_all(&ids)?;
         let (mut kvs, mut bytes) = (Vec::with_capacity(part.len()), 0);
         for ((key, version), record) in part.into_iter().rev().zip(records) {
             let Some(record) = record else { return Err(self.missing_record(version.at)) };

@@ -1,22 +1,27 @@
 //! Builds the state from the records of a state database or a snapshot.
 
+use super::MemoryLimits;
 use super::shared::StoreState;
-use crate::key_index::{LeaseRecord, Record};
+use crate::key_index::{KeyIndex, LeaseRecord, Record};
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::{Leases, State};
 use bytes::Bytes;
 use std::sync::Arc;
 
 /// A state that is being built.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct StateBuilder {
     state: State,
 }
 
 impl StateBuilder {
+    pub(super) fn new(bounds: &MemoryLimits) -> StateBuilder {
+        StateBuilder { state: State { index: KeyIndex::new(bounds.shares_values), ..State::default() } }
+    }
+
     /// Adds the next record. Returns an error if it does not fit the records before.
     pub(super) fn add(&mut self, record: &Record) -> Result<(), String> {
-        if self.state.index.push_newer(&record.key, record.version) {
+        if self.state.index.push(record).is_some() {
             return Ok(());
         }
         let at = record.version.at;
@@ -48,8 +53,8 @@ impl StateBuilder {
             leases.grant(*lease);
         }
         let all = crate::key_index::Span::From(Bytes::new());
-        for (key, version) in self.state.index.range(&all, None) {
-            leases.moved(key, 0, version.lease);
+        for found in self.state.index.range(&all, None) {
+            leases.moved(found.key, 0, found.version.lease);
         }
         leases
     }

@@ -8,6 +8,7 @@ mod pressure;
 mod reads;
 mod restarts;
 mod rng;
+mod shared_values;
 mod snapshots;
 mod watches;
 mod world;

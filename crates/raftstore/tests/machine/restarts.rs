@@ -1,8 +1,10 @@
 //! Power loss at any time, when any unflushed data may be lost: the state found must be that of an applied entry from
 //! which the log can continue.
 
+use super::model::key;
 use super::rng::Rng;
 use super::world::World;
+use bytes::Bytes;
 
 #[test]
 fn the_log_restores_the_state_after_power_loss() {
@@ -80,6 +82,39 @@ fn removal_of_compacted_revisions_continues_after_a_restart() {
     world.check(&store, "after a restart");
     let live: usize = world.model().now().values().map(|kv| kv.key.len() + kv.value.len() + 60).sum();
     assert!(in_use <= 2 * live as u64 + 200, "{in_use} bytes are in use for {live}");
+}
+
+#[test]
+fn an_interrupted_removal_brings_no_deleted_key_back() {
+    let mut world = World::new();
+    // More versions than one batch removes.
+    for _ in 0..1500 {
+        let mut model = world.model();
+        let put = model.put(key(1), Bytes::new());
+        world.log(model, put);
+    }
+    let mut model = world.model();
+    let delete = model.delete_all();
+    world.log(model.clone(), delete);
+    let put = model.put(key(2), Bytes::new());
+    world.log(model.clone(), put);
+    world.catch_up(&world.open().unwrap(), &mut Rng::new(1)).unwrap();
+
+    let compact = model.compact_at(model.revision());
+    world.log(model, compact);
+    let before_compaction = world.volume.clone();
+    for batches in 1..4 {
+        world.volume = before_compaction.left_behind(None);
+        let store = world.open().unwrap();
+        let disk = world.volume.newest().unwrap();
+        disk.fail_after(batches);
+        world.catch_up(&store, &mut Rng::new(1)).unwrap();
+        store.wait_for_compaction_gc();
+        drop(store);
+
+        disk.lose_power(|| true);
+        world.check(&world.open().unwrap(), &format!("after {batches} batches"));
+    }
 }
 
 #[test]

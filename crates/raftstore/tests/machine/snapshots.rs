@@ -101,6 +101,7 @@ fn copy(world: &World) -> World {
         log: world.log.clone(),
         models: world.models.clone(),
         needed: world.needed,
+        bounds: world.bounds,
     }
 }
 

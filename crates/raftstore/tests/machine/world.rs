@@ -19,6 +19,7 @@ pub(crate) const SMALL: MemoryLimits = MemoryLimits {
     cached_bytes: 8000,
     write_after: Duration::from_millis(1),
     write_bytes: 1500,
+    shares_values: false,
 };
 
 /// A store without consensus.
@@ -30,6 +31,7 @@ pub(crate) struct World {
     /// The model after each entry.
     pub(crate) models: Vec<Model>,
     pub(crate) needed: Option<u64>,
+    pub(crate) bounds: MemoryLimits,
 }
 
 impl World {
@@ -40,6 +42,7 @@ impl World {
             log: Vec::new(),
             models: Vec::new(),
             needed: None,
+            bounds: SMALL,
         }
     }
 
@@ -47,7 +50,7 @@ impl World {
         Options {
             volume: Arc::new(self.volume.clone()),
             snapshots: Arc::new(self.files.clone()),
-            bounds: SMALL,
+            bounds: self.bounds,
         }
     }
 

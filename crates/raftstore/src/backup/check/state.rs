@@ -69,7 +69,7 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     let mut index = KeyIndex::default();
     let loaded = Records::load(disk, limits, Arc::new(Counters::default()), &mut |record| {
         let at = record.version.at;
-        let is_newer = index.push_newer(&record.key, record.version);
+        let is_newer = index.push(&record).is_some();
         if is_newer {
             Ok(())
         } else {
