@@ -26,12 +26,16 @@ pub fn go_quote(text: &str) -> String {
 
 /// Whether Go prints a character unescaped: letters, marks, numbers, punctuation, symbols and the ASCII space.
 pub fn is_printable(c: char) -> bool {
+    if c.is_ascii() {
+        return matches!(c, ' '..='~');
+    }
+
     // Rust's Debug escapes the same categories, and also a combining mark at the start of a text, so a letter goes
     // first.
     let mut text = [b'a'; 5];
     let end = 1 + c.encode_utf8(&mut text[1..]).len();
     let is_escaped = |text: &str| text.escape_debug().count() > 2;
-    matches!(c, ' '..='~') || std::str::from_utf8(&text[..end]).is_ok_and(|text| !is_escaped(text))
+    std::str::from_utf8(&text[..end]).is_ok_and(|text| !is_escaped(text))
 }
 
 fn escape_unicode(c: char, out: &mut String) {

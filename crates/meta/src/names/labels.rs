@@ -11,22 +11,25 @@ const KEY_EXAMPLES: &[&str] = &["MyName", "my.name", "123-abc"];
 
 /// Checks a qualified name, such as a label key: an optional DNS subdomain and `/`, then a name of at most 63 bytes.
 pub fn qualified_name(text: &str) -> Vec<String> {
-    let mut parts = text.split('/');
-    let (first, second, more) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
-    if more.is_some() {
+    let (prefix, name) = match text.bytes().position(|byte| byte == b'/') {
+        Some(slash) => (Some(&text[..slash]), &text[slash + 1..]),
+        None => (None, text),
+    };
+    let is_valid_name = is_name(name);
+    if !is_valid_name && name.contains('/') {
         let rule = regex_message(KEY_RULE, KEY_REGEX, KEY_EXAMPLES);
         return vec![format!(
             "a valid label key {rule} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
         )];
     }
-    let mut errors = second.map_or_else(Vec::new, |_| prefix_errors(first));
-    let name = second.unwrap_or(first);
+
+    let mut errors = prefix.map_or_else(Vec::new, prefix_errors);
     if name.is_empty() {
         errors.push("name part must be non-empty".to_owned());
     } else if name.len() > LABEL_MAX {
         errors.push(format!("name part {}", too_long(LABEL_MAX)));
     }
-    if !is_name(name) {
+    if !is_valid_name {
         errors.push(format!("name part {}", regex_message(KEY_RULE, KEY_REGEX, KEY_EXAMPLES)));
     }
     errors

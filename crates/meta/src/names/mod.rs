@@ -25,7 +25,7 @@ pub use keys::{
 pub use labels::{label_value, qualified_name};
 pub use object_name::{
     NameRule, mask_trailing_dash, name_is_dns_label, name_is_dns_subdomain, name_is_dns1035_label,
-    path_segment_name, path_segment_prefix,
+    name_is_path_segment, path_segment_name, path_segment_prefix,
 };
 
 /// Maximum length of a DNS label in bytes.

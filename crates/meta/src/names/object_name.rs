@@ -29,13 +29,20 @@ pub fn path_segment_name(name: &str) -> Vec<String> {
     path_segment_prefix(name)
 }
 
-/// Checks a prefix of such a name.
+/// A segment of a URL path, which is the rule that all kinds have besides their own.
+pub fn name_is_path_segment(name: &str, prefix: bool) -> Vec<String> {
+    if prefix { path_segment_prefix(name) } else { path_segment_name(name) }
+}
+
+/// Checks a prefix of a path segment.
 pub fn path_segment_prefix(name: &str) -> Vec<String> {
-    ['/', '%']
-        .into_iter()
-        .filter(|bad| name.contains(*bad))
-        .map(|bad| format!("may not contain '{bad}'"))
-        .collect()
+    let mut errors = Vec::new();
+    for bad in [b'/', b'%'] {
+        if name.as_bytes().contains(&bad) {
+            errors.push(format!("may not contain '{}'", char::from(bad)));
+        }
+    }
+    errors
 }
 
 /// Replaces a trailing dash of `name`, and the byte before it, by a letter that may be the last one, because the

@@ -88,7 +88,10 @@ impl Quantity {
 
     /// The quantity as a value of a document.
     pub fn to_value(&self) -> Value {
-        Value::from(self.to_string())
+        match &self.text {
+            Some(text) => Value::String(text.clone()),
+            None => Value::from(print::canonical(self.amount, self.format)),
+        }
     }
 
     /// The kind of suffix that it is written with.

@@ -66,7 +66,7 @@ fn split(text: &str) -> Result<Parts<'_>, QuantityError> {
         Some(rest) => split_digits(rest),
         None => ("", rest),
     };
-    let letters = suffix.trim_start_matches(|c| "eEinumkKMGTP".contains(c));
+    let letters = suffix.trim_start_matches(['e', 'E', 'i', 'n', 'u', 'm', 'k', 'K', 'M', 'G', 'T', 'P']);
     let exponent = letters.strip_prefix(['+', '-']).unwrap_or(letters);
     if !exponent.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(QuantityError::Form);
@@ -77,7 +77,7 @@ fn split(text: &str) -> Result<Parts<'_>, QuantityError> {
 }
 
 fn split_digits(text: &str) -> (&str, &str) {
-    text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
+    text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
 /// Parses a number that fits in 64 bits without rounding. Returns `None` when only [`exact`] can parse it.
@@ -93,12 +93,14 @@ fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Optio
     if spare < 0 || scale < Scale::Nano.exponent() {
         return None;
     }
-    let shifted = format!("{}{}", parts.whole, parts.fraction);
-    let digits: i64 = shifted.parse().ok()?;
+
+    // At most `QUICK_DIGITS` digits, so this can't overflow.
+    let written = parts.whole.bytes().chain(parts.fraction.bytes());
+    let digits = written.fold(0, |number: i64, digit| number * 10 + i64::from(digit - b'0'));
     let value = digits.checked_mul(multiplier)?;
     let canonical = match factor {
         Factor::Two(_) => digits & 7 != 0,
-        Factor::Ten(_) => scale % 3 == 0 && !shifted.ends_with("000") && !shifted.starts_with('0'),
+        Factor::Ten(_) => scale % 3 == 0 && digits % 1000 != 0 && parts.whole != "0",
     };
     let value = if parts.negative { -value } else { value };
     let text = canonical.then(|| Str::from(text));

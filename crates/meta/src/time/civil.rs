@@ -81,10 +81,6 @@ impl Civil {
 /// `2006-01-02T15:04:05`
 impl fmt::Display for Civil {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Fast, because nearly every object in a response has several times.
-        if let Some(text) = self.digits() {
-            return f.write_str(std::str::from_utf8(&text).unwrap_or_default());
-        }
         let Civil { year, month, day, hour, minute, second } = *self;
         let (sign, year) = (if year < 0 { "-" } else { "" }, year.abs());
         write!(f, "{sign}{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")

@@ -68,14 +68,24 @@ impl Time {
 
     /// The time as a value of a document, which is null for the zero time.
     pub fn to_value(self) -> Value {
-        if self.is_zero() { Value::Null } else { Value::from(self.to_string()) }
+        if self.is_zero() { Value::Null } else { self.with_text(|text| Value::from(text)) }
+    }
+
+    /// Calls `read` with the text, which is on the stack: nearly every object has several times.
+    fn with_text<T>(self, read: impl FnOnce(&str) -> T) -> T {
+        let civil = Civil::from_unix(self.0);
+        let Some(seconds) = civil.digits() else { return read(&format!("{civil}Z")) };
+
+        let mut text = *b"0000-00-00T00:00:00Z";
+        text[..seconds.len()].copy_from_slice(&seconds);
+        read(std::str::from_utf8(&text).expect("it is ASCII"))
     }
 }
 
 /// `2006-01-02T15:04:05Z`
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}Z", Civil::from_unix(self.0))
+        self.with_text(|text| f.write_str(text))
     }
 }
 
@@ -112,22 +122,29 @@ impl MicroTime {
 
     /// The time as a value of a document, which is null for the zero time.
     pub fn to_value(self) -> Value {
-        if self.is_zero() { Value::Null } else { Value::from(self.to_string()) }
+        if self.is_zero() { Value::Null } else { self.with_text(|text| Value::from(text)) }
+    }
+
+    /// Calls `read` with the text, which is on the stack.
+    fn with_text<T>(self, read: impl FnOnce(&str) -> T) -> T {
+        let civil = Civil::from_unix(self.0.div_euclid(MICROS));
+        let mut micros = self.0.rem_euclid(MICROS);
+        let Some(seconds) = civil.digits() else { return read(&format!("{civil}.{micros:06}Z")) };
+
+        let mut text = *b"0000-00-00T00:00:00.000000Z";
+        text[..seconds.len()].copy_from_slice(&seconds);
+        for digit in text[20..26].iter_mut().rev() {
+            *digit += (micros % 10) as u8;
+            micros /= 10;
+        }
+        read(std::str::from_utf8(&text).expect("it is ASCII"))
     }
 }
 
 /// `2006-01-02T15:04:05.000000Z`
 impl fmt::Display for MicroTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (civil, mut micros) = (Civil::from_unix(self.0.div_euclid(MICROS)), self.0.rem_euclid(MICROS));
-        let mut text = *b"0000-00-00T00:00:00.000000Z";
-        let Some(seconds) = civil.digits() else { return write!(f, "{civil}.{micros:06}Z") };
-        text[..seconds.len()].copy_from_slice(&seconds);
-        for digit in text[20..26].iter_mut().rev() {
-            *digit += (micros % 10) as u8;
-            micros /= 10;
-        }
-        f.write_str(std::str::from_utf8(&text).unwrap_or_default())
+        self.with_text(|text| f.write_str(text))
     }
 }
 
