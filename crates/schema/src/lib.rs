@@ -5,10 +5,12 @@
 
 pub mod decode;
 pub mod defaults;
+mod edit;
 mod feature_gates;
 mod field_mask;
 pub mod form;
 mod json_path;
+mod lookup;
 pub mod managed_fields;
 mod names;
 pub mod object_meta;
@@ -30,6 +32,7 @@ pub mod yaml;
 pub use feature_gates::{FeatureGate, FeatureGates};
 pub use field_mask::FieldMask;
 pub use json_path::JsonPath;
+pub use lookup::Lookup;
 pub use resource::Resource;
 pub use strategy::{ConversionWebhook, DefaultStrategy, Strategy};
 pub use types::{Field, Struct, Type};

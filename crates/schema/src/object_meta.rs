@@ -34,8 +34,11 @@ pub fn set_meta(schema: &Struct, object: &mut Value, key: &str, value: impl Into
 
 /// Removes the system fields that a client sent with a create. Generation and resourceVersion stay.
 pub fn wipe_system(object: &mut Value) {
-    for key in SYSTEM {
-        object.remove_meta(key);
+    let is_system = |key: &Str| SYSTEM.contains(&key.as_str());
+    if object.metadata().is_some_and(|metadata| metadata.keys().any(is_system)) {
+        for key in SYSTEM {
+            object.remove_meta(key);
+        }
     }
 }
 
@@ -63,21 +66,26 @@ pub fn begin_create(schema: &Struct, strategy: &StrategyFlags, object: &mut Valu
 /// Restores the system fields of `old`, which no update can change.
 pub fn begin_update(schema: &Struct, object: &mut Value, old: &Value) {
     object.remove_meta("selfLink");
-    keep(schema, object, old, "generation");
+    restore_meta(schema, object, old, "generation");
     if object.uid().is_empty() {
-        keep(schema, object, old, "uid");
+        restore_meta(schema, object, old, "uid");
     }
-    keep(schema, object, old, "creationTimestamp");
+    restore_meta(schema, object, old, "creationTimestamp");
     if old.deletion_timestamp().is_some() {
-        keep(schema, object, old, "deletionTimestamp");
+        restore_meta(schema, object, old, "deletionTimestamp");
     }
-    if object.deletion_grace_period_seconds().is_none() && old.deletion_grace_period_seconds().is_some() {
-        keep(schema, object, old, "deletionGracePeriodSeconds");
+    if old.deletion_grace_period_seconds().is_some() && object.deletion_grace_period_seconds().is_none() {
+        restore_meta(schema, object, old, "deletionGracePeriodSeconds");
     }
 }
 
-fn keep(schema: &Struct, object: &mut Value, old: &Value, key: &str) {
-    match old.metadata().and_then(|meta| meta.get(key)) {
+/// Sets a metadata field to its value in `old`, or removes it. Metadata that has this value is not copied.
+pub fn restore_meta(schema: &Struct, object: &mut Value, old: &Value, key: &str) {
+    let wanted = old["metadata"].get(key);
+    if object["metadata"].get(key) == wanted {
+        return;
+    }
+    match wanted {
         Some(value) => set_meta(schema, object, key, value.clone()),
         None => drop(object.remove_meta(key)),
     }
@@ -105,9 +113,15 @@ fn differs(schema: &Struct, member: &str, object: &Value, old: &Value) -> bool {
 
 /// Removes duplicate owner references and returns the uid of each. Like kube-apiserver's dedupOwnerReferences.
 pub fn dedup_owner_references(object: &mut Value) -> Vec<Str> {
+    let references = object.owner_references();
+    if references.len() < 2 {
+        return Vec::new();
+    }
+
     let mut seen = HashSet::new();
-    let (mut kept, mut removed) = (List::new(), Vec::new());
-    for reference in object.owner_references() {
+    let mut kept = List::new();
+    let mut removed = Vec::new();
+    for reference in references {
         if seen.insert(to_json(reference)) {
             kept.push(reference.clone());
         } else {

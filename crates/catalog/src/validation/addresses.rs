@@ -1,9 +1,9 @@
 //! IP addresses and CIDRs in fields that are older than their strict validation, and addresses of endpoints.
 
-use super::lookup::Lookup;
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::names;
 use pintle_meta::net::{Cidr, is_link_local, is_link_local_multicast, parse_ip};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::net::IpAddr;
 

@@ -18,7 +18,6 @@ mod declarative;
 mod discovery;
 mod events;
 mod flowcontrol;
-mod lookup;
 mod networking;
 mod node;
 mod node_labels;

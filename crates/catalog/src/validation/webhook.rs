@@ -1,9 +1,9 @@
 //! What admission and conversion webhooks have in common: WebhookClientConfig, which is a URL or a reference to a Service,
 //! and the versions of the reviews that they accept.
 
-use super::lookup::Lookup;
 use pintle_meta::url::Url;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Versions of AdmissionReview and ConversionReview that the server sends.

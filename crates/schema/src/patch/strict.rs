@@ -1,9 +1,11 @@
 //! Strict errors of a patch before it is applied: duplicate fields, and unknown members of JSON patch operations. Reads
 //! bytes that are valid JSON.
 
-use pintle_meta::Str;
+use crate::structural::push_member;
+use memchr::memchr2;
 use pintle_meta::field::go_quote;
 use pintle_meta::value::parse;
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::fmt::Write;
 use std::hash::{BuildHasher, RandomState};
@@ -11,7 +13,11 @@ use std::hash::{BuildHasher, RandomState};
 /// Errors that are reported for a patch, as in kube-apiserver.
 const FINDINGS_MAX: usize = 100;
 /// Members of an operation.
-const OPERATION: [&str; 4] = ["op", "path", "from", "value"];
+const OPERATION: [&[u8]; 4] = [b"op", b"path", b"from", b"value"];
+/// Keys of a map that are compared one by one; more are hashed.
+const FEW_KEYS: usize = 24;
+/// Open containers for which a scan has room at its start.
+const USUAL_DEPTH: usize = 12;
 
 /// Structure of a patch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,54 +31,92 @@ pub enum Shape {
 
 /// `duplicate field "data.k"` and others: unique, in the order of the patch, at most 100. `bytes` are JSON.
 pub fn findings(bytes: &[u8], shape: Shape) -> Vec<String> {
-    let mut scan = Scan { shape, ..Scan::default() };
+    let mut scan = Scan {
+        shape,
+        open: Vec::with_capacity(USUAL_DEPTH),
+        keys: Vec::with_capacity(FEW_KEYS),
+        ..Scan::default()
+    };
+
     let mut at = 0;
     while let Some(byte) = bytes.get(at) {
-        at += match byte {
-            b'"' => {
-                let length = string_length(&bytes[at..]);
-                scan.string(&bytes[at..at + length]);
-                length
-            }
-            byte => {
-                scan.punctuation(*byte);
-                1
-            }
-        };
+        if *byte == b'"' {
+            let string = Quoted::at_start(&bytes[at..]);
+            at += string.bytes.len();
+            scan.string(string);
+        } else {
+            at += 1;
+            scan.punctuation(*byte);
+        }
     }
     scan.found
 }
 
-/// Length of the string at the start of `bytes`, with its quotes.
-fn string_length(bytes: &[u8]) -> usize {
-    let mut escaped = false;
-    for (at, byte) in bytes.iter().enumerate().skip(1) {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' => escaped = true,
-            b'"' => return at + 1,
-            _ => {}
+/// Decoded key, in UTF-8.
+type Key<'a> = Cow<'a, [u8]>;
+
+/// String as it is written, with its quotes.
+#[derive(Clone, Copy)]
+struct Quoted<'a> {
+    bytes: &'a [u8],
+    has_escapes: bool,
+}
+
+impl<'a> Quoted<'a> {
+    /// The string with which `bytes` start.
+    fn at_start(bytes: &'a [u8]) -> Quoted<'a> {
+        let mut has_escapes = false;
+        let mut at = 1;
+        while let Some(distance) = bytes.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
+            at += distance;
+            if bytes[at] == b'"' {
+                return Quoted { bytes: &bytes[..=at], has_escapes };
+            }
+            has_escapes = true;
+            at += 2;
         }
+        Quoted { bytes, has_escapes }
     }
-    bytes.len()
+
+    fn decode(self) -> Key<'a> {
+        if let [b'"', text @ .., b'"'] = self.bytes
+            && !self.has_escapes
+            && text.is_ascii()
+        {
+            return Cow::Borrowed(text);
+        }
+
+        let parsed = parse(self.bytes).unwrap_or_default();
+        Cow::Owned(parsed.as_str().unwrap_or_default().as_bytes().to_vec())
+    }
 }
 
 /// A container that is open, and where in it the scan is.
-struct Frame {
-    /// Hash of the path of the container. The path is built only for errors.
-    place: u64,
-    at: Position,
+struct Frame<'a> {
+    /// Hash of the path of the container, once an error in it has needed that.
+    path_hash: Option<u64>,
+    at: Position<'a>,
 }
 
-enum Position {
-    Map { seen: HashSet<Str>, key: Option<Str> },
-    List { index: usize },
+enum Position<'a> {
+    Map {
+        key: Option<Key<'a>>,
+        /// Index of its first key in [`Scan::keys`].
+        start: usize,
+        /// Its keys after the first [`FEW_KEYS`].
+        more: Option<HashSet<Key<'a>>>,
+    },
+    List {
+        index: usize,
+    },
 }
 
 #[derive(Default)]
-struct Scan {
+struct Scan<'a> {
     shape: Shape,
-    open: Vec<Frame>,
+    open: Vec<Frame<'a>>,
+    /// The first [`FEW_KEYS`] keys of each open map.
+    keys: Vec<Key<'a>>,
     /// Depth of the unknown field that contains the current position; nothing in it is reported.
     unknown_at: Option<usize>,
     found: Vec<String>,
@@ -81,13 +125,15 @@ struct Scan {
     hashes: RandomState,
 }
 
-impl Scan {
+impl<'a> Scan<'a> {
     fn punctuation(&mut self, byte: u8) {
         match byte {
-            b'{' => self.enter(Position::Map { seen: HashSet::new(), key: None }),
+            b'{' => self.enter(Position::Map { key: None, start: self.keys.len(), more: None }),
             b'[' => self.enter(Position::List { index: 0 }),
             b'}' | b']' => {
-                self.open.pop();
+                if let Some(Frame { at: Position::Map { start, .. }, .. }) = self.open.pop() {
+                    self.keys.truncate(start);
+                }
                 self.known_again();
             }
             b',' => {
@@ -102,17 +148,8 @@ impl Scan {
         }
     }
 
-    fn enter(&mut self, at: Position) {
-        self.open.push(Frame { place: self.place_hash(), at });
-    }
-
-    /// Hash of the current path.
-    fn place_hash(&self) -> u64 {
-        match self.open.last() {
-            None => 0,
-            Some(Frame { place, at: Position::Map { key, .. } }) => self.hashes.hash_one((place, key)),
-            Some(Frame { place, at: Position::List { index } }) => self.hashes.hash_one((place, index)),
-        }
+    fn enter(&mut self, at: Position<'a>) {
+        self.open.push(Frame { path_hash: None, at });
     }
 
     fn known_again(&mut self) {
@@ -122,51 +159,80 @@ impl Scan {
     }
 
     /// Handles a string, which can be a key.
-    fn string(&mut self, quoted: &[u8]) {
+    fn string(&mut self, string: Quoted<'a>) {
         let depth = self.open.len();
-        let Some(Frame { at: Position::Map { seen, key }, .. }) = self.open.last_mut() else { return };
-        if key.is_some() {
+        let Some(Frame { at: Position::Map { key: key @ None, start, more }, .. }) = self.open.last_mut()
+        else {
             return;
-        }
-        let name = parse(quoted).ok().and_then(|name| Some(Str::from(name.as_str()?))).unwrap_or_default();
+        };
+
+        let name = string.decode();
         let is_operation = self.shape == Shape::Operations && depth == 2;
-        let is_unknown = is_operation && !OPERATION.contains(&name.as_str());
-        let is_again = !seen.insert(name.clone());
+        let is_unknown = is_operation && !OPERATION.contains(&&*name);
+
+        let few = &self.keys[*start..];
+        let is_duplicate = if few.contains(&name) {
+            true
+        } else if few.len() < FEW_KEYS {
+            self.keys.push(name.clone());
+            false
+        } else {
+            !more.get_or_insert_default().insert(name.clone())
+        };
         *key = Some(name);
+
         if self.unknown_at.is_some() {
             return;
         }
         if is_unknown {
-            self.tell("unknown");
+            self.report("unknown");
             self.unknown_at = Some(depth);
-        } else if is_again {
-            self.tell("duplicate");
+        } else if is_duplicate {
+            self.report("duplicate");
         }
     }
 
-    fn tell(&mut self, what: &str) {
-        let finding = self.hashes.hash_one((what, self.place_hash()));
-        if self.found.len() >= FINDINGS_MAX || !self.reported.insert(finding) {
+    fn report(&mut self, what: &str) {
+        if self.found.len() >= FINDINGS_MAX {
             return;
         }
-        let before = if self.shape == Shape::Operations { "json patch " } else { "" };
-        self.found.push(format!("{before}{what} field {}", go_quote(&self.place())));
+
+        let path_hash = self.path_hash();
+        let is_new = self.reported.insert(self.hashes.hash_one((what, path_hash)));
+        if is_new {
+            let before = if self.shape == Shape::Operations { "json patch " } else { "" };
+            self.found.push(format!("{before}{what} field {}", go_quote(&self.path())));
+        }
     }
 
-    fn place(&self) -> String {
-        let mut place = String::new();
+    /// Hash of the current path. An error may repeat very often at a long path, so each container keeps its own.
+    fn path_hash(&mut self) -> u64 {
+        let deepest_known = self.open.iter().rposition(|frame| frame.path_hash.is_some()).unwrap_or(0);
+        let mut hash = 0;
+        for frame in &mut self.open[deepest_known..] {
+            let container = *frame.path_hash.get_or_insert(hash);
+            hash = match &frame.at {
+                Position::Map { key, .. } => self.hashes.hash_one((container, key)),
+                Position::List { index } => self.hashes.hash_one((container, index)),
+            };
+        }
+        hash
+    }
+
+    fn path(&self) -> String {
+        let mut path = String::new();
         for frame in &self.open {
             match &frame.at {
                 Position::List { index } => {
-                    let _ = write!(place, "[{index}]");
+                    // Writing to a String cannot fail.
+                    let _ = write!(path, "[{index}]");
                 }
                 Position::Map { key, .. } => {
-                    let dot = if place.is_empty() { "" } else { "." };
-                    let _ = write!(place, "{dot}{}", key.as_deref().unwrap_or_default());
+                    push_member(&mut path, &String::from_utf8_lossy(key.as_deref().unwrap_or_default()));
                 }
             }
         }
-        place
+        path
     }
 }
 
@@ -184,6 +250,19 @@ mod tests {
         ] {
             let want: Vec<String> = want.iter().map(|place| format!("duplicate field \"{place}\"")).collect();
             assert_eq!(findings(patch.as_bytes(), Shape::Members), want, "{patch}");
+        }
+    }
+
+    #[test]
+    fn finds_duplicates_among_first_and_later_keys() {
+        let members: Vec<String> =
+            (0..2 * FEW_KEYS).map(|n| format!("\"k{n}\":{{\"k0\":0,\"k{}\":0}}", n + 1)).collect();
+        let members = members.join(",");
+        assert!(findings(format!("{{{members}}}").as_bytes(), Shape::Members).is_empty());
+
+        for n in 0..2 * FEW_KEYS {
+            let patch = format!("{{{members},\"\\u006b{n}\":0,\"k{n}\":0}}");
+            assert_eq!(findings(patch.as_bytes(), Shape::Members), [format!("duplicate field \"k{n}\"")]);
         }
     }
 

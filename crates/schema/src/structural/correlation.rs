@@ -1,9 +1,10 @@
 //! Correlation of an object with the stored one: which old value belongs to a value, and whether it has changed.
 
+use super::item_key::ItemKey;
 use super::schema::{ListType, SchemaType, Structural};
+use crate::Lookup;
 use pintle_meta::{List, Map, Str, Value};
 use std::collections::HashMap;
-use std::fmt::Write;
 use std::marker::PhantomData;
 
 /// Items of an old list of type `map`, by their keys. Items of other lists cannot be found.
@@ -11,27 +12,31 @@ use std::marker::PhantomData;
 /// Upstream: cel/common.MakeMapList
 #[derive(Debug)]
 pub struct OldItems<'s, 'a> {
-    schema: &'s Structural,
-    items: HashMap<String, &'a Value>,
+    key_names: &'s [Str],
+    /// `None` if no item can be found. Boxed, because recursive walks keep it on the stack.
+    items: Option<Box<Lookup<ItemKey<'s>, &'a Value>>>,
 }
 
-impl<'s, 'a> OldItems<'s, 'a> {
+impl<'s, 'a: 's> OldItems<'s, 'a> {
     /// Items of `old`, a list with this schema. Of several items with equal keys, the first one counts.
     pub fn new(schema: &'s Structural, old: &'a [Value]) -> OldItems<'s, 'a> {
-        let mut items = HashMap::new();
-        if has_keys(schema) {
-            for item in old {
-                if let Some(key) = key(schema, item) {
-                    items.entry(key).or_insert(item);
-                }
+        let key_names = &schema.list_map_keys;
+        if old.is_empty() || !has_keys(schema) {
+            return OldItems { key_names, items: None };
+        }
+
+        let mut items = Box::new(Lookup::new());
+        for item in old {
+            if let Some(key) = ItemKey::of(item, key_names) {
+                items.insert(key, item);
             }
         }
-        OldItems { schema, items }
+        OldItems { key_names, items: Some(items) }
     }
 
     /// Old item with the keys of `item`.
     pub fn get(&self, item: &Value) -> Option<&'a Value> {
-        if self.items.is_empty() { None } else { self.items.get(&key(self.schema, item)?).copied() }
+        self.items.as_ref()?.get(ItemKey::of(item, self.key_names)?)
     }
 }
 
@@ -40,22 +45,6 @@ fn has_keys(schema: &Structural) -> bool {
     schema.ty == Some(SchemaType::Array)
         && schema.list_type == ListType::Map
         && !schema.list_map_keys.is_empty()
-}
-
-/// Text of the keys of an item; `None` if a key is missing or no scalar.
-fn key(schema: &Structural, item: &Value) -> Option<String> {
-    let mut text = String::new();
-    for name in &schema.list_map_keys {
-        // Writing to a String cannot fail.
-        let _ = match item.get(name)? {
-            Value::Bool(flag) => write!(text, "\0{flag}"),
-            Value::Int(number) => write!(text, "\0{number}"),
-            Value::Float(number) => write!(text, "\0{number:?}f"),
-            Value::String(key) => write!(text, "\0{key:?}"),
-            _ => return None,
-        };
-    }
-    Some(text)
 }
 
 /// Remembers which values are equal to their old values. One update asks for the same values several times.
@@ -103,9 +92,4 @@ impl<'a> Changes<'a> {
         let (Some(items), old) = (schema.items.as_deref(), OldItems::new(schema, old)) else { return false };
         list.iter().all(|item| old.get(item).is_some_and(|old| self.is_unchanged(items, item, old)))
     }
-}
-
-/// Old value of a member, if the schema declares it.
-pub(super) fn old_member<'a>(schema: &Structural, old: Option<&'a Value>, name: &Str) -> Option<&'a Value> {
-    old?.get(name).filter(|_| schema.member(name).is_some())
 }

@@ -4,6 +4,7 @@
 //! computed first, in time that is linear in the schema and the object, and only defaults within the limit
 //! are ever built.
 
+use super::is_scalar;
 use super::schema::Structural;
 use pintle_meta::value::to_json;
 use pintle_meta::{Str, Value};
@@ -57,10 +58,15 @@ impl Defaults {
 ///
 /// Upstream: apiserver/schema/defaulting.Default
 pub fn set_defaults(schema: &Structural, object: &mut Value) -> Result<(), TooManyDefaults> {
-    if too_many_defaults(schema, object) {
+    let added = added_size(schema, schema.defaults.properties_size, object);
+    if added == SIZE_MAX {
         return Err(TooManyDefaults);
     }
-    if let Some(changed) = with_defaults(schema, object) {
+
+    // Each default has a size.
+    if added > 0
+        && let Some(changed) = with_defaults(schema, object)
+    {
         *object = changed;
     }
     Ok(())
@@ -93,6 +99,9 @@ fn added_size(schema: &Structural, properties_size: usize, value: &Value) -> usi
         (Value::Map(map), _) => {
             let mut size = properties_size;
             for (name, value) in map.iter() {
+                if properties_size == 0 && is_scalar(value) {
+                    continue;
+                }
                 if let Some(property) = schema.property(name) {
                     size += below(property, value);
                     if !property.default.is_null() {
@@ -117,7 +126,10 @@ fn with_defaults(schema: &Structural, value: &Value) -> Option<Value> {
     }
     match value {
         Value::Map(map) => {
-            let changed = map.replaced(|key, value| replaced(schema.member(key)?, value));
+            let changed =
+                map.replaced(
+                    |key, value| if is_scalar(value) { None } else { replaced(schema.member(key)?, value) },
+                );
             let missing: Vec<(Str, Value)> = schema
                 .defaults
                 .properties

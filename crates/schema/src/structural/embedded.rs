@@ -1,10 +1,10 @@
 //! Type and metadata of embedded objects (`x-kubernetes-embedded-resource`).
 
-use super::edit::{self, Edit};
 use super::prune::PATHS_MAX;
 use super::push_member;
 use super::schema::Structural;
 use crate::decode;
+use crate::edit::{self, Edit};
 use crate::types::Struct;
 use crate::validation::{ErrorList, object_meta};
 use pintle_meta::names;
@@ -269,11 +269,7 @@ fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
             }
             let namespaced = !text("namespace").is_empty();
             let holder = Value::from([("metadata", Value::Map(metadata_only))]);
-            let name_check = |name: &str, is_prefix: bool| match is_prefix {
-                true => names::path_segment_prefix(name),
-                false => names::path_segment_name(name),
-            };
-            let found = object_meta::validate(&holder, namespaced, name_check).into_iter();
+            let found = object_meta::validate(&holder, namespaced, names::name_is_path_segment).into_iter();
             errors.extend(found.map(|error| FieldError { path: below(&error.path), ..error }));
         }
         Some(other) => {

@@ -1,80 +1,113 @@
 //! Uniqueness of the items of sets, and of the keys of lists of type `map`.
 
-use super::push_member;
-use super::schema::{AdditionalProperties, ListType, Structural};
+use super::item_key::{ItemKey, Scalar};
+use super::schema::{ListType, Structural};
+use super::{PathStack, PathStep, is_scalar};
+use crate::Lookup;
 use crate::decode::sorted;
 use crate::validation::ErrorList;
 use pintle_meta::value::write_json;
 use pintle_meta::{FieldError, Str, Value};
 use std::collections::HashMap;
+use std::hash::Hash;
 
 /// Errors of duplicates in sets and maps. None if `old`, the object that an update replaces, has duplicates too.
 ///
 /// Upstream: apiserver/schema/listtype.ValidateListSetsAndMaps
 pub fn validate_lists(schema: &Structural, object: &Value, old: Option<&Value>, errors: &mut ErrorList) {
     let mut found = ErrorList::new();
-    walk(schema, object, &mut String::new(), &mut found);
+    walk(schema, object, &mut PathStack::default(), &mut found);
     if found.is_empty() {
         return;
     }
     let mut of_old = ErrorList::new();
     if let Some(old) = old {
-        walk(schema, old, &mut String::new(), &mut of_old);
+        walk(schema, old, &mut PathStack::default(), &mut of_old);
     }
     if of_old.is_empty() {
         errors.extend(found);
     }
 }
 
-fn walk(schema: &Structural, value: &Value, path: &mut String, errors: &mut ErrorList) {
+fn walk<'a>(schema: &Structural, value: &'a Value, path: &mut PathStack<'a>, errors: &mut ErrorList) {
     if !schema.contains.unique_lists || errors.is_full() {
         return;
     }
-    let length = path.len();
-    match value {
-        Value::Map(map) => {
-            if let Some(AdditionalProperties::Schema(schema)) = &schema.additional_properties {
-                for (key, value) in map.iter() {
-                    path.push_str(&format!("[{key}]"));
-                    walk(schema, value, path, errors);
-                    path.truncate(length);
+    if let Value::List(list) = value
+        && !has_distinct_scalars(schema, list)
+    {
+        duplicate_errors(schema, list, path, errors);
+    }
+
+    let mut below = |step: PathStep<'a>, schema: &Structural, value: &'a Value| {
+        path.push(step);
+        walk(schema, value, path, errors);
+        path.pop();
+    };
+    match (value, &schema.items) {
+        (Value::Map(map), _) => {
+            let containers = || map.iter().filter(|(_, member)| !is_scalar(member));
+            if let Some(values) = schema.values() {
+                for (key, member) in containers() {
+                    below(PathStep::Key(key), values, member);
                 }
             }
-            for (key, value) in map.iter() {
-                if let Some(schema) = schema.property(key) {
-                    push_member(path, key);
-                    walk(schema, value, path, errors);
-                    path.truncate(length);
+            for (name, member) in containers() {
+                if let Some(property) = schema.property(name) {
+                    below(PathStep::Member(name), property, member);
                 }
             }
         }
-        Value::List(list) => {
-            match schema.list_type {
-                ListType::Atomic => {}
-                ListType::Set => {
-                    let error =
-                        |index: usize| FieldError::duplicate(format!("{path}[{index}]"), &list[index]);
-                    errors.extend(duplicates(list.iter().map(Some)).into_iter().map(error));
-                }
-                ListType::Map => keyed(schema, list, path, errors),
-            }
-            let Some(items) = &schema.items else { return };
+        (Value::List(list), Some(items)) if items.contains.unique_lists => {
             for (index, item) in list.iter().enumerate() {
-                path.push_str(&format!("[{index}]"));
-                walk(items, item, path, errors);
-                path.truncate(length);
+                below(PathStep::Index(index), items, item);
             }
         }
         _ => {}
     }
 }
 
+/// Whether the items, or their keys, are scalars that all differ. Such a list has no [`duplicate_errors`], and
+/// nearly all lists are such. Floats are left out, because some equal an integer.
+fn has_distinct_scalars(schema: &Structural, list: &[Value]) -> bool {
+    match schema.list_type {
+        ListType::Atomic => true,
+        ListType::Set => are_distinct(list, |item| Scalar::of(item).filter(|item| !item.is_float())),
+        ListType::Map => {
+            are_distinct(list, |item| ItemKey::of(item, &schema.list_map_keys).filter(|key| !key.has_float()))
+        }
+    }
+}
+
+/// Whether each item has a key that no other one has.
+// Not inlined, so that its table is not in each frame of the walk.
+#[inline(never)]
+fn are_distinct<'a, K: Copy + Eq + Hash>(list: &'a [Value], key: impl Fn(&'a Value) -> Option<K>) -> bool {
+    let mut seen = Lookup::new();
+    list.iter().all(|item| key(item).is_some_and(|key| seen.add(key)))
+}
+
+fn duplicate_errors(schema: &Structural, list: &[Value], path: &PathStack<'_>, errors: &mut ErrorList) {
+    match schema.list_type {
+        ListType::Atomic => {}
+        ListType::Set => {
+            let error = |index: usize| FieldError::duplicate(item_path(path, index), &list[index]);
+            errors.extend(duplicates(list.iter().map(Some)).into_iter().map(error));
+        }
+        ListType::Map => keyed(schema, list, path, errors),
+    }
+}
+
+fn item_path(list: &PathStack<'_>, index: usize) -> String {
+    format!("{}[{index}]", list.text())
+}
+
 /// Upstream: apiserver/schema/listtype.validateListMap
-fn keyed(schema: &Structural, list: &[Value], path: &str, errors: &mut ErrorList) {
+fn keyed(schema: &Structural, list: &[Value], path: &PathStack<'_>, errors: &mut ErrorList) {
     let is_other = |item: &Value| !matches!(item, Value::Null | Value::Map(_));
     if let Some(index) = list.iter().position(is_other) {
         let detail = "must be an object for an array of list-type map";
-        return errors.push(FieldError::invalid(format!("{path}[{index}]"), &list[index], detail));
+        return errors.push(FieldError::invalid(item_path(path, index), &list[index], detail));
     }
     let key = |item: &Value| -> Value {
         // By its members, because a schema can have far more keys than an item has members.
@@ -91,7 +124,7 @@ fn keyed(schema: &Structural, list: &[Value], path: &str, errors: &mut ErrorList
             duplicates(keys.iter().map(Some))
         }
     };
-    let error = |index: usize| FieldError::duplicate(format!("{path}[{index}]"), &key(&list[index]));
+    let error = |index: usize| FieldError::duplicate(item_path(path, index), &key(&list[index]));
     errors.extend(repeated.into_iter().map(error));
 }
 
@@ -121,4 +154,37 @@ fn identity(value: &Value) -> Vec<u8> {
         text.push(b'f');
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn lists_of_distinct_scalars_have_no_errors() {
+        let scalars = ["1", "1.0", "2", "-0.0", "0.0", r#""1""#, r#""true""#, "true", "null", "[1]"];
+        let mut items: Vec<String> = scalars.map(str::to_owned).into();
+        for a in scalars {
+            items.push(format!(r#"{{"a":{a}}}"#));
+            items.extend(scalars.map(|b| format!(r#"{{"a":{a},"b":{b}}}"#)));
+        }
+        let items: Vec<Value> = items.iter().map(|item| parse(item.as_bytes()).unwrap()).collect();
+
+        for (list_type, keys) in [("set", "[]"), ("map", r#"["a"]"#), ("map", r#"["a","b"]"#)] {
+            let schema = format!(
+                r#"{{"type":"array","x-kubernetes-list-type":"{list_type}","x-kubernetes-list-map-keys":{keys}}}"#
+            );
+            let schema = Structural::compile(&parse(schema.as_bytes()).unwrap()).unwrap();
+
+            let pairs = items.iter().flat_map(|a| items.iter().map(|b| [a.clone(), b.clone()]));
+            let distinct: Vec<_> = pairs.filter(|list| has_distinct_scalars(&schema, list)).collect();
+            assert!(!distinct.is_empty());
+            for list in distinct {
+                let mut errors = ErrorList::new();
+                duplicate_errors(&schema, &list, &PathStack::default(), &mut errors);
+                assert!(errors.is_empty(), "{list:?}: {errors:?}");
+            }
+        }
+    }
 }

@@ -11,10 +11,11 @@
 mod compile;
 mod correlation;
 mod defaults;
-mod edit;
 mod embedded;
 mod format;
+mod item_key;
 mod lists;
+mod path_stack;
 mod prune;
 mod prune_defaults;
 mod schema;
@@ -25,12 +26,14 @@ pub use defaults::{TooManyDefaults, set_defaults};
 pub use embedded::{MalformedMetadata, coerce_embedded_metadata, validate_embedded_metadata};
 pub use format::Format;
 pub use lists::validate_lists;
+pub(crate) use path_stack::{PathStack, PathStep};
 pub use prune::{has_unknown_members, prune};
 pub(crate) use prune_defaults::prune_defaults;
 pub use schema::{AdditionalProperties, Constraints, ListType, SchemaType, Structural};
 pub use validate::{Checks, default_errors, validate_values};
 
 use crate::validation::{ErrorList, FieldValue};
+use pintle_meta::Value;
 
 /// Part of an object that a write may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +65,11 @@ pub fn validate(
         validate_embedded_metadata(schema, object.value(), errors);
     }
     validate_lists(schema, object.value(), old, errors);
+}
+
+/// Whether a value is a boolean, a number or a text. No walk finds anything to change in one, so it needs no schema.
+fn is_scalar(value: &Value) -> bool {
+    !matches!(value, Value::Null | Value::List(_) | Value::Map(_))
 }
 
 /// Appends a member to the path of an object, which is "" for the root.

@@ -1,8 +1,8 @@
 //! Pruning: removal of members that the schema does not have, and of nulls that are no values.
 
-use super::edit::{self, Edit};
-use super::push_member;
 use super::schema::{AdditionalProperties, Structural};
+use super::{is_scalar, push_member};
+use crate::edit::{self, Edit};
 use pintle_meta::Value;
 use std::fmt::Write;
 
@@ -18,13 +18,11 @@ pub(super) const PATHS_MAX: usize = 8 * 1024 * 1024;
 /// Upstream: apiserver/schema/pruning.PruneWithOptions
 /// Upstream: apiserver/schema/defaulting.PruneNonNullableNullsWithoutDefaults
 pub fn prune(schema: &Structural, object: &mut Value, unknown: Option<&mut Vec<String>>) {
-    let mut pruner = Pruner { paths: unknown.is_some().then(Vec::new), path: String::new(), size: 0 };
-    if let Some(pruned) = pruner.object(Some(schema), object, true) {
+    if let Some(pruned) = Pruner::default().object(Some(schema), object, true) {
+        if let Some(unknown) = unknown {
+            unknown.extend(unknown_paths(schema, object));
+        }
         *object = pruned;
-    }
-    if let (Some(unknown), Some(mut paths)) = (unknown, pruner.paths) {
-        paths.sort();
-        unknown.append(&mut paths);
     }
     if let Some(pruned) = without_nulls(Some(schema), object) {
         *object = pruned;
@@ -33,10 +31,20 @@ pub fn prune(schema: &Structural, object: &mut Value, unknown: Option<&mut Vec<S
 
 /// Whether a value below the root of an object has members that its schema does not have.
 pub fn has_unknown_members(schema: &Structural, value: &Value) -> bool {
-    let mut pruner = Pruner { paths: None, path: String::new(), size: 0 };
-    pruner.object(Some(schema), value, schema.embedded_resource).is_some()
+    Pruner::default().object(Some(schema), value, schema.embedded_resource).is_some()
 }
 
+/// Sorted paths of the unknown members of an object. Few objects have any, so this is a walk of its own.
+fn unknown_paths(schema: &Structural, object: &Value) -> Vec<String> {
+    let mut pruner = Pruner { paths: Some(Vec::new()), ..Pruner::default() };
+    pruner.object(Some(schema), object, true);
+
+    let mut paths = pruner.paths.unwrap_or_default();
+    paths.sort();
+    paths
+}
+
+#[derive(Default)]
 struct Pruner {
     /// Paths of unknown members, if the caller collects them.
     paths: Option<Vec<String>>,
@@ -113,6 +121,10 @@ impl Pruner {
     }
 
     fn below(&mut self, key: &str, schema: Option<&Structural>, value: &Value) -> Option<Value> {
+        if is_scalar(value) {
+            return None;
+        }
+
         let length = self.path.len();
         if self.paths.is_some() {
             push_member(&mut self.path, key);
@@ -164,6 +176,10 @@ fn without_nulls(schema: Option<&Structural>, value: &Value) -> Option<Value> {
     match value {
         Value::Map(map) => {
             let pruned = edit::members(map, |key, value| {
+                if is_scalar(value) {
+                    return Edit::Keep;
+                }
+
                 let schema = schema.member(key).map(|schema| &**schema);
                 let is_missing = |schema: &Structural| !schema.nullable && schema.default.is_null();
                 match value {

@@ -5,6 +5,7 @@ use super::format::Format;
 use pintle_cel::DeclaredType;
 use pintle_meta::regexp::Regexp;
 use pintle_meta::{Str, Value};
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
@@ -177,8 +178,21 @@ impl Structural {
 
     /// Schema of the property `name`.
     pub fn property(&self, name: &str) -> Option<&Arc<Structural>> {
-        let found = self.properties.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok()?;
-        Some(&self.properties[found].1)
+        let name = name.as_bytes();
+        let mut candidates = self.properties.as_slice();
+        while !candidates.is_empty() {
+            let middle = candidates.len() / 2;
+            let (key, property) = &candidates[middle];
+            let key = key.as_bytes();
+
+            // Most names differ in their first byte, which saves the call of `memcmp`.
+            match name.first().cmp(&key.first()).then_with(|| name.cmp(key)) {
+                Ordering::Less => candidates = &candidates[..middle],
+                Ordering::Equal => return Some(property),
+                Ordering::Greater => candidates = &candidates[middle + 1..],
+            }
+        }
+        None
     }
 
     /// Schema of all values of a map.

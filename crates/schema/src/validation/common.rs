@@ -28,7 +28,11 @@ pub fn metadata_with_any_finalizer(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
-    errors.extend(object_meta::validate(object.value(), ctx.namespaced, ctx.name_check));
+    if object.is_checked_root() {
+        errors.extend(object_meta::name_errors(&object.value()["metadata"], ctx.namespaced, ctx.name_check));
+    } else {
+        errors.extend(object_meta::validate(object.value(), ctx.namespaced, ctx.name_check));
+    }
 }
 
 /// Metadata as an update of that of `old`.
@@ -45,15 +49,17 @@ pub fn metadata_update_with_any_finalizer(
     old: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) {
-    errors.extend(object_meta::validate_update(object.value(), old.value()));
+    if !object.is_checked_root() || !old.is_checked_root() {
+        errors.extend(object_meta::validate_update(object.value(), old.value()));
+    }
 }
 
 /// Labels, or a map that selects labels.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabels, apimachinery/apis/meta/v1.ValidateLabelName
 pub fn labels(labels: &FieldValue<'_>, errors: &mut ErrorList) {
-    if let Some(map) = labels.value().as_map().filter(|map| !map.is_empty()) {
-        errors.extend(object_meta::label_errors(map, &labels.path()));
+    if let Some(map) = labels.value().as_map() {
+        errors.extend(object_meta::label_errors(map, &|| labels.path()));
     }
 }
 
@@ -61,8 +67,8 @@ pub fn labels(labels: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.ValidateAnnotations
 pub fn annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
-    if let Some(map) = annotations.value().as_map().filter(|map| !map.is_empty()) {
-        errors.extend(object_meta::annotation_errors(map, &annotations.path()));
+    if let Some(map) = annotations.value().as_map() {
+        errors.extend(object_meta::annotation_errors(map, &|| annotations.path()));
     }
 }
 

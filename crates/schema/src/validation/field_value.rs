@@ -19,6 +19,8 @@ pub struct FieldValue<'a> {
 enum Step<'a> {
     /// Root object.
     Root(&'a Struct),
+    /// Root object whose metadata is known to be valid.
+    CheckedRoot(&'a Struct),
     /// `.name`, or `.several.names`.
     Member(&'a FieldValue<'a>, &'a str),
     /// `[index]`
@@ -35,6 +37,17 @@ impl<'a> FieldValue<'a> {
     /// Object of type `ty`.
     pub fn root(object: &'a Value, ty: &'a Struct) -> FieldValue<'a> {
         FieldValue { value: object, step: Step::Root(ty) }
+    }
+
+    /// [`FieldValue::root`] for the objects of a write that has no
+    /// [`common_errors`](super::object_meta::common_errors). The rules of kinds don't search for these again.
+    pub fn checked_root(object: &'a Value, ty: &'a Struct) -> FieldValue<'a> {
+        FieldValue { value: object, step: Step::CheckedRoot(ty) }
+    }
+
+    /// Whether this is a [`FieldValue::checked_root`].
+    pub(super) fn is_checked_root(&self) -> bool {
+        matches!(self.step, Step::CheckedRoot(_))
     }
 
     /// The member `name` of a struct; dots lead through several (`spec.selector`).
@@ -106,7 +119,10 @@ impl<'a> FieldValue<'a> {
 
     /// The same path with another value, which errors show instead.
     pub fn with_value<'b>(&'b self, value: &'b Value) -> FieldValue<'b> {
-        FieldValue { value, step: self.step }
+        match self.step {
+            Step::CheckedRoot(ty) => FieldValue::root(value, ty),
+            step => FieldValue { value, step },
+        }
     }
 
     /// The same value with the path of errors that kube-apiserver reports elsewhere. The value at `path` does not
@@ -168,7 +184,7 @@ impl<'a> FieldValue<'a> {
 
     fn write_path(&self, path: &mut String) {
         match self.step {
-            Step::Root(_) => {}
+            Step::Root(_) | Step::CheckedRoot(_) => {}
             Step::Member(above, name) => {
                 above.write_path(path);
                 if !path.is_empty() {
@@ -259,7 +275,7 @@ impl<'a> FieldValue<'a> {
     /// Type of the value, if the schema has it.
     pub(super) fn shape(&self) -> Option<Shape<'a>> {
         match self.step {
-            Step::Root(ty) => Some(Shape::Struct(ty)),
+            Step::Root(ty) | Step::CheckedRoot(ty) => Some(Shape::Struct(ty)),
             Step::Member(above, names) => names.split('.').try_fold(above.shape()?, Shape::member),
             Step::Item(above, _) => above.shape()?.item(),
             Step::Key(above, key) => above.shape()?.member(key),
@@ -269,9 +285,39 @@ impl<'a> FieldValue<'a> {
 }
 
 /// Value at a field path. Most paths have one step, so that is tried first.
-fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
-    value.get(name).or_else(|| {
-        let (first, rest) = name.split_once('.')?;
-        member(value.get(first)?, rest)
-    })
+fn member<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    let map = value.as_map()?;
+    let found = map.get(path);
+    if found.is_some() || !has_dot(path.as_bytes()) {
+        return found;
+    }
+
+    let dot = path.bytes().position(|byte| byte == b'.')?;
+    member(map.get(&path[..dot])?, &path[dot + 1..])
+}
+
+/// Most fields that rules ask for are not set, so this runs for each of them. It compares eight bytes at a time.
+fn has_dot(path: &[u8]) -> bool {
+    let in_word = |word: &[u8; 8]| word.iter().fold(false, |found, byte| found | (*byte == b'.'));
+    match path.last_chunk() {
+        Some(last) => in_word(last) || path.as_chunks().0.iter().any(in_word),
+        None => path.contains(&b'.'),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_a_dot_at_any_position() {
+        for length in 0..40 {
+            assert!(!has_dot(&vec![b'a'; length]));
+            for at in 0..length {
+                let mut path = vec![b'a'; length];
+                path[at] = b'.';
+                assert!(has_dot(&path), "{at} of {length}");
+            }
+        }
+    }
 }

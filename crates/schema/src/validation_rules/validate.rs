@@ -2,7 +2,7 @@
 
 use super::compile::{CompiledRule, OLD_SELF, SELF, compile};
 use super::declared_type::declared_type;
-use crate::structural::{Changes, OldItems, SchemaType, Structural, push_member};
+use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
 use pintle_cel::{DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
 use pintle_meta::field::{FieldErrorKind, go_quote};
@@ -95,7 +95,7 @@ impl ValidationRules {
         if budget.steps == 0 {
             return budget;
         }
-        let mut walk = Walk { budget, path: String::new(), changes: Changes::default(), errors };
+        let mut walk = Walk { budget, path: PathStack::default(), changes: Changes::default(), errors };
         let same = old.map(|old| (&*self.schema, object, old));
         match walk.value(self, object, old, Correlation { current: same, parent: None }) {
             Ok(()) => walk.budget,
@@ -190,8 +190,8 @@ struct Exhausted;
 
 struct Walk<'a, 'e> {
     budget: Budget,
-    /// Path of the current value; "" for the root.
-    path: String,
+    /// Path of the current value.
+    path: PathStack<'a>,
     changes: Changes<'a>,
     errors: &'e mut ErrorList,
 }
@@ -230,7 +230,6 @@ impl<'a> Walk<'a, '_> {
             self.value(all_of, value, old, Correlation { current: None, parent: correlation.parent })?;
         }
 
-        let length = self.path.len();
         match value {
             Value::List(items) => {
                 let Some(of_items) = &rules.items else { return Ok(()) };
@@ -238,20 +237,25 @@ impl<'a> Walk<'a, '_> {
                     OldItems::new(&rules.schema, old.and_then(Value::as_list).map_or(&[], |old| old));
                 for (at, item) in items.iter().enumerate() {
                     let old = old_items.get(item);
-                    self.path.push_str(&format!("[{at}]"));
+                    self.path.push(PathStep::Index(at));
                     self.value(of_items, item, old, correlation.below(&of_items.schema, item, old))?;
-                    self.path.truncate(length);
+                    self.path.pop();
                 }
             }
             Value::Map(map) => {
                 for (key, value) in map.iter() {
+                    let property = rules.of_property(key);
+                    if property.is_none() && rules.values.is_none() {
+                        continue;
+                    }
+
                     let old = old.and_then(|old| old.get(key));
                     if let Some(of_values) = &rules.values {
-                        self.path.push_str(&format!("[{key}]"));
+                        self.path.push(PathStep::Key(key));
                         self.value(of_values, value, old, correlation.below(&of_values.schema, value, old))?;
-                        self.path.truncate(length);
+                        self.path.pop();
                     }
-                    if let Some(property) = rules.of_property(key) {
+                    if let Some(property) = property {
                         let is_type =
                             correlation.parent.is_none() && matches!(key.as_str(), "apiVersion" | "kind");
                         let correlation = if is_type {
@@ -259,9 +263,9 @@ impl<'a> Walk<'a, '_> {
                         } else {
                             correlation.below(&property.schema, value, old)
                         };
-                        push_member(&mut self.path, key);
+                        self.path.push(PathStep::Member(key));
                         self.value(property, value, old, correlation)?;
-                        self.path.truncate(length);
+                        self.path.pop();
                     }
                 }
             }
@@ -283,7 +287,7 @@ impl<'a> Walk<'a, '_> {
 
     /// Path of an error about the current value, or about the field at `below` in it.
     fn place(&self, below: &str) -> String {
-        let mut place = self.path.clone();
+        let mut place = self.path.text();
         if !below.is_empty() {
             push_member(&mut place, below);
         }

@@ -1,8 +1,8 @@
 //! Fast path for JSON bodies, which most clients send. YAML reads JSON differently in a few cases only. A body without
-//! these is parsed by the JSON parser in a tenth of the time.
+//! these is parsed in one pass, and any other is left to the stages.
 
-use pintle_meta::Value;
-use pintle_meta::value::{check_depth, parse};
+use pintle_meta::value::DEPTH_MAX;
+use pintle_meta::{List, Map, Str, Value};
 
 /// Bytes of a simple key in YAML.
 const KEY_MAX: usize = 1000;
@@ -10,83 +10,182 @@ const KEY_MAX: usize = 1000;
 /// Digits of numbers that fit an integer.
 const DIGITS_MAX: usize = 18;
 
+/// Members of open maps for which a parser has room at its start.
+const USUAL_MEMBERS: usize = 32;
+
+/// Whether a byte stands for itself in a quoted string: printable ASCII but the quote and the backslash.
+static IS_LITERAL: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = b' ';
+    while byte <= b'~' {
+        table[byte as usize] = byte != b'"' && byte != b'\\';
+        byte += 1;
+    }
+    table
+};
+
 /// Value of a body that JSON and YAML read the same way; `None` for others.
 pub(super) fn read(bytes: &[u8]) -> Option<Value> {
-    let expected = members(bytes)?;
-    check_depth(bytes).ok()?;
-    let mut value = parse(bytes).ok()?;
-    // With duplicate keys, the value has fewer members than the text.
-    (sort_and_count(&mut value) == expected).then_some(value)
-}
-
-/// Number of members in the text, including duplicates; `None` if YAML can read it differently.
-fn members(bytes: &[u8]) -> Option<usize> {
     if bytes.first() != Some(&b'{') {
         return None;
     }
-    let mut members = 0;
-    let mut rest = bytes;
-    // How long the text before is, when the byte before ended one.
-    let mut text_before = None;
-    while let Some((first, after)) = rest.split_first() {
-        let key = text_before.take();
-        rest = match first {
-            b'"' => {
-                let length = text_length(after)?;
-                text_before = Some(length);
-                &after[length + 1..]
-            }
-            b':' => {
-                key.filter(|length| *length <= KEY_MAX)?;
-                members += 1;
-                after
-            }
-            b'-' | b'0'..=b'9' => &rest[number_length(rest)?..],
-            b' ' | b'\n' | b'{' | b'}' | b'[' | b']' | b',' | b'a'..=b'z' => after,
-            _ => return None,
-        };
-    }
-    Some(members)
+
+    let rest = std::str::from_utf8(bytes).ok()?;
+    let mut parser = Parser { rest, members: Vec::with_capacity(USUAL_MEMBERS) };
+    let value = parser.value(DEPTH_MAX)?;
+    if parser.peek().is_none() { Some(value) } else { None }
 }
 
-/// The length of a text up to its closing quote: printable ASCII, escapes that both know, and no merge key.
-fn text_length(bytes: &[u8]) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        match bytes.get(at)? {
-            b'"' => break,
-            b'\\' => match bytes.get(at + 1)? {
-                b'"' | b'\\' | b'n' | b't' | b'r' => at += 2,
-                _ => return None,
-            },
-            b' '..=b'~' => at += 1,
-            _ => return None,
+/// Each method returns `None` for a body that the stages must read.
+struct Parser<'a> {
+    rest: &'a str,
+    /// Members of all open maps, the innermost one last.
+    members: Vec<(Str, Value)>,
+}
+
+impl<'a> Parser<'a> {
+    /// Reads a value that has at most `levels` nested containers.
+    fn value(&mut self, levels: usize) -> Option<Value> {
+        match self.peek()? {
+            b'"' => self.string().map(Value::String),
+            b'{' => self.map(levels.checked_sub(1)?).map(Value::Map),
+            b'[' => self.list(levels.checked_sub(1)?).map(Value::List),
+            b't' => self.word("true", Value::Bool(true)),
+            b'f' => self.word("false", Value::Bool(false)),
+            b'n' => self.word("null", Value::Null),
+            _ => self.integer().map(Value::Int),
         }
     }
-    (&bytes[..at] != b"<<").then_some(at)
-}
 
-/// The length of an integer that is written alike in both.
-fn number_length(bytes: &[u8]) -> Option<usize> {
-    let sign = usize::from(bytes.first() == Some(&b'-'));
-    let digits = bytes[sign..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let is_plain = match bytes[sign..].first() {
-        Some(b'0') => digits == 1 && sign == 0,
-        _ => (1..=DIGITS_MAX).contains(&digits),
-    };
-    let ends = matches!(bytes.get(sign + digits), Some(b',' | b'}' | b']' | b' ' | b'\n'));
-    (is_plain && ends).then_some(sign + digits)
-}
-
-/// Puts members in the order in which YAML's stages leave them, and counts them.
-fn sort_and_count(value: &mut Value) -> usize {
-    match value {
-        Value::Map(map) => {
-            map.sort();
-            map.iter_mut().map(|(_, member)| 1 + sort_and_count(member)).sum()
+    /// Reads a map without duplicate keys, and sorts it as the stages do.
+    fn map(&mut self, levels: usize) -> Option<Map> {
+        self.expect(b'{')?;
+        let start = self.members.len();
+        while self.peek()? != b'}' {
+            if self.members.len() > start {
+                self.expect(b',')?;
+            }
+            let key = self.key()?;
+            let value = self.value(levels)?;
+            self.members.push((key, value));
         }
-        Value::List(list) => list.make_mut().iter_mut().map(sort_and_count).sum(),
-        _ => 0,
+        self.expect(b'}')?;
+
+        let members = &mut self.members[start..];
+        let is_ascending = |members: &[(Str, Value)]| members.is_sorted_by(|a, b| a.0 < b.0);
+        if !is_ascending(members) {
+            members.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+            if !is_ascending(members) {
+                return None;
+            }
+        }
+
+        let mut map = Map::with_capacity(members.len());
+        for (key, value) in self.members.drain(start..) {
+            map.push(key, value);
+        }
+        Some(map)
+    }
+
+    /// Reads a simple key, and the colon right after it.
+    fn key(&mut self) -> Option<Str> {
+        self.peek()?;
+        let before = self.rest.len();
+        let key = self.string()?;
+
+        let written = before - self.rest.len() - "\"\"".len();
+        self.rest = self.rest.strip_prefix(':')?;
+        if written <= KEY_MAX { Some(key) } else { None }
+    }
+
+    fn list(&mut self, levels: usize) -> Option<List> {
+        self.expect(b'[')?;
+        let mut list = List::new();
+        while self.peek()? != b']' {
+            if !list.is_empty() {
+                self.expect(b',')?;
+            }
+            list.push(self.value(levels)?);
+        }
+        self.expect(b']')?;
+        Some(list)
+    }
+
+    /// Reads a string of printable ASCII and of escapes that both know. It must not be the merge key.
+    fn string(&mut self) -> Option<Str> {
+        self.rest = self.rest.strip_prefix('"')?;
+        let mut text = Str::from(self.literal());
+        while let Some(escaped) = self.rest.strip_prefix('\\') {
+            self.rest = escaped;
+            text.push(self.escape()?);
+            text.push_str(self.literal());
+        }
+
+        self.rest = self.rest.strip_prefix('"')?;
+        if text == "<<" { None } else { Some(text) }
+    }
+
+    /// Reads the bytes of a string that stand for themselves.
+    fn literal(&mut self) -> &'a str {
+        let end = self.rest.bytes().position(|byte| !IS_LITERAL[usize::from(byte)]);
+        let (literal, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+        self.rest = rest;
+        literal
+    }
+
+    /// Reads what follows a backslash. YAML has no surrogate pairs.
+    fn escape(&mut self) -> Option<char> {
+        let (letter, rest) = self.rest.split_at_checked(1)?;
+        self.rest = rest;
+        match letter {
+            "\"" => Some('"'),
+            "\\" => Some('\\'),
+            "n" => Some('\n'),
+            "t" => Some('\t'),
+            "r" => Some('\r'),
+            "u" => {
+                let (digits, rest) = self.rest.split_at_checked(4)?;
+                self.rest = rest;
+                let code = digits.chars().try_fold(0, |code, digit| Some(code * 16 + digit.to_digit(16)?))?;
+                char::from_u32(code)
+            }
+            _ => None,
+        }
+    }
+
+    /// Reads an integer that is written alike in both.
+    fn integer(&mut self) -> Option<i64> {
+        let sign = usize::from(self.rest.starts_with('-'));
+        let digits = self.rest[sign..].bytes().take_while(u8::is_ascii_digit).count();
+        let (number, rest) = self.rest.split_at(sign + digits);
+        self.rest = rest;
+
+        let has_leading_zero = number[sign..].starts_with('0') && number != "0";
+        if has_leading_zero || digits > DIGITS_MAX { None } else { number.parse().ok() }
+    }
+
+    fn word(&mut self, word: &str, value: Value) -> Option<Value> {
+        self.rest = self.rest.strip_prefix(word)?;
+        Some(value)
+    }
+
+    /// Reads `byte`, after spaces.
+    fn expect(&mut self, byte: u8) -> Option<()> {
+        if self.peek()? != byte {
+            return None;
+        }
+        self.rest = &self.rest[1..];
+        Some(())
+    }
+
+    /// Skips spaces, and returns the next byte; `None` at the end.
+    fn peek(&mut self) -> Option<u8> {
+        loop {
+            match self.rest.bytes().next()? {
+                b' ' | b'\n' => self.rest = &self.rest[1..],
+                byte => return Some(byte),
+            }
+        }
     }
 }
 
@@ -102,11 +201,35 @@ mod tests {
             "{}",
             "{\n  \"b\": {\"c\": [1, -2, 0, true, false, null, \"x\"]},\n  \"a\": \"\\\"\\\\\\n\\t\\r\"\n}\n",
             r#"{"long":123456789012345678,"yes":"yes","no":"~","on":"2026-01-02","hash":"a # b","colon":"a: b"}"#,
+            r#"{"html":"\u003ca\u003e \u0026","others":"\u0000\u007F\u0085\u00fc\u2028\ufeff\uffff","\u006b":0}"#,
             r#"{"nested":{"nested":{"nested":[[[{}]],[]]}}}"#,
         ] {
             let read = read(text.as_bytes()).unwrap_or_else(|| panic!("{text} was left to YAML"));
             assert_eq!(to_json(&read), to_json(&by_stages(text.as_bytes()).unwrap().value), "{text}");
         }
+    }
+
+    #[test]
+    fn agrees_with_yaml_parser_after_any_change_of_one_byte() {
+        let body = br#"{"b":[10,-1,0,true,null,{}], "a":{"\u003c<a":"x\n\\","c":[]},"c":false}"#;
+        let mut accepted = 0;
+        for at in 0..body.len() {
+            let with = |byte: &u8, skipped: usize| [&body[..at], &[*byte], &body[at + skipped..]].concat();
+            let bytes = b"{}[],:\"\\ \n\t#&*!?-+.0aeud<";
+            let replaced = bytes.iter().map(|byte| with(byte, 1));
+            let inserted = bytes.iter().map(|byte| with(byte, 0));
+            let removed = [&body[..at], &body[at + 1..]].concat();
+
+            for changed in replaced.chain(inserted).chain([removed]) {
+                let Some(value) = read(&changed) else { continue };
+                let shown = String::from_utf8_lossy(&changed);
+                let parsed = by_stages(&changed).unwrap_or_else(|error| panic!("{shown}: {error}"));
+                assert_eq!(to_json(&value), to_json(&parsed.value), "{shown}");
+                assert!(parsed.duplicates.is_empty(), "{shown}");
+                accepted += 1;
+            }
+        }
+        assert!(accepted > 500, "only {accepted} bodies were read as JSON");
     }
 
     #[test]

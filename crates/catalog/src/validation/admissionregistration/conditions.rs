@@ -1,8 +1,8 @@
 //! Match conditions of policies and webhooks, and variables of policies.
 
 use crate::admission_expressions::{Compiler, Purpose};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, FieldErrorKind, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 const CONDITIONS_MAX: usize = 64;

@@ -1,8 +1,8 @@
 //! Rules that select requests for policies and webhooks.
 
 use super::{optional_enum, required_enum_pointer};
-use crate::validation::lookup::Lookup;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
 
 /// Whether rules match requests for equivalent resources in other versions.

@@ -3,9 +3,9 @@
 use super::conditions::{compile_error, match_conditions, required_expression, variable};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
 use crate::admission_expressions::{Compiler, Purpose};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, conditions as of_status,
     metadata_with_any_finalizer,

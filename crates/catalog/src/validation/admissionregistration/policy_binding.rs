@@ -1,8 +1,8 @@
 //! ValidatingAdmissionPolicyBinding and MutatingAdmissionPolicyBinding.
 
 use super::{matching, optional_enum};
-use crate::validation::lookup::Lookup;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata_with_any_finalizer,
 };

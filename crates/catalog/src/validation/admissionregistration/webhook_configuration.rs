@@ -2,9 +2,9 @@
 
 use super::matching::{MATCH_POLICIES, rule};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions, optional_enum};
-use crate::validation::lookup::Lookup;
 use crate::validation::webhook;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata_with_any_finalizer,
 };

@@ -3,8 +3,8 @@
 use super::options::Options;
 use super::{approval, formats, names, spec};
 use crate::cells::flag_at;
-use crate::validation::lookup::Lookup;
 use pintle_meta::FieldError;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update_with_any_finalizer,
     object_meta,

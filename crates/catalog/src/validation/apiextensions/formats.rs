@@ -1,8 +1,8 @@
 //! Warnings about formats that the server does not check.
 
 use super::schema::{of_spec, walk};
-use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::structural::{Format, SchemaType};
 use pintle_schema::validation::FieldValue;
 

@@ -5,8 +5,8 @@ use super::options::Options;
 use super::versions::{SchemaLocation, columns, subresources, version};
 use super::{conversion, schema, selectable_fields};
 use crate::cells::is_set;
-use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, Value, names as rules};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceDefinitionSpec

@@ -1,7 +1,7 @@
 //! StorageVersion: the versions in which each API server encodes, decodes and serves a resource.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
 
 /// internal.apiserver.k8s.io StorageVersion.

@@ -6,9 +6,9 @@ use super::selector::{matches_template, required_selector};
 use super::template::restart_always;
 use super::warnings::template_warnings;
 use crate::validation::core::{claim_spec, claim_warnings};
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{LabelSelector, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, annotations, labels, metadata, metadata_update,
 };

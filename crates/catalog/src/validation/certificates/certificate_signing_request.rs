@@ -2,9 +2,9 @@
 
 use super::signer_name::signer_name;
 use super::{conditions, pkcs10};
-use crate::validation::lookup::Lookup;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, base64};
+use pintle_schema::Lookup;
 use pintle_schema::validation::object_meta;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata_update};
 use pintle_x509::{Certificate, pem};

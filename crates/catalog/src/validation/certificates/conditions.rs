@@ -1,7 +1,7 @@
 //! Conditions of a CertificateSigningRequest.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Conditions whose only status is True, and that cannot be removed.

@@ -2,8 +2,8 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{endpoint_ip, ip_warning, legacy_ip};
-use crate::validation::lookup::Lookup;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
 };

@@ -1,9 +1,9 @@
 //! LimitRange.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::{container_resource_name, may_be_overcommitted, resource_name};
 use pintle_meta::quantity::Format;
 use pintle_meta::{Quantity, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata, quantity};
 
 /// core LimitRange.

@@ -2,8 +2,8 @@
 
 use super::endpoints::endpoints;
 use crate::validation::addresses::ip_warning;
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata};
 
 /// Ports of a slice.

@@ -2,8 +2,8 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{endpoint_ip, legacy_ip_errors};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{names, net};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, labels};
 
 /// Endpoints of a slice.

@@ -7,7 +7,7 @@ mod priority_level_configuration;
 mod queuing;
 mod subject;
 
-use crate::validation::lookup::Lookup;
+use pintle_schema::Lookup;
 use pintle_schema::Validation;
 use pintle_schema::validation::{ErrorList, FieldValue};
 

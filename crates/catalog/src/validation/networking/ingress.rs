@@ -3,9 +3,9 @@
 use super::ingress_backend::{backend, rule_value};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{balancer_warnings, legacy_ip};
-use crate::validation::lookup::Lookup;
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
 };

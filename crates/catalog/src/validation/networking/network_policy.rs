@@ -2,10 +2,10 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_cidr_errors;
-use crate::validation::lookup::Lookup;
 use crate::validation::selectors;
 use pintle_meta::net::Cidr;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata, metadata_update,
 };

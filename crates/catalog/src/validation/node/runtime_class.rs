@@ -1,9 +1,9 @@
 //! RuntimeClass.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::node_labels;
 use crate::validation::pod::{PodOptions, overhead, tolerations};
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, labels,
     metadata_update_with_any_finalizer, metadata_with_any_finalizer,

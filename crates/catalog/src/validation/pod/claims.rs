@@ -2,8 +2,8 @@
 
 use super::resources::Claims;
 use super::steps::{matches_rule, required_name};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Annotation of mirror pods, which represent static pods of a kubelet.

@@ -37,6 +37,7 @@ pub(super) use warnings::{pod_warnings, warnings};
 
 use containers::PodContext;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{self, ErrorList, FieldValue, labels};
 use steps::{matches_rule, optional_name, required_enum};
 
@@ -123,7 +124,7 @@ fn gates(spec: &FieldValue<'_>, errors: &mut ErrorList) {
         matches_rule(&gate.get("conditionType"), names::qualified_name, errors);
     }
     let gates = spec.get("schedulingGates");
-    let mut seen = super::lookup::Lookup::new();
+    let mut seen = Lookup::new();
     for (gate, value) in gates.items().zip(gates.list()) {
         // kube-apiserver reports the gate, not its name.
         let gate = gate.with_value(&value["name"]);

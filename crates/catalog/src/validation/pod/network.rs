@@ -4,8 +4,8 @@ use super::PodOptions;
 use super::steps::{each_container, matches_rule};
 use crate::feature_gates::Gate;
 use crate::validation::addresses::legacy_ip;
-use crate::validation::lookup::Lookup;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Limits of the C library's resolver.

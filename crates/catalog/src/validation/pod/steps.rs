@@ -1,7 +1,7 @@
 //! Rules that many fields of pod specs share.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Number of equal errors that show a long value. kube-apiserver has no limit, so that a small request could get a huge

@@ -3,9 +3,9 @@
 use super::lists::list;
 use super::names::{label, pool, uid};
 use super::requests::{ITEMS_MAX, configuration, reference, references};
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::{csi_driver, node_selector};
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Binding conditions, and binding failure conditions.

@@ -4,9 +4,9 @@ use super::allocation::allocation;
 use super::lists::{by_itself, set};
 use super::names::{label, pool, uid};
 use super::requests::parameters;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::csi_driver;
 use pintle_meta::{FieldError, Object, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, conditions, immutable};
 
 const USERS_MAX: usize = 256;

@@ -1,7 +1,7 @@
 //! Lists and maps with a maximal length. Items of longer ones are not validated.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// At most `max` items, which `each` validates.

@@ -3,8 +3,8 @@
 use super::policy::{CLAIMS_MAX, group};
 use crate::feature_gates::Gate;
 use crate::validation::declarative::{fits, one_member, optional_name, required_name, unchanged, unique};
-use crate::validation::lookup::Lookup;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata, metadata_update,
 };

@@ -1,6 +1,6 @@
 //! CSIDriver.
 
-use crate::validation::lookup::Lookup;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
 };

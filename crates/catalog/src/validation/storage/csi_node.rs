@@ -1,8 +1,8 @@
 //! CSINode. Of an existing driver only `allocatable` can change.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::csi_driver;
 use pintle_meta::{FieldError, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, non_negative,
 };

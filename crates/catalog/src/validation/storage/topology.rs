@@ -1,7 +1,7 @@
 //! `allowedTopologies` of a storage class.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

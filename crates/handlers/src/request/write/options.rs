@@ -56,7 +56,7 @@ impl WriteOptions {
         if kind == OptionsKind::Apply && manager.is_empty() {
             errors.push(FieldError::required("fieldManager", "is required for apply patch"));
         }
-        errors.extend(field_manager_errors(manager, "fieldManager"));
+        errors.extend(field_manager_errors(manager, || "fieldManager".to_owned()));
         errors.extend(dry_run_error(&dry_run));
 
         let validation = query.first("fieldValidation").unwrap_or_default();

@@ -3,15 +3,17 @@
 use super::identity::{Identity, no_merge_key};
 use super::order::arrange;
 use super::{DIRECTIVE, Schema, bad_directive, go_map_text, merge_map};
+use crate::Lookup;
 use crate::patch::PatchError;
 use pintle_meta::{List, Value};
-use std::collections::{HashMap, HashSet};
 use std::mem::{discriminant, take};
 
 /// Merges `patch` into `original` and orders the result: items of the patch in its order, the others where they
 /// were relative to them. `deletes`: the patch names primitives that go.
 ///
 /// Upstream: strategicpatch.mergeSlice
+// Not inlined, so that its tables are not in each frame of a deep merge.
+#[inline(never)]
 pub(super) fn merge_list(
     original: List,
     patch: List,
@@ -34,7 +36,7 @@ pub(super) fn merge_list(
         return arrange(plain.clone(), &List::new(), &plain, merge_key);
     }
     let original = remaining(original, &removed, merge_key);
-    let merged = merge_objects(original.clone(), &plain, merge_key, item)?;
+    let merged = merge_objects(&original, &plain, merge_key, item)?;
     arrange(merged, &plain, &original, merge_key)
 }
 
@@ -57,16 +59,20 @@ pub(super) fn has_objects(original: &List, patch: &List) -> Result<bool, PatchEr
     Ok(matches!(first, Value::Map(_)))
 }
 
-fn without(mut original: List, removed: &List) -> Result<List, PatchError> {
-    let removed = removed.iter().map(Identity::of).collect::<Result<HashSet<Identity>, _>>()?;
-    original.retain(|item| Identity::of(item).is_ok_and(|item| !removed.contains(&item)));
+fn without(mut original: List, patch: &List) -> Result<List, PatchError> {
+    let mut removed = Lookup::new();
+    for item in patch {
+        removed.add(Identity::of(item)?);
+    }
+    original.retain(|item| Identity::of(item).is_ok_and(|item| !removed.has(item)));
     Ok(original)
 }
 
 fn union(original: List, patch: &List) -> Result<List, PatchError> {
-    let (mut seen, mut merged) = (HashSet::new(), List::with_capacity(original.len() + patch.len()));
+    let mut seen = Lookup::new();
+    let mut merged = List::with_capacity(original.len() + patch.len());
     for item in original.iter().chain(patch.iter()) {
-        if seen.insert(Identity::of(item)?) {
+        if seen.add(Identity::of(item)?) {
             merged.push(item.clone());
         }
     }
@@ -76,26 +82,23 @@ fn union(original: List, patch: &List) -> Result<List, PatchError> {
 /// Directives of a patch's items: `$patch: delete` removes an item, `$patch: replace` in any item replaces the list.
 ///
 /// Upstream: strategicpatch.mergeSliceWithSpecialElements
-pub(super) struct Directives {
-    pub(super) removed: HashSet<Identity>,
+pub(super) struct Directives<'a> {
+    pub(super) removed: Lookup<Identity<'a>>,
     pub(super) replace: bool,
     /// The items without a directive.
     pub(super) plain: List,
 }
 
-impl Directives {
-    pub(super) fn read(patch: &List, merge_key: &str) -> Result<Directives, PatchError> {
-        let mut read = Directives { removed: HashSet::new(), replace: false, plain: List::new() };
+impl<'a> Directives<'a> {
+    pub(super) fn read(patch: &'a List, merge_key: &str) -> Result<Directives<'a>, PatchError> {
+        let mut read = Directives { removed: Lookup::new(), replace: false, plain: patch.clone() };
         for item in patch {
-            let Some((map, directive)) = item.as_map().and_then(|map| Some((map, map.get(DIRECTIVE)?)))
-            else {
-                read.plain.push(item.clone());
-                continue;
-            };
+            let Some(map) = item.as_map() else { continue };
+            let Some(directive) = map.get(DIRECTIVE) else { continue };
             match directive.as_str() {
                 Some("delete") => {
                     let value = map.get(merge_key).ok_or_else(|| no_merge_key(map, merge_key))?;
-                    read.removed.insert(Identity::of(value)?);
+                    read.removed.add(Identity::of(value)?);
                 }
                 Some("replace") => read.replace = true,
                 Some("merge") => {
@@ -105,43 +108,45 @@ impl Directives {
                 _ => return Err(bad_directive(directive, map)),
             }
         }
+
+        if read.replace || !read.removed.is_empty() {
+            read.plain.retain(|item| item.get(DIRECTIVE).is_none());
+        }
         Ok(read)
     }
 }
 
 /// Items that no directive removes.
-pub(super) fn remaining(mut original: List, removed: &HashSet<Identity>, merge_key: &str) -> List {
+pub(super) fn remaining(mut original: List, removed: &Lookup<Identity<'_>>, merge_key: &str) -> List {
     if !removed.is_empty() {
-        original.retain(|item| {
-            !Identity::of_item(item, merge_key).is_ok_and(|identity| removed.contains(&identity))
-        });
+        original
+            .retain(|item| !Identity::of_item(item, merge_key).is_ok_and(|identity| removed.has(identity)));
     }
     original
 }
 
 /// Upstream: strategicpatch.mergeSliceWithoutSpecialElements
 fn merge_objects(
-    mut original: List,
+    original: &List,
     patch: &List,
     merge_key: &str,
     item: Schema<'_>,
 ) -> Result<List, PatchError> {
-    let mut places: HashMap<Identity, usize> = HashMap::with_capacity(original.len());
+    let mut places = Lookup::new();
     for (at, item) in original.iter().enumerate() {
-        places.entry(Identity::of_item(item, merge_key)?).or_insert(at);
+        places.insert(Identity::of_item(item, merge_key)?, at);
     }
+
+    let mut merged = original.clone();
     for change in patch {
         let identity = Identity::of_item(change, merge_key)?;
-        let found = places.get(&identity).and_then(|at| original.get_mut(*at));
-        match (found, change) {
-            (Some(Value::Map(found)), Value::Map(change)) => {
-                *found = merge_map(take(found), change.clone(), item)?;
-            }
-            _ => {
-                places.insert(identity, original.len());
-                original.push(change.clone());
-            }
+        let found = places.get(identity).and_then(|at| merged.get_mut(at));
+        if let (Some(Value::Map(found)), Value::Map(change)) = (found, change) {
+            *found = merge_map(take(found), change.clone(), item)?;
+        } else {
+            places.insert(identity, merged.len());
+            merged.push(change.clone());
         }
     }
-    Ok(original)
+    Ok(merged)
 }

@@ -11,6 +11,7 @@ mod text;
 pub use text::go_map_text;
 
 use super::{PatchError, parse_object};
+use crate::edit::{self, Edit};
 use crate::types::Struct;
 use list::merge_list;
 use pintle_meta::{List, Map, Str, Value};
@@ -71,7 +72,7 @@ fn merge_map(mut original: Map, mut patch: Map, schema: Schema<'_>) -> Result<Ma
                 removed.push(key);
             }
         } else if !deletes {
-            added.extend(without_directives(without_nulls(change)).map(|change| (key, change)));
+            added.extend(to_member(change).map(|change| (key, change)));
         }
     }
     original.remove_all(removed.iter().map(Str::as_str));
@@ -104,7 +105,7 @@ fn merge_member(
         }
         // A value of another type cannot contain the items to delete.
         (place, change) if deletes && discriminant(place) != discriminant(&change) => {}
-        (_, change) => match without_directives(without_nulls(change)) {
+        (_, change) => match to_member(change) {
             Some(change) => *place = change,
             None => return Ok(false),
         },
@@ -136,58 +137,47 @@ fn field_of(key: &str, prefix: &str) -> Option<Option<Str>> {
     Some(rest.strip_prefix('/').map(Str::from))
 }
 
-/// Value without the parts that have a `$patch` directive; `None` if it has one itself.
+/// What a value of a patch sets where there is nothing to merge it with; `None` if it has a `$patch` directive.
+fn to_member(change: Value) -> Option<Value> {
+    let change = without_nulls(&change).unwrap_or(change);
+    match without_directives(&change) {
+        Edit::Keep => Some(change),
+        Edit::Remove => None,
+        Edit::Replace(kept) => Some(kept),
+    }
+}
+
+/// Removes the maps that have a `$patch` directive.
 ///
 /// Upstream: strategicpatch.removeDirectives
-fn without_directives(value: Value) -> Option<Value> {
+fn without_directives(value: &Value) -> Edit {
     match value {
-        Value::Map(map) if map.contains_key(DIRECTIVE) => None,
-        Value::Map(mut map) => {
-            let mut kept = Map::with_capacity(map.len());
-            for (key, value) in map.take() {
-                if let Some(value) = without_directives(value) {
-                    kept.push(key, value);
-                }
-            }
-            Some(Value::Map(kept))
-        }
-        Value::List(list) => Some(Value::List(list_without_directives(list))),
-        other => Some(other),
+        Value::Map(map) if map.contains_key(DIRECTIVE) => Edit::Remove,
+        Value::Map(map) => edit::members(map, |_, member| without_directives(member)).map(Value::Map).into(),
+        Value::List(list) => items_without_directives(list).map(Value::List).into(),
+        _ => Edit::Keep,
     }
 }
 
-fn list_without_directives(mut list: List) -> List {
-    let mut kept = List::with_capacity(list.len());
-    for item in list.take() {
-        if let Some(item) = without_directives(item) {
-            kept.push(item);
-        }
-    }
-    kept
+/// `None` if the list has no directives.
+fn items_without_directives(list: &List) -> Option<List> {
+    edit::items(list, without_directives)
 }
 
-/// A value without the members that are null, at any depth. Null items of lists stay.
+/// A value without the members that are null, at any depth; `None` if it has none. Null items of lists stay.
 ///
 /// Upstream: strategicpatch.discardNullValuesFromPatch
-fn without_nulls(value: Value) -> Value {
+fn without_nulls(value: &Value) -> Option<Value> {
     match value {
-        Value::Map(mut map) => {
-            let mut kept = Map::with_capacity(map.len());
-            for (key, value) in map.take() {
-                if !value.is_null() {
-                    kept.push(key, without_nulls(value));
-                }
-            }
-            Value::Map(kept)
+        Value::Map(map) => {
+            let kept = edit::members(map, |_, member| match member {
+                Value::Null => Edit::Remove,
+                member => without_nulls(member).into(),
+            });
+            kept.map(Value::Map)
         }
-        Value::List(mut list) => {
-            let mut kept = List::with_capacity(list.len());
-            for item in list.take() {
-                kept.push(without_nulls(item));
-            }
-            Value::List(kept)
-        }
-        other => other,
+        Value::List(list) => list.replaced(without_nulls).map(Value::List),
+        _ => None,
     }
 }
 

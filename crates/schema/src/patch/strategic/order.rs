@@ -4,14 +4,17 @@ use super::identity::Identity;
 use super::list::{Directives, has_objects, merge_list, remaining};
 use super::schema::Schema;
 use super::{
-    DIRECTIVE, PatchError, SET_ORDER, bad_type, field_of, go_map_text, list_without_directives, malformed,
+    DIRECTIVE, PatchError, SET_ORDER, bad_type, field_of, go_map_text, items_without_directives, malformed,
 };
+use crate::Lookup;
 use pintle_meta::{List, Map, Str, Value};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// Merges the changes of each list F with `$setElementOrder/F` and sorts it.
 ///
 /// Upstream: strategicpatch.mergePatchIntoOriginal
+// Not inlined, so that its tables are not in each frame of a deep merge.
+#[inline(never)]
 pub(super) fn set_orders(original: &mut Map, patch: &mut Map, schema: Schema<'_>) -> Result<(), PatchError> {
     let keys: Vec<Str> = patch.keys().filter(|key| key.starts_with(SET_ORDER)).cloned().collect();
     for key in keys {
@@ -24,7 +27,9 @@ pub(super) fn set_orders(original: &mut Map, patch: &mut Map, schema: Schema<'_>
         let (merged, known) = match (&before, &changes) {
             (None, None) => continue,
             (Some(before), None) => (before.clone(), before.clone()),
-            (None, Some(changes)) => (list_without_directives(changes.clone()), List::new()),
+            (None, Some(changes)) => {
+                (items_without_directives(changes).unwrap_or_else(|| changes.clone()), List::new())
+            }
             (Some(before), Some(changes)) if rules.merge => {
                 let merged = merge_list(before.clone(), changes.clone(), &rules.key, item, false)?;
                 (merged, with_vacancies_filled(before, changes, &rules.key)?)
@@ -87,7 +92,7 @@ fn with_vacancies_filled(before: &List, changes: &List, merge_key: &str) -> Resu
         let ranks = ranks(&known, merge_key)?;
         let mut new = Vec::new();
         for item in &plain {
-            if !ranks.contains_key(&Identity::of_item(item, merge_key)?) {
+            if !ranks.has(Identity::of_item(item, merge_key)?) {
                 new.push(item.clone());
             }
         }
@@ -100,44 +105,66 @@ fn with_vacancies_filled(before: &List, changes: &List, merge_key: &str) -> Resu
 ///
 /// Upstream: strategicpatch.normalizeElementOrder
 pub(super) fn arrange(
-    mut merged: List,
+    merged: List,
     order: &List,
     before: &List,
     merge_key: &str,
 ) -> Result<List, PatchError> {
-    let (order, before) = (ranks(order, merge_key)?, ranks(before, merge_key)?);
-    let mut woven = List::with_capacity(merged.len());
-    let (mut named, mut others) = (Vec::new(), Vec::new());
-    for item in merged.take() {
-        let identity = Identity::of_item(&item, merge_key)?;
-        let place = before.get(&identity).copied();
-        match order.get(&identity) {
-            Some(rank) => named.push((Some(*rank), (place, item))),
-            None => others.push((place, (place, item))),
+    let order = ranks(order, merge_key)?;
+    let before = ranks(before, merge_key)?;
+
+    let mut named = Vec::with_capacity(merged.len());
+    let mut others = Vec::with_capacity(merged.len());
+    for (index, item) in merged.iter().enumerate() {
+        let identity = Identity::of_item(item, merge_key)?;
+        let place = before.get(identity);
+        match order.get(identity) {
+            Some(rank) => named.push(Item { index, place, rank: Some(rank) }),
+            None => others.push(Item { index, place, rank: place }),
         }
     }
-    let mut named = sorted(named).into_iter().peekable();
-    let mut others = sorted(others).into_iter().peekable();
-    loop {
-        let other_first = match (others.peek(), named.peek()) {
-            (None, None) => return Ok(woven),
-            (Some(_), None) => true,
-            (None, Some(_)) => false,
-            (Some((other, _)), Some((name, _))) => other.zip(*name).is_some_and(|(other, name)| other < name),
-        };
-        let next = if other_first { others.next() } else { named.next() };
-        next.into_iter().for_each(|(_, item)| woven.push(item));
+
+    let woven = weave(&sorted(named), &sorted(others));
+    if woven.is_sorted() {
+        return Ok(merged);
     }
+    Ok(woven.into_iter().map(|index| merged[index].clone()).collect())
+}
+
+/// Item of a merged list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Item {
+    /// Position in the merged list.
+    index: usize,
+    /// Position in the list before the patch.
+    place: Option<usize>,
+    /// Position in the list by which it is sorted.
+    rank: Option<usize>,
+}
+
+/// Indexes of the items of both lists, each in its order. One of `others` comes first if it did before the patch.
+fn weave(named: &[Item], others: &[Item]) -> Vec<usize> {
+    let mut woven = Vec::with_capacity(named.len() + others.len());
+    let mut others = others.iter().peekable();
+    for item in named {
+        let was_before = |other: &&Item| other.place.zip(item.place).is_some_and(|(other, own)| other < own);
+        while let Some(other) = others.next_if(was_before) {
+            woven.push(other.index);
+        }
+        woven.push(item.index);
+    }
+    woven.extend(others.map(|other| other.index));
+    woven
 }
 
 /// Index of each item; the first one of duplicates.
-fn ranks(list: &List, merge_key: &str) -> Result<HashMap<Identity, usize>, PatchError> {
-    let mut ranks = HashMap::with_capacity(list.len());
+fn ranks<'a>(list: &'a List, merge_key: &str) -> Result<Lookup<Identity<'a>, usize>, PatchError> {
+    let mut ranks = Lookup::new();
     for (at, item) in list.iter().enumerate() {
         if !merge_key.is_empty() && item.as_map().is_none() {
             return Err(PatchError::Directive(format!("value for key {at} is not a map")));
         }
-        ranks.entry(Identity::of_item(item, merge_key)?).or_insert(at);
+        ranks.insert(Identity::of_item(item, merge_key)?, at);
     }
     Ok(ranks)
 }
@@ -146,13 +173,21 @@ fn ranks(list: &List, merge_key: &str) -> Result<HashMap<Identity, usize>, Patch
 /// has no rank.
 ///
 /// Upstream: strategicpatch.normalizeSliceOrder
-fn sorted<T>(items: Vec<(Option<usize>, T)>) -> Vec<T> {
+fn sorted(mut items: Vec<Item>) -> Vec<Item> {
+    if items.iter().any(|item| item.rank.is_none()) {
+        return sorted_with_unranked(items);
+    }
+    items.sort_by_key(|item| item.rank);
+    items
+}
+
+fn sorted_with_unranked(items: Vec<Item>) -> Vec<Item> {
     // Items without a rank, in reverse order, are before all ranked items or after one of them.
-    let mut first: Vec<T> = Vec::new();
-    let mut ranked: BTreeMap<(usize, usize), (T, Vec<T>)> = BTreeMap::new();
+    let mut first: Vec<Item> = Vec::new();
+    let mut ranked: BTreeMap<(usize, usize), (Item, Vec<Item>)> = BTreeMap::new();
     let length = items.len();
-    for (at, (rank, item)) in items.into_iter().enumerate() {
-        let Some(rank) = rank else {
+    for (at, item) in items.into_iter().enumerate() {
+        let Some(rank) = item.rank else {
             first.push(item);
             continue;
         };
@@ -168,4 +203,18 @@ fn sorted<T>(items: Vec<(Option<usize>, T)>) -> Vec<T> {
         sorted.extend(unranked.into_iter().rev());
     }
     sorted
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_sorts_agree_on_ranked_items() {
+        for ranks in 0..4_usize.pow(5) {
+            let item = |index: usize| Item { index, place: None, rank: Some((ranks >> (2 * index)) % 4) };
+            let items: Vec<Item> = (0..5).map(item).collect();
+            assert_eq!(sorted(items.clone()), sorted_with_unranked(items));
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::outcome::Outcome;
 use super::{FieldErrorKind, Path, Validator, length};
-use crate::structural::correlation::{OldItems, old_member};
+use crate::structural::correlation::OldItems;
 use crate::structural::schema::{AdditionalProperties, Structural};
 use pintle_meta::field::go_quote;
 use pintle_meta::{List, Map, Value};
@@ -63,25 +63,27 @@ impl<'a> Validator<'a> {
                 self.too_many(outcome, path, length, most);
             }
         }
-        for (key, value) in map.iter().filter(|(key, _)| schema.property(key).is_none()) {
-            match &schema.additional_properties {
-                _ if self.has_stopped() => return,
-                Some(AdditionalProperties::None) => {
-                    let detail = format!("{path}.{key} in body is a forbidden property");
-                    self.error(outcome, FieldErrorKind::Invalid, path, Some(go_quote(key)), detail);
+        if let Some(additional) = &schema.additional_properties {
+            for (key, value) in map.iter().filter(|(key, _)| schema.property(key).is_none()) {
+                match additional {
+                    _ if self.has_stopped() => return,
+                    AdditionalProperties::None => {
+                        let detail = format!("{path}.{key} in body is a forbidden property");
+                        self.error(outcome, FieldErrorKind::Invalid, path, Some(go_quote(key)), detail);
+                    }
+                    AdditionalProperties::Schema(schema_of_values) => {
+                        let old = old.and_then(|old| old.get(key));
+                        outcome.merge(self.value(schema_of_values, value, old, &Path::Key(path, key)));
+                    }
+                    AdditionalProperties::Any => {}
                 }
-                Some(AdditionalProperties::Schema(schema_of_values)) => {
-                    let old = old_member(schema, old, key);
-                    outcome.merge(self.value(schema_of_values, value, old, &Path::Key(path, key)));
-                }
-                _ => {}
             }
         }
         for (key, value) in map.iter() {
             let Some(property) = schema.property(key) else { continue };
             // Both objects have been converted to the same type, so changes of it cannot be seen.
             let is_type = matches!(path, Path::Root) && matches!(key.as_str(), "kind" | "apiVersion");
-            let old = old_member(schema, old, key).filter(|_| !is_type);
+            let old = if is_type { None } else { old.and_then(|old| old.get(key)) };
             outcome.merge(self.value(property, value, old, &Path::Member(path, key)));
         }
         for name in required.iter().filter(|name| !map.contains_key(name)) {

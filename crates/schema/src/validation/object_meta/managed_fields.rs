@@ -2,7 +2,7 @@
 
 use crate::validation::ErrorList;
 use pintle_meta::field::{FieldErrorKind, is_printable};
-use pintle_meta::{FieldError, Object, Value};
+use pintle_meta::{FieldError, Value};
 
 /// The longest field manager, in bytes.
 pub const FIELD_MANAGER_MAX: usize = 128;
@@ -12,10 +12,9 @@ const SUBRESOURCE_MAX: usize = 256;
 /// Errors of `managedFields`.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateManagedFields
-pub(super) fn managed_fields_errors(object: &Value) -> ErrorList {
+pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
     let mut errors = ErrorList::new();
-    let entries = object.metadata().and_then(|meta| meta.get("managedFields")).and_then(Value::as_list);
-    for (at, entry) in entries.into_iter().flatten().enumerate() {
+    for (at, entry) in metadata.items_at(&["managedFields"]).iter().enumerate() {
         let text = |key: &str| entry.text_at(&[key]);
         let path = |key: &str| format!("metadata.managedFields[{at}].{key}");
         let (operation, fields_type) = (text("operation"), text("fieldsType"));
@@ -27,7 +26,7 @@ pub(super) fn managed_fields_errors(object: &Value) -> ErrorList {
             let detail = "must be `FieldsV1`";
             errors.push(FieldError::invalid(path("fieldsType"), &Value::from(fields_type), detail));
         }
-        errors.extend(field_manager_errors(text("manager"), &path("manager")));
+        errors.extend(field_manager_errors(text("manager"), || path("manager")));
         if text("subresource").len() > SUBRESOURCE_MAX {
             errors.push(FieldError::too_long(path("subresource"), SUBRESOURCE_MAX));
         }
@@ -35,17 +34,17 @@ pub(super) fn managed_fields_errors(object: &Value) -> ErrorList {
     errors
 }
 
-/// Errors of a field manager; "" is valid.
+/// Errors of a field manager; "" is valid. `path` makes their field path.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateFieldManager
-pub fn field_manager_errors(manager: &str, path: &str) -> Vec<FieldError> {
+pub fn field_manager_errors(manager: &str, path: impl Fn() -> String) -> Vec<FieldError> {
     let mut errors = Vec::new();
     if manager.len() > FIELD_MANAGER_MAX {
-        errors.push(FieldError::too_long(path, FIELD_MANAGER_MAX));
+        errors.push(FieldError::too_long(path(), FIELD_MANAGER_MAX));
     }
     for (at, c) in manager.char_indices().filter(|(_, c)| !is_printable(*c)) {
         let detail = format!("invalid character U+{:04X} (at position {at})", u32::from(c));
-        errors.push(FieldError::new(FieldErrorKind::Invalid, path, detail).showing(&Value::from(manager)));
+        errors.push(FieldError::new(FieldErrorKind::Invalid, path(), detail).showing(&Value::from(manager)));
     }
     errors
 }
@@ -61,7 +60,7 @@ mod tests {
             br#"{"metadata":{"managedFields":[{"manager":"a b","operation":"Update","fieldsType":"FieldsV1"},
                 {"manager":"a\u200bb","operation":"Put","fieldsType":"FieldsV2"}]}}"#,
         );
-        let errors = managed_fields_errors(&object.unwrap());
+        let errors = managed_fields_errors(&object.unwrap()["metadata"]);
         let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
         let path = "metadata.managedFields[1]";
         assert_eq!(

@@ -13,6 +13,9 @@ const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", "orphan", "foregroundDelet
 /// Errors of a name, or of a prefix for generated names if the flag is true.
 pub type NameCheck = fn(&str, bool) -> Vec<String>;
 
+/// Makes the field path of an error.
+type Path<'a> = &'a dyn Fn() -> String;
+
 /// Metadata of a new or updated object.
 ///
 /// Upstream: apimachinery/api.ValidateObjectMeta, apimachinery/api.ValidateObjectMetaWithOpts
@@ -23,41 +26,57 @@ pub fn validate(
     namespaced: bool,
     name_check: impl Fn(&str, bool) -> Vec<String>,
 ) -> Vec<FieldError> {
+    let metadata = &object["metadata"];
+    let mut errors = name_errors(metadata, namespaced, name_check);
+
+    let generation = &metadata["generation"];
+    if generation.as_int().is_some_and(|generation| generation < 0) {
+        let detail = "must be greater than or equal to 0";
+        errors.push(FieldError::invalid("metadata.generation", generation, detail));
+    }
+
+    labels_and_annotations(metadata, &mut errors);
+    errors.extend(owner_reference_errors(metadata));
+    finalizers(metadata, &mut errors);
+    errors.extend(managed_fields_errors(metadata));
+    errors
+}
+
+/// Errors of `generateName`, `name` and `namespace`.
+pub(crate) fn name_errors(
+    metadata: &Value,
+    namespaced: bool,
+    name_check: impl Fn(&str, bool) -> Vec<String>,
+) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let generate_name = object.generate_name();
-    if !generate_name.is_empty() {
-        errors.extend(name_errors("metadata.generateName", generate_name, name_check(generate_name, true)));
+    let prefix = metadata.text_at(&["generateName"]);
+    if !prefix.is_empty() {
+        report(&|| "metadata.generateName".into(), prefix, name_check(prefix, true), &mut errors);
     }
-    match object.name() {
+
+    match metadata.text_at(&["name"]) {
         "" => errors.push(FieldError::required("metadata.name", "name or generateName is required")),
-        name => errors.extend(name_errors("metadata.name", name, name_check(name, false))),
+        name => report(&|| "metadata.name".into(), name, name_check(name, false), &mut errors),
     }
-    match (namespaced, object.namespace()) {
+
+    match (namespaced, metadata.text_at(&["namespace"])) {
         (true, "") => errors.push(FieldError::required("metadata.namespace", "")),
         (true, namespace) => {
-            errors.extend(name_errors(
-                "metadata.namespace",
-                namespace,
-                names::name_is_dns_label(namespace, false),
-            ));
+            report(&|| "metadata.namespace".into(), namespace, names::dns1123_label(namespace), &mut errors);
         }
         (false, "") => {}
         (false, _) => errors.push(FieldError::forbidden("metadata.namespace", "not allowed on this type")),
     }
-    if object.generation() < 0 {
-        let detail = "must be greater than or equal to 0";
-        errors.push(FieldError::invalid("metadata.generation", &Value::Int(object.generation()), detail));
-    }
-    if let Some(labels) = object.labels() {
-        errors.extend(label_errors(labels, "metadata.labels"));
-    }
-    if let Some(annotations) = object.annotations() {
-        errors.extend(annotation_errors(annotations, "metadata.annotations"));
-    }
-    errors.extend(owner_reference_errors(object));
-    errors.extend(finalizer_errors(object));
-    errors.extend(managed_fields_errors(object));
     errors
+}
+
+pub(super) fn labels_and_annotations(metadata: &Value, errors: &mut Vec<FieldError>) {
+    if let Some(labels) = metadata["labels"].as_map() {
+        errors.extend(label_errors(labels, &|| "metadata.labels".into()));
+    }
+    if let Some(annotations) = metadata["annotations"].as_map() {
+        errors.extend(annotation_errors(annotations, &|| "metadata.annotations".into()));
+    }
 }
 
 /// Finalizers without a domain that are not standard ones. Most kinds reject them.
@@ -71,12 +90,12 @@ pub fn unqualified_finalizer_errors(object: &Value) -> Vec<FieldError> {
 }
 
 /// Errors of labels.
-pub(crate) fn label_errors(labels: &Map, path: &str) -> Vec<FieldError> {
+pub(crate) fn label_errors(labels: &Map, path: Path<'_>) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for (key, value) in labels.iter() {
-        errors.extend(name_errors(path, key, names::qualified_name(key)));
         let value = value.as_str().unwrap_or_default();
-        errors.extend(name_errors(path, value, names::label_value(value)));
+        report(path, key, names::qualified_name(key), &mut errors);
+        report(path, value, names::label_value(value), &mut errors);
     }
     errors
 }
@@ -84,15 +103,19 @@ pub(crate) fn label_errors(labels: &Map, path: &str) -> Vec<FieldError> {
 /// Errors of annotations.
 ///
 /// Upstream: apimachinery/api.ValidateAnnotations
-pub(crate) fn annotation_errors(annotations: &Map, path: &str) -> Vec<FieldError> {
+pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut size = 0;
     for (key, value) in annotations.iter() {
-        errors.extend(name_errors(path, key, names::qualified_name(&key.to_lowercase())));
+        // Case does not matter. A key that is valid as it is written is valid in lower case, too.
+        if !names::qualified_name(key).is_empty() {
+            report(path, key, names::qualified_name(&key.to_lowercase()), &mut errors);
+        }
         size += key.len() + value.as_str().map_or(0, str::len);
     }
+
     if size > ANNOTATIONS_MAX {
-        errors.push(FieldError::too_long(path, ANNOTATIONS_MAX));
+        errors.push(FieldError::too_long(path(), ANNOTATIONS_MAX));
     }
     errors
 }
@@ -100,29 +123,32 @@ pub(crate) fn annotation_errors(annotations: &Map, path: &str) -> Vec<FieldError
 /// The error for a second controller shows the whole list, so these errors have a limit.
 ///
 /// Upstream: apimachinery/api.ValidateOwnerReferences
-pub(super) fn owner_reference_errors(object: &Value) -> ErrorList {
+pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
     const PATH: &str = "metadata.ownerReferences";
+    let name =
+        |reference: &Value| format!("{}/{}", reference.text_at(&["kind"]), reference.text_at(&["name"]));
+
     let mut errors = ErrorList::new();
-    let mut controller: Option<String> = None;
-    for reference in object.owner_references() {
+    let mut controller = None;
+    for reference in metadata.items_at(&["ownerReferences"]) {
         errors.extend(one_owner_errors(reference, PATH));
         if reference.get("controller").and_then(Value::as_bool) != Some(true) {
             continue;
         }
-        let name = format!("{}/{}", reference.text_at(&["kind"]), reference.text_at(&["name"]));
-        match &controller {
-            None => controller = Some(name),
-            Some(first) => {
-                let all: Value = object.owner_references().iter().cloned().collect();
-                let detail = format!(
-                    "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {name}"
-                );
-                let errors_before = errors.len();
-                errors.push(FieldError::invalid(PATH, &all, detail));
-                if errors.len() == errors_before {
-                    break;
-                }
-            }
+        let Some(first) = controller else {
+            controller = Some(reference);
+            continue;
+        };
+
+        let detail = format!(
+            "Only one reference can have Controller set to true. Found \"true\" in references for {} and {}",
+            name(first),
+            name(reference)
+        );
+        let errors_before = errors.len();
+        errors.push(FieldError::invalid(PATH, &metadata["ownerReferences"], detail));
+        if errors.len() == errors_before {
+            break;
         }
     }
     errors
@@ -153,23 +179,24 @@ fn one_owner_errors(reference: &Value, path: &str) -> Vec<FieldError> {
 }
 
 /// Upstream: apimachinery/api.ValidateFinalizers, apimachinery/api.ValidateFinalizerName
-fn finalizer_errors(object: &Value) -> Vec<FieldError> {
+fn finalizers(metadata: &Value, errors: &mut Vec<FieldError>) {
     const PATH: &str = "metadata.finalizers";
-    let mut errors = Vec::new();
-    for finalizer in object.finalizers() {
-        errors.extend(name_errors(PATH, finalizer, names::qualified_name(finalizer)));
+    let finalizers = metadata.texts_at(&["finalizers"]);
+    for finalizer in finalizers.clone() {
+        report(&|| PATH.into(), finalizer, names::qualified_name(finalizer), errors);
     }
-    let has = |name: &str| object.finalizers().any(|finalizer| finalizer == name);
+
+    let has = |name: &str| finalizers.clone().any(|finalizer| finalizer == name);
     if has("orphan") && has("foregroundDeletion") {
-        let all: Value = object.finalizers().map(Value::from).collect();
+        let all: Value = finalizers.map(Value::from).collect();
         let detail = "finalizer orphan and foregroundDeletion cannot be both set";
         errors.push(FieldError::invalid(PATH, &all, detail));
     }
-    errors
 }
 
-fn name_errors(path: &str, value: &str, messages: Vec<String>) -> Vec<FieldError> {
-    let shown = Value::from(value);
-    let invalid = |message| FieldError::new(FieldErrorKind::Invalid, path, message).showing(&shown);
-    messages.into_iter().map(invalid).collect()
+/// Adds an error about `value` for each message of a name rule.
+fn report(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut Vec<FieldError>) {
+    for message in messages {
+        errors.push(FieldError::new(FieldErrorKind::Invalid, path(), message).showing(&Value::from(value)));
+    }
 }

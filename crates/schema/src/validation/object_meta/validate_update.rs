@@ -1,7 +1,7 @@
 //! Validation of metadata updates, in the order of kube-apiserver's errors.
 
 use super::managed_fields::managed_fields_errors;
-use super::validate::{annotation_errors, label_errors, owner_reference_errors};
+use super::validate::{labels_and_annotations, owner_reference_errors};
 use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Object, Value};
 use std::collections::{BTreeSet, HashSet};
@@ -14,34 +14,40 @@ const IMMUTABLE: [&str; 6] =
 ///
 /// Upstream: apimachinery/api.ValidateObjectMetaUpdate, apimachinery/api.ValidateObjectMetaAccessorUpdate
 pub fn validate_update(object: &Value, old: &Value) -> Vec<FieldError> {
+    let metadata = &object["metadata"];
+    let mut errors = change_errors(object, old);
+    labels_and_annotations(metadata, &mut errors);
+    errors.extend(owner_reference_errors(metadata));
+    errors.extend(managed_fields_errors(metadata));
+    errors
+}
+
+/// Errors that only an update can have.
+pub(super) fn change_errors(object: &Value, old: &Value) -> Vec<FieldError> {
+    let metadata = &object["metadata"];
+    let old_metadata = &old["metadata"];
     let mut errors = Vec::new();
-    if old.deletion_timestamp().is_some() {
+
+    if !old_metadata.text_at(&["deletionTimestamp"]).is_empty() {
         errors.extend(new_finalizers(object, old));
     }
-    if object.resource_version().is_empty() {
+    if metadata.text_at(&["resourceVersion"]).is_empty() {
         let detail = "must be specified for an update";
         errors.push(FieldError::invalid("metadata.resourceVersion", &Value::from(""), detail));
     }
-    if object.generation() < old.generation() {
-        let shown = Value::Int(object.generation());
+
+    let generation = metadata["generation"].as_int().unwrap_or_default();
+    if generation < old_metadata["generation"].as_int().unwrap_or_default() {
+        let shown = Value::Int(generation);
         errors.push(FieldError::invalid("metadata.generation", &shown, "must not be decremented"));
     }
+
     for key in IMMUTABLE {
-        let of =
-            |object: &Value| object.metadata().and_then(|meta| meta.get(key)).cloned().unwrap_or_default();
-        let (new, former) = (of(object), of(old));
-        if new != former {
-            errors.push(FieldError::invalid(format!("metadata.{key}"), &new, "field is immutable"));
+        let value = &metadata[key];
+        if *value != old_metadata[key] {
+            errors.push(FieldError::invalid(format!("metadata.{key}"), value, "field is immutable"));
         }
     }
-    if let Some(labels) = object.labels() {
-        errors.extend(label_errors(labels, "metadata.labels"));
-    }
-    if let Some(annotations) = object.annotations() {
-        errors.extend(annotation_errors(annotations, "metadata.annotations"));
-    }
-    errors.extend(owner_reference_errors(object));
-    errors.extend(managed_fields_errors(object));
     errors
 }
 

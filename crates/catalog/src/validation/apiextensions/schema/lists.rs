@@ -1,8 +1,8 @@
 //! Topology of lists and maps: `x-kubernetes-list-type`, `x-kubernetes-list-map-keys`, `x-kubernetes-map-type`.
 
 use super::{as_schema, has, text};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, Value};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 const LIST_TYPE: &str = "x-kubernetes-list-type";

@@ -1,8 +1,8 @@
 //! `podFailurePolicy` of a Job: actions by exit codes or pod conditions.
 
 use super::invalid_without_value;
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Rules of a policy.

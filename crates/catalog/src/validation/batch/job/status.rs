@@ -1,6 +1,6 @@
 //! Conditions and uncounted pods of a Job's status.
 
-use crate::validation::lookup::Lookup;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Whether the condition of this type is true.

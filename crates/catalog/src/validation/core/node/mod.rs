@@ -7,10 +7,10 @@ mod taints;
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{cidr_warnings, legacy_cidr};
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::resource_quantity;
 use pintle_meta::net::Cidr;
 use pintle_meta::{FieldError, FieldErrorKind, Value};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update, positive,
 };

@@ -1,8 +1,8 @@
 //! Node taints.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::taint_effect;
 use pintle_meta::names;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Taints in a node's spec; errors name `metadata.taints`.

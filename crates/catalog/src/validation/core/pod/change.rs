@@ -2,9 +2,9 @@
 //! immutable: it is compared after the mutable fields are restored.
 
 use super::gated;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::{PodOptions, image_without_spaces, tolerations, with_host_in_context};
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Mutable fields, as errors list them.

@@ -1,7 +1,7 @@
 //! Ephemeral containers: they can be added, but not changed or removed.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::field::go_quote;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// The ephemeral containers of a pod that was `old`.

@@ -4,9 +4,9 @@
 use super::{is_headless, ty};
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_ip;
-use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
 use pintle_meta::net::is_ipv6;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Cluster IPs, their families and the family policy. Addresses of `old` are always valid.

@@ -3,9 +3,9 @@
 use super::ty;
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{legacy_cidr, legacy_ip};
-use crate::validation::lookup::Lookup;
 use pintle_meta::net::parse_ip;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Annotation that `loadBalancerSourceRanges` replaced.

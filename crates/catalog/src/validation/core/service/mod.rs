@@ -15,8 +15,8 @@ pub(crate) use addresses::cluster_ips;
 
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{balancer_warnings, endpoint_ip, legacy_ip};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, labels, metadata, metadata_update,
 };

@@ -1,8 +1,8 @@
 //! Service ports and node ports.
 
 use crate::validation::core::endpoints::protocol;
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Map, Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Names are unique, and required if there are several ports.

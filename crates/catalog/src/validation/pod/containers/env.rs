@@ -1,12 +1,12 @@
 //! Environment variables of a container and their sources.
 
 use crate::feature_gates::Gate;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::references;
 use crate::validation::pod::steps::{each_container, matches_rule, optional_name, required_name};
 use crate::validation::pod::volumes::without_backsteps;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Fields of the pod that `fieldRef` supports.

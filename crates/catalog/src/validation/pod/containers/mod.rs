@@ -18,7 +18,7 @@ use super::PodOptions;
 use super::resources::Claims;
 use super::steps::container_names;
 use super::volumes::Volumes;
-use crate::validation::lookup::Lookup;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Properties of the pod that affect the validation of containers.

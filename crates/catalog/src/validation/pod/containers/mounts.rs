@@ -1,8 +1,8 @@
 //! Volume mounts and block devices of a container.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::steps::{optional_enum, required};
 use crate::validation::pod::volumes::{Volumes, descending, has_backsteps};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Volumes and paths in the other list of a container.

@@ -1,9 +1,9 @@
 //! Container ports and host ports.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{required, required_enum};
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Protocol, address and number.

@@ -1,10 +1,10 @@
 //! Restart and resize policies of containers.
 
 use crate::feature_gates::Gate;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{optional_enum, required_enum};
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Restart rules of a container.

@@ -1,8 +1,8 @@
 //! Resource claims of containers.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::steps::{REPEATED_MAX, matches_rule};
 use pintle_meta::{FieldError, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::collections::HashMap;
 

@@ -1,8 +1,8 @@
 //! `matchLabelKeys` and `mismatchLabelKeys`: on create, requirements for the pod's own label values are added to the
 //! selector. So each key occurs in the selector once, but not twice.
 
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Detail of errors for keys that the selector has itself.

@@ -4,8 +4,8 @@ use super::super::PodOptions;
 use super::label_keys;
 use super::ratchet::ratcheted;
 use crate::feature_gates::Gate;
-use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive};
 
 /// Constraints that are unique by topology key and `whenUnsatisfiable`.

@@ -1,7 +1,7 @@
 //! Sysctls of a pod.
 
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Bytes of a name.

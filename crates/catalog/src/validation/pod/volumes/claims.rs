@@ -1,9 +1,9 @@
 //! CSI volumes and claims.
 
 use crate::validation::core::claim_spec;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::steps::matches_rule;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
 
 /// Names of the ephemeral volumes of a pod. A claim with the pod's name as its prefix is created for each.

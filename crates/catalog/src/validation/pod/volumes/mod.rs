@@ -19,8 +19,8 @@ pub(in crate::validation) use shared::shared_source;
 
 use super::PodOptions;
 use super::steps::{pull_policy, required, required_name};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Volumes by name.

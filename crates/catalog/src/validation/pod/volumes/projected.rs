@@ -1,10 +1,10 @@
 //! `projected`: files of several sources in one directory.
 
 use super::{certificates, files, paths};
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{REPEATED_MAX, required};
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Sources of files.

@@ -1,10 +1,10 @@
 //! Warnings of containers: deprecated annotations, fractions of a byte, and duplicate environment variables.
 
 use super::fraction;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::steps::each_container;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
+use pintle_schema::Lookup;
 use pintle_schema::validation::FieldValue;
 
 const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";

@@ -13,9 +13,9 @@ mod volumes;
 
 use super::scheduling::{PODS, PREFERRED, REQUIRED};
 use crate::validation::addresses::ip_warning;
-use crate::validation::lookup::Lookup;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Object, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{FieldValue, quantity};
 
 /// Ports or paths that are compared with each other.

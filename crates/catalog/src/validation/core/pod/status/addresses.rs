@@ -2,9 +2,9 @@
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{ip_warning, legacy_ip};
-use crate::validation::lookup::Lookup;
 use pintle_meta::net::{is_ipv6, parse_ip};
 use pintle_meta::{FieldError, FieldErrorKind};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// `podIPs`

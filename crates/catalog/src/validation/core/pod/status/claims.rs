@@ -1,9 +1,9 @@
 //! Resource claims of a pod.
 
 use super::containers;
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::is_native;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Fields that identify a request mapping.

@@ -1,8 +1,8 @@
 //! `allocatedResourcesStatus`: health of the devices that are allocated to containers.
 
 use super::{STATUSES, containers};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Map, Value};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Bytes of a message.

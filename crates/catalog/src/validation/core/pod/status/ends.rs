@@ -2,9 +2,9 @@
 
 use super::{STATUSES, containers};
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::lookup::Lookup;
 use crate::validation::pod::uses_restart_rules;
 use pintle_meta::Value;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Containers that were terminated in the status `old`. `spec` is the spec of the pod.

@@ -7,8 +7,8 @@ mod ends;
 mod users;
 
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, immutable};
 
 /// Lists of container statuses, each with the list of the spec that it belongs to.

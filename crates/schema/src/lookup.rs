@@ -9,19 +9,19 @@ const INLINE_MAX: usize = 16;
 
 /// Map with unique keys; a set if `V` is `()`.
 #[derive(Debug)]
-pub(in crate::validation) struct Lookup<K, V = ()> {
+pub struct Lookup<K, V = ()> {
     few: [Option<(K, V)>; INLINE_MAX],
-    many: HashMap<K, V>,
+    many: Option<HashMap<K, V>>,
 }
 
 impl<K: Copy + Eq + Hash, V: Copy> Lookup<K, V> {
     /// Empty map.
-    pub(in crate::validation) fn new() -> Lookup<K, V> {
-        Lookup { few: [None; INLINE_MAX], many: HashMap::new() }
+    pub fn new() -> Lookup<K, V> {
+        Lookup { few: [None; INLINE_MAX], many: None }
     }
 
     /// Inserts a key. If it exists, its value stays and the result is false.
-    pub(in crate::validation) fn insert(&mut self, key: K, value: V) -> bool {
+    pub fn insert(&mut self, key: K, value: V) -> bool {
         for slot in &mut self.few {
             match slot {
                 Some((other, _)) if *other == key => return false,
@@ -32,30 +32,44 @@ impl<K: Copy + Eq + Hash, V: Copy> Lookup<K, V> {
                 }
             }
         }
-        if self.many.contains_key(&key) {
+
+        let many = self.many.get_or_insert_default();
+        if many.contains_key(&key) {
             return false;
         }
-        self.many.insert(key, value);
+        many.insert(key, value);
         true
     }
 
     /// Value of a key.
-    pub(in crate::validation) fn get(&self, key: K) -> Option<V> {
+    pub fn get(&self, key: K) -> Option<V> {
         let mut few = self.few.iter().map_while(|slot| *slot);
-        few.find(|(other, _)| *other == key).map(|(_, value)| value).or_else(|| self.many.get(&key).copied())
+        match few.find(|(other, _)| *other == key) {
+            Some((_, value)) => Some(value),
+            None => self.many.as_ref()?.get(&key).copied(),
+        }
+    }
+
+    /// Whether there are no keys.
+    pub fn is_empty(&self) -> bool {
+        self.few[0].is_none()
     }
 
     /// Whether the key exists.
-    pub(in crate::validation) fn has(&self, key: K) -> bool {
+    pub fn has(&self, key: K) -> bool {
         self.get(key).is_some()
+    }
+}
+
+impl<K: Copy + Eq + Hash, V: Copy> Default for Lookup<K, V> {
+    fn default() -> Lookup<K, V> {
+        Lookup::new()
     }
 }
 
 impl<K: Copy + Eq + Hash> Lookup<K, usize> {
     /// Last index of each key.
-    pub(in crate::validation) fn last(
-        keys: impl DoubleEndedIterator<Item = K> + ExactSizeIterator,
-    ) -> Lookup<K, usize> {
+    pub fn last(keys: impl DoubleEndedIterator<Item = K> + ExactSizeIterator) -> Lookup<K, usize> {
         let mut all = Lookup::new();
         for (index, key) in keys.enumerate().rev() {
             all.insert(key, index);
@@ -66,7 +80,7 @@ impl<K: Copy + Eq + Hash> Lookup<K, usize> {
 
 impl<K: Copy + Eq + Hash> Lookup<K> {
     /// Set of `keys`.
-    pub(in crate::validation) fn of(keys: impl Iterator<Item = K>) -> Lookup<K> {
+    pub fn of(keys: impl Iterator<Item = K>) -> Lookup<K> {
         let mut all = Lookup::new();
         for key in keys {
             all.add(key);
@@ -75,7 +89,7 @@ impl<K: Copy + Eq + Hash> Lookup<K> {
     }
 
     /// Inserts a key into a set; false if it exists already.
-    pub(in crate::validation) fn add(&mut self, key: K) -> bool {
+    pub fn add(&mut self, key: K) -> bool {
         self.insert(key, ())
     }
 }

@@ -1,9 +1,9 @@
-//! Edits of shared maps: nothing is copied unless a member changes.
+//! Edits of shared maps and lists: nothing is copied unless a member changes.
 
-use pintle_meta::{Map, Str, Value};
+use pintle_meta::{List, Map, Str, Value};
 
 /// Change of a member.
-pub(super) enum Edit {
+pub(crate) enum Edit {
     /// The member stays as it is.
     Keep,
     /// The member is removed.
@@ -19,7 +19,7 @@ impl From<Option<Value>> for Edit {
 }
 
 /// Copy of `map` with the changes of its members; `None` if there are none.
-pub(super) fn members(map: &Map, mut edit: impl FnMut(&str, &Value) -> Edit) -> Option<Map> {
+pub(crate) fn members(map: &Map, mut edit: impl FnMut(&str, &Value) -> Edit) -> Option<Map> {
     let mut made: Option<Vec<(Str, Value)>> = None;
     for (at, (key, value)) in map.iter().enumerate() {
         let edit = edit(key, value);
@@ -35,4 +35,23 @@ pub(super) fn members(map: &Map, mut edit: impl FnMut(&str, &Value) -> Edit) -> 
         }
     }
     made.map(|members| members.into_iter().collect())
+}
+
+/// Copy of `list` with the changes of its items; `None` if there are none.
+pub(crate) fn items(list: &List, mut edit: impl FnMut(&Value) -> Edit) -> Option<List> {
+    let mut made: Option<List> = None;
+    for (at, item) in list.iter().enumerate() {
+        let edit = edit(item);
+        if let (Edit::Keep, None) = (&edit, &made) {
+            continue;
+        }
+
+        let made = made.get_or_insert_with(|| list[..at].iter().cloned().collect());
+        match edit {
+            Edit::Keep => made.push(item.clone()),
+            Edit::Remove => {}
+            Edit::Replace(item) => made.push(item),
+        }
+    }
+    made
 }
