@@ -75,6 +75,11 @@ impl RecordBuilder {
         builder
     }
 
+    /// Allocates memory for this many more bytes.
+    pub(super) fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
+
     /// Adds an entry. Returns the offset of its payload in the record, and the payload's checksum.
     pub(super) fn entry(&mut self, entry: &Entry) -> (usize, u32) {
         let crc = crc32c::crc32c(&entry.payload);

@@ -1,4 +1,12 @@
 //! In-memory index of the log entries, with the payloads of the newest.
+//!
+//! ```text
+//! entries     first ............................ end
+//! positions   |---- durable ----------|
+//! payloads                   |---- cached --------|
+//! ```
+//!
+//! Entries become durable in order, and each is cached at least until then.
 
 use super::{Entry, HardState, Purged};
 use crate::files::File;
@@ -10,39 +18,72 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub(super) struct Index {
     state: HardState,
-    /// Log index of `entries[0]`.
+    /// Log index of the first entry.
     first: u64,
-    entries: VecDeque<IndexedEntry>,
+    /// Log index after the last entry.
+    end: u64,
+    /// Of the first entries.
+    positions: VecDeque<Position>,
+    /// The segments that `positions` refer to, in order.
+    segments: VecDeque<IndexedSegment>,
+    /// Of the last entries.
+    payloads: VecDeque<CachedPayload>,
     next_number: u64,
+    /// Size of `payloads` in bytes.
     cached: usize,
     cached_max: usize,
-    /// Entries below this index have no cached payload.
-    cached_from: u64,
 }
 
-/// One log entry.
+/// Position of an entry's payload in its segment. A log has up to millions of them.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Position {
+    pub(super) offset: u64,
+    pub(super) length: u32,
+    pub(super) crc: u32,
+}
+
+/// A segment file.
+#[derive(Clone, Debug)]
+pub(super) struct SegmentFile {
+    pub(super) number: u64,
+    pub(super) file: Arc<dyn File>,
+}
+
 #[derive(Debug)]
-struct IndexedEntry {
+struct IndexedSegment {
+    /// It has the entries from this log index up to the first one of the next segment.
+    first: u64,
+    segment: SegmentFile,
+}
+
+#[derive(Debug)]
+struct CachedPayload {
     /// Distinguishes an entry from a later one at the same log index.
     number: u64,
-    length: usize,
-    location: Option<EntryLocation>,
-    bytes: Option<Bytes>,
-}
-
-/// Location of an entry's payload on disk.
-#[derive(Clone, Debug)]
-pub(super) struct EntryLocation {
-    pub(super) file: Arc<dyn File>,
-    pub(super) segment: u64,
-    pub(super) offset: u64,
-    pub(super) crc: u32,
+    bytes: Bytes,
 }
 
 /// Payload of an entry, or its location on disk.
 pub(super) enum FoundEntry {
     Cached(Bytes),
-    OnDisk(EntryLocation, usize),
+    OnDisk(SegmentFile, Position),
+}
+
+impl Position {
+    pub(super) fn new(offset: u64, payload: &[u8], crc: u32) -> Position {
+        let length = u32::try_from(payload.len()).expect("entries are bounded far below 4 GiB");
+        Position { offset, length, crc }
+    }
+}
+
+impl FoundEntry {
+    /// Length of the payload.
+    pub(super) fn len(&self) -> usize {
+        match self {
+            FoundEntry::Cached(bytes) => bytes.len(),
+            FoundEntry::OnDisk(_, position) => position.length as usize,
+        }
+    }
 }
 
 impl Index {
@@ -60,67 +101,80 @@ impl Index {
 
     /// First and last log index.
     pub(super) fn range(&self) -> Option<(u64, u64)> {
-        let last = self.first + (self.entries.len() as u64).checked_sub(1)?;
-        Some((self.first, last))
+        (self.first < self.end).then(|| (self.first, self.end - 1))
     }
 
     /// Adds entries. Returns the number of the first; the others follow it.
     pub(super) fn append(&mut self, entries: &[Entry]) -> u64 {
-        let number = self.next_number;
+        let first_number = self.next_number;
         for entry in entries {
-            self.push(entry.index, entry.payload.len(), None, Some(entry.payload.clone()));
+            if let (None, Some(purged)) = (self.range(), &self.state.purged) {
+                assert!(entry.index == purged.index + 1, "entry {} leaves a gap", entry.index);
+            }
+            self.extend_to(entry.index);
+
+            self.payloads.push_back(CachedPayload { number: self.next_number, bytes: entry.payload.clone() });
+            self.cached += entry.payload.len();
+            self.next_number += 1;
         }
-        number
+        first_number
     }
 
-    /// Adds an entry that is already on disk.
-    pub(super) fn add_written(&mut self, index: u64, length: usize, location: EntryLocation) {
-        self.push(index, length, Some(location), None);
+    /// Adds an entry that is already on disk, as all before it are.
+    pub(super) fn add_written(&mut self, index: u64, segment: &SegmentFile, position: Position) {
+        assert!(self.payloads.is_empty(), "recovery comes before the first append");
+        self.extend_to(index);
+        self.push_position(segment, position);
     }
 
-    fn push(&mut self, index: u64, length: usize, location: Option<EntryLocation>, bytes: Option<Bytes>) {
+    fn extend_to(&mut self, index: u64) {
         match self.range() {
             Some((_, last)) => assert!(index == last + 1, "entry {index} does not follow {last}"),
-            None => {
-                let purged = self.state.purged.as_ref().map(|purged| purged.index);
-                assert!(
-                    location.is_some() || purged.is_none_or(|purged| index == purged + 1),
-                    "entry {index} leaves a gap"
-                );
-                self.first = index;
-            }
+            None => self.first = index,
         }
-        self.cached += bytes.as_ref().map_or(0, Bytes::len);
-        self.entries.push_back(IndexedEntry { number: self.next_number, length, location, bytes });
-        self.next_number += 1;
+        self.end = index + 1;
     }
 
-    /// Records the location of an entry that became durable, unless it was replaced meanwhile.
-    pub(super) fn set_location(&mut self, index: u64, number: u64, location: EntryLocation) {
-        if let Some(entry) = self.slot_mut(index).filter(|entry| entry.number == number) {
-            entry.location = Some(location);
+    /// Records the position of an entry that became durable, unless it was removed or replaced meanwhile.
+    pub(super) fn set_position(
+        &mut self,
+        index: u64,
+        number: u64,
+        segment: &SegmentFile,
+        position: Position,
+    ) {
+        if self.payload(index).is_some_and(|payload| payload.number == number) {
+            assert!(index == self.durable_end(), "entry {index} became durable out of order");
+            self.push_position(segment, position);
         }
+    }
+
+    fn push_position(&mut self, segment: &SegmentFile, position: Position) {
+        if self.segments.back().is_none_or(|last| last.segment.number != segment.number) {
+            self.segments.push_back(IndexedSegment { first: self.durable_end(), segment: segment.clone() });
+        }
+        self.positions.push_back(position);
     }
 
     /// Drops cached payloads of the oldest durable entries until the cache is within its limit.
     pub(super) fn trim(&mut self) {
-        self.cached_from = self.cached_from.max(self.first);
-        while self.cached > self.cached_max {
-            let index = self.cached_from;
-            let Some(entry) = self.slot_mut(index).filter(|entry| entry.location.is_some()) else { return };
-            let freed = entry.bytes.take().map_or(0, |bytes| bytes.len());
-            self.cached -= freed;
-            self.cached_from = index + 1;
+        while self.cached > self.cached_max && self.first_cached() < self.durable_end() {
+            self.drop_oldest_payload();
         }
     }
 
     /// Removes the entries from index `from` on.
     pub(super) fn truncate(&mut self, from: u64) {
-        while self.range().is_some_and(|(_, last)| last >= from) {
-            let gone = self.entries.pop_back();
-            self.forget(gone);
+        let end = from.clamp(self.first, self.end);
+
+        let kept = end.saturating_sub(self.first_cached()) as usize;
+        for payload in self.payloads.drain(kept..) {
+            self.cached -= payload.bytes.len();
         }
-        self.cached_from = self.cached_from.min(from);
+        self.positions.truncate((end - self.first) as usize);
+        self.end = end;
+
+        self.drop_unused_segments();
     }
 
     /// Removes the entries up to `purged`. Does nothing when more is purged already.
@@ -128,46 +182,102 @@ impl Index {
         if self.state.purged.as_ref().is_some_and(|before| before.index >= purged.index) {
             return;
         }
-        while self.range().is_some_and(|(first, _)| first <= purged.index) {
-            let gone = self.entries.pop_front();
-            self.forget(gone);
-            self.first += 1;
+        let first = purged.index.saturating_add(1).clamp(self.first, self.end);
+
+        while self.first_cached() < first {
+            self.drop_oldest_payload();
         }
+        let removed = first.min(self.durable_end()) - self.first;
+        self.positions.drain(..removed as usize);
+        self.first = first;
         self.state.purged = Some(purged);
+
+        self.drop_unused_segments();
     }
 
-    fn forget(&mut self, gone: Option<IndexedEntry>) {
-        self.cached -= gone.and_then(|entry| entry.bytes).map_or(0, |bytes| bytes.len());
+    fn drop_oldest_payload(&mut self) {
+        if let Some(payload) = self.payloads.pop_front() {
+            self.cached -= payload.bytes.len();
+        }
+    }
+
+    /// An open file would keep its disk space after its removal.
+    fn drop_unused_segments(&mut self) {
+        if self.positions.is_empty() {
+            self.segments.clear();
+        }
+        while self.segments.back().is_some_and(|last| last.first >= self.durable_end()) {
+            self.segments.pop_back();
+        }
+        while self.segments.get(1).is_some_and(|second| second.first <= self.first) {
+            self.segments.pop_front();
+        }
     }
 
     /// Length of the payload of the entry at this log index.
     pub(super) fn length(&self, index: u64) -> Option<usize> {
-        let entry = self.entries.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;
-        Some(entry.length)
+        match self.position(index) {
+            Some(position) => Some(position.length as usize),
+            None => self.payload(index).map(|payload| payload.bytes.len()),
+        }
     }
 
-    /// Length and payload of the entry at this log index.
-    pub(super) fn find(&self, index: u64) -> Option<(usize, FoundEntry)> {
-        let entry = self.entries.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;
-        let found = match (&entry.bytes, &entry.location) {
-            (Some(bytes), _) => FoundEntry::Cached(bytes.clone()),
-            (None, Some(location)) => FoundEntry::OnDisk(location.clone(), entry.length),
-            (None, None) => unreachable!("an entry is in memory until it is on disk"),
-        };
-        Some((entry.length, found))
+    /// Payload of the entry at this log index.
+    pub(super) fn find(&self, index: u64) -> Option<FoundEntry> {
+        if let Some(payload) = self.payload(index) {
+            return Some(FoundEntry::Cached(payload.bytes.clone()));
+        }
+
+        let position = self.position(index)?;
+        let later = self.segments.partition_point(|segment| segment.first <= index);
+        Some(FoundEntry::OnDisk(self.segments[later - 1].segment.clone(), position))
     }
 
-    fn slot_mut(&mut self, index: u64) -> Option<&mut IndexedEntry> {
-        self.entries.get_mut(usize::try_from(index.checked_sub(self.first)?).ok()?)
+    fn position(&self, index: u64) -> Option<Position> {
+        self.positions.get(usize::try_from(index.checked_sub(self.first)?).ok()?).copied()
+    }
+
+    fn payload(&self, index: u64) -> Option<&CachedPayload> {
+        self.payloads.get(usize::try_from(index.checked_sub(self.first_cached())?).ok()?)
+    }
+
+    /// Log index after the last durable entry.
+    fn durable_end(&self) -> u64 {
+        self.first + self.positions.len() as u64
+    }
+
+    fn first_cached(&self) -> u64 {
+        self.end - self.payloads.len() as u64
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::files::{Files, MemoryFiles};
+    use std::ops::Range;
 
-    fn entries(range: std::ops::Range<u64>) -> Vec<Entry> {
+    fn entries(range: Range<u64>) -> Vec<Entry> {
         range.map(|index| Entry { index, payload: Bytes::from(vec![0; 10]) }).collect()
+    }
+
+    /// Marks entries as durable in a segment. `numbered` is what their append has returned.
+    fn write(index: &mut Index, range: Range<u64>, numbered: u64, segment: u64) {
+        let segment = SegmentFile { number: segment, file: MemoryFiles::new().create("segment", 0).unwrap() };
+        for (number, entry) in (numbered..).zip(range) {
+            index.set_position(entry, number, &segment, Position::new(entry, &[0; 10], 0));
+        }
+        index.trim();
+    }
+
+    fn segment_of(index: &Index, entry: u64) -> Option<u64> {
+        match index.find(entry).unwrap() {
+            FoundEntry::Cached(_) => None,
+            FoundEntry::OnDisk(segment, position) => {
+                assert_eq!(position.offset, entry);
+                Some(segment.number)
+            }
+        }
     }
 
     #[test]
@@ -185,5 +295,24 @@ mod tests {
         assert_eq!((index.range(), index.cached), (None, 0));
         index.append(&entries(21..22));
         assert_eq!(index.range(), Some((21, 21)));
+    }
+
+    #[test]
+    fn a_replaced_entry_stays_cached_until_it_is_durable_itself() {
+        let mut index = Index::new(0);
+        let old = index.append(&entries(1..5));
+        write(&mut index, 1..3, old, 1);
+        index.truncate(2);
+        let new = index.append(&entries(2..5));
+
+        write(&mut index, 3..5, old + 2, 2);
+        assert_eq!([1, 2, 3, 4].map(|entry| segment_of(&index, entry)), [Some(1), None, None, None]);
+
+        write(&mut index, 2..4, new, 3);
+        assert_eq!([1, 2, 3, 4].map(|entry| segment_of(&index, entry)), [Some(1), Some(3), Some(3), None]);
+
+        index.purge(Purged { index: 1, id: Bytes::new() });
+        assert_eq!(index.segments.len(), 1, "the purged segment is closed");
+        assert_eq!(segment_of(&index, 2), Some(3));
     }
 }

@@ -219,30 +219,30 @@ impl Log {
     /// When the entries leave a gap: the caller's state is inconsistent then, and must not be written.
     pub fn append(&mut self, entries: Vec<Entry>, callback: Callback) {
         let numbered = self.index.write().append(&entries);
-        self.writer.send(Command::Append { entries, numbered }, Some(callback));
+        self.writer.send(Command::Append { entries, numbered }, callback);
     }
 
     /// Saves a vote.
     pub fn save_vote(&mut self, vote: Bytes, done: Callback) {
         self.index.write().state_mut().vote = Some(vote.clone());
-        self.writer.send(Command::Vote(vote), Some(done));
+        self.writer.send(Command::Vote(vote), done);
     }
 
     /// Saves the committed entry id, with the next record that is written.
     pub fn save_committed(&mut self, committed: Bytes) {
         self.index.write().state_mut().committed = Some(committed.clone());
-        self.writer.send(Command::Committed(committed), None);
+        self.writer.save_committed(committed);
     }
 
     /// Removes the entries from index `from` on.
     pub fn truncate(&mut self, from: u64, done: Callback) {
         self.index.write().truncate(from);
-        self.writer.send(Command::Truncate(from), Some(done));
+        self.writer.send(Command::Truncate(from), done);
     }
 
     /// Removes the entries up to `purged`. The entry after it must exist, unless the log becomes empty.
     pub fn purge(&mut self, purged: Purged, done: Callback) {
         self.index.write().purge(purged.clone());
-        self.writer.send(Command::Purge(purged), Some(done));
+        self.writer.send(Command::Purge(purged), done);
     }
 }

@@ -51,7 +51,8 @@ impl LogReader {
             let Some((first, last)) = index.range() else { return Ok(Vec::new()) };
             let mut bytes = 0;
             for at in range.start.max(first)..range.end.min(last + 1) {
-                let Some((length, entry)) = index.find(at) else { break };
+                let Some(entry) = index.find(at) else { break };
+                let length = entry.len();
                 if bytes > 0 && bytes + length > bytes_max {
                     break;
                 }
@@ -64,15 +65,15 @@ impl LogReader {
 }
 
 fn fetch(index: u64, found: FoundEntry) -> io::Result<Bytes> {
-    let (location, length) = match found {
+    let (segment, position) = match found {
         FoundEntry::Cached(bytes) => return Ok(bytes),
-        FoundEntry::OnDisk(location, length) => (location, length),
+        FoundEntry::OnDisk(segment, position) => (segment, position),
     };
-    let mut payload = vec![0; length];
-    location.file.read_at(&mut payload, location.offset)?;
-    if crc32c::crc32c(&payload) != location.crc {
+    let mut payload = vec![0; position.length as usize];
+    segment.file.read_at(&mut payload, position.offset)?;
+    if crc32c::crc32c(&payload) != position.crc {
         let text =
-            format!("entry {index} is damaged in segment {} at byte {}", location.segment, location.offset);
+            format!("entry {index} is damaged in segment {} at byte {}", segment.number, position.offset);
         return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
     Ok(Bytes::from(payload))

@@ -10,7 +10,7 @@
 //! written, so only the last one is written and synced again.
 
 use super::format::{self, FRAME, Operation, RecordKind};
-use super::index::{EntryLocation, Index};
+use super::index::{Index, Position, SegmentFile};
 use super::progress::Progress;
 use super::search::find_record;
 use super::segment::{self, OpenSegment, SealedSegment, Segments};
@@ -184,6 +184,7 @@ fn record(bytes: &Bytes, segment: u64, offset: u64) -> Option<Bytes> {
 
 /// Applies the operations of a segment to the index. Returns the index of its last entry.
 fn replay(index: &mut Index, found: &FoundSegment) -> Result<u64, OpenError> {
+    let segment = SegmentFile { number: found.number, file: Arc::clone(&found.file) };
     let mut last = 0;
     for (at, operations) in &found.records {
         for operation in operations {
@@ -192,14 +193,7 @@ fn replay(index: &mut Index, found: &FoundSegment) -> Result<u64, OpenError> {
                     if index.range().is_some_and(|(_, last)| *entry != last + 1) {
                         return Err(damaged(found.number, *at, "an entry does not follow the one before it"));
                     }
-                    let offset = at + *offset as u64;
-                    let location = EntryLocation {
-                        file: Arc::clone(&found.file),
-                        segment: found.number,
-                        offset,
-                        crc: *crc,
-                    };
-                    index.add_written(*entry, payload.len(), location);
+                    index.add_written(*entry, &segment, Position::new(at + *offset as u64, payload, *crc));
                     last = *entry;
                 }
                 Operation::Vote(vote) => index.state_mut().vote = Some(copied(vote)),

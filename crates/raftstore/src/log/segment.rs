@@ -1,6 +1,7 @@
 //! Segment files of a log: the open one, the sealed ones, and the change from one to the next.
 
 use super::format::{FRAME, RecordBuilder, RecordKind};
+use super::index::SegmentFile;
 use super::{Backlog, HardState, Options, Rotation};
 use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};
@@ -48,8 +49,7 @@ pub(super) struct OpenSegment {
 
 /// Location of a written record.
 pub(super) struct Written {
-    pub(super) file: Arc<dyn File>,
-    pub(super) segment: u64,
+    pub(super) segment: SegmentFile,
     pub(super) offset: u64,
 }
 
@@ -88,7 +88,7 @@ impl Segments {
         backlog.note_sync();
         open.at += length;
         open.last = open.last.max(last);
-        Ok(Written { file: Arc::clone(&open.file), segment: open.number, offset })
+        Ok(Written { segment: SegmentFile { number: open.number, file: Arc::clone(&open.file) }, offset })
     }
 
     fn begin_next(

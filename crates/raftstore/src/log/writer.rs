@@ -2,7 +2,7 @@
 //! entries become several records. In a simulation a task does this, after a delay in virtual time.
 
 use super::format::{RecordBuilder, RecordKind};
-use super::index::{EntryLocation, Index};
+use super::index::{Index, Position};
 use super::segment::Segments;
 use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged};
 use crate::crash_point::CrashPoint;
@@ -18,6 +18,9 @@ use std::thread::JoinHandle;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
+/// Bytes of a record that are allocated for the committed entry id.
+const COMMITTED_BYTES: usize = 32;
+
 /// A command that changes the log.
 #[derive(Debug)]
 pub(super) enum Command {
@@ -27,17 +30,23 @@ pub(super) enum Command {
         numbered: u64,
     },
     Vote(Bytes),
-    Committed(Bytes),
     Truncate(u64),
     Purge(Purged),
 }
 
-/// A queued command and its callback.
-type Waiting = (Command, Option<Callback>);
+/// A queued command.
+struct Waiting {
+    /// Committed entry id that was saved since the previous command.
+    committed: Option<Bytes>,
+    command: Command,
+    callback: Callback,
+}
 
 /// Handle of the writer. When dropped, it writes the queued commands and stops.
 pub(super) struct Writer {
     commands: Option<SyncSender<Waiting>>,
+    /// Goes with the next command, because it is not worth a wake-up of the thread.
+    committed: Option<Bytes>,
     driver: Driver,
     size: Arc<AtomicU64>,
     backlog: Arc<Backlog>,
@@ -82,25 +91,29 @@ impl Writer {
             let thread = thread.expect("a process that can't start its log's thread can't do anything");
             Driver::Thread(Some(thread))
         };
-        Writer { commands: Some(commands), driver, size, backlog }
+        Writer { commands: Some(commands), committed: None, driver, size, backlog }
     }
 
     /// Queues a command; blocks while the queue is full.
-    pub(super) fn send(&self, command: Command, callback: Option<Callback>) {
+    pub(super) fn send(&mut self, command: Command, callback: Callback) {
         self.backlog.add();
+        let waiting = Waiting { committed: self.committed.take(), command, callback };
         let unsent = match &self.commands {
-            Some(commands) => commands.send((command, callback)).err().map(|unsent| unsent.0),
-            None => Some((command, callback)),
+            Some(commands) => commands.send(waiting).err().map(|unsent| unsent.0),
+            None => Some(waiting),
         };
-        if let Some((_, callback)) = unsent {
+        if let Some(unsent) = unsent {
             self.backlog.complete(1);
-            if let Some(done) = callback {
-                done(Err(LogError::Closed));
-            }
+            (unsent.callback)(Err(LogError::Closed));
         }
         if let Driver::Task { notifier, .. } = &self.driver {
             notifier.notify_one();
         }
+    }
+
+    /// Saves the committed entry id with the next command.
+    pub(super) fn save_committed(&mut self, committed: Bytes) {
+        self.committed = Some(committed);
     }
 
     pub(super) fn backlog(&self) -> &Arc<Backlog> {
@@ -177,13 +190,18 @@ struct WriterState {
 /// A record that is being filled, up to [`Options::batch_bytes`] unless a single entry is larger.
 struct Batch {
     record: RecordBuilder,
-    /// Index, number, payload's offset in the record and checksum of each entry.
-    entries: Vec<(u64, u64, usize, u32)>,
+    entries: Vec<BatchEntry>,
     /// The hard state after this record.
     after: HardState,
     /// Callbacks of the commands that end in this record.
     callbacks: Vec<Callback>,
-    is_needed: bool,
+}
+
+struct BatchEntry {
+    index: u64,
+    number: u64,
+    /// Relative to the record.
+    position: Position,
 }
 
 impl WriterState {
@@ -198,28 +216,27 @@ impl WriterState {
         let mut batch = Batch::new(&self.durable);
         let mut next = Some(first);
         let mut commands = 0;
-        while let Some((command, done)) = next {
+        while let Some(Waiting { committed, command, callback }) = next {
             commands += 1;
+            if committed.is_some() {
+                self.committed = committed;
+            }
             batch = self.add(batch, command);
-            batch.callbacks.extend(done);
+            batch.callbacks.push(callback);
             next = (batch.record.len() < self.options.batch_bytes).then(|| waiting.try_recv().ok()).flatten();
         }
-        if batch.is_needed {
-            self.finish(batch);
-        }
+        self.finish(batch);
         self.backlog.complete(commands);
     }
 
     /// Adds a command to `batch`. Returns the batch that the command ends in.
     fn add(&mut self, mut batch: Batch, command: Command) -> Batch {
-        batch.is_needed |= !matches!(command, Command::Committed(_));
         match command {
             Command::Append { entries, numbered } => return self.append(batch, &entries, numbered),
             Command::Vote(vote) => {
                 batch.record.vote(&vote);
                 batch.after.vote = Some(vote);
             }
-            Command::Committed(known) => self.committed = Some(known),
             Command::Truncate(from) => batch.record.truncate(from),
             Command::Purge(purged) => {
                 batch.record.purge(&purged);
@@ -234,21 +251,25 @@ impl WriterState {
     /// Adds entries, in as many records as they need. Each full record is synced before the next one is written,
     /// because recovery takes an invalid record before a valid one for damage.
     fn append(&mut self, mut batch: Batch, entries: &[Entry], numbered: u64) -> Batch {
+        let bytes: usize = entries.iter().map(RecordBuilder::entry_len).sum();
+        batch.record.reserve(bytes.min(self.options.batch_bytes) + COMMITTED_BYTES);
+        batch.entries.reserve(entries.len());
+
         for (number, entry) in (numbered..).zip(entries) {
             if !batch.has_space(entry, self.options.batch_bytes) {
                 self.finish(batch);
                 batch = Batch::new(&self.durable);
-                batch.is_needed = true;
             }
             let (offset, crc) = batch.record.entry(entry);
-            batch.entries.push((entry.index, number, offset, crc));
+            let position = Position::new(offset as u64, &entry.payload, crc);
+            batch.entries.push(BatchEntry { index: entry.index, number, position });
         }
         batch
     }
 
     fn finish(&mut self, mut batch: Batch) {
         let callbacks = std::mem::take(&mut batch.callbacks);
-        let first = batch.entries.first().map(|(index, ..)| *index);
+        let first = batch.entries.first().map(|entry| entry.index);
         let outcome = match &self.failed {
             Some(error) => Err(LogError::Failed(Arc::clone(error))),
             None => self.write(batch).map_err(|error| {
@@ -268,7 +289,7 @@ impl WriterState {
             batch.record.committed(&committed);
             batch.after.committed = Some(committed);
         }
-        let last = batch.entries.iter().map(|(index, ..)| *index).max().unwrap_or_default();
+        let last = batch.entries.iter().map(|entry| entry.index).max().unwrap_or_default();
         let written = self.segments.write(
             &*self.files,
             &self.options,
@@ -278,11 +299,9 @@ impl WriterState {
             &self.backlog,
         )?;
         let mut index = self.index.write();
-        for (entry, number, offset, crc) in batch.entries {
-            let offset = written.offset + offset as u64;
-            let location =
-                EntryLocation { file: Arc::clone(&written.file), segment: written.segment, offset, crc };
-            index.set_location(entry, number, location);
+        for entry in batch.entries {
+            let position = Position { offset: written.offset + entry.position.offset, ..entry.position };
+            index.set_position(entry.index, entry.number, &written.segment, position);
         }
         index.trim();
         drop(index);
@@ -305,7 +324,6 @@ impl Batch {
             entries: Vec::new(),
             after: durable.clone(),
             callbacks: Vec::new(),
-            is_needed: false,
         }
     }
 

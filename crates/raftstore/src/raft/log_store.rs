@@ -104,7 +104,6 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
-            self.log.backlog().wait_for_capacity().await;
             self.log.save_committed(encode_log_id(&committed));
         }
         Ok(())
