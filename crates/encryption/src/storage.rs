@@ -184,6 +184,10 @@ impl Storage for EncryptedStorage {
         self.inner.revision()
     }
 
+    fn revision_now(&self) -> Option<Revision> {
+        self.inner.revision_now()
+    }
+
     fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {
         self.inner.compact(revision)
     }

@@ -2,12 +2,32 @@
 //! the Leases and health checks of all its users on the connection that also carries a flood of large writes.
 
 use pintle_flowcontrol::Flow;
-use pintle_flowcontrol::memory::{NoMemory, Part, RequestMemory};
+use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory, Part, RequestMemory};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Reservation up to which a call is small, in bytes.
 const SMALL_MAX: usize = 64 * 1024;
+/// Copies of a message that a write keeps at once: as received, as a command, in the log, and for the peers.
+const COPIES: usize = 4;
+
+/// Connection of a client, as an extension of its requests.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    pub(crate) connection: Arc<ConnectionMemory>,
+    pub(crate) flows: Arc<ClientFlows>,
+}
+
+impl Client {
+    /// Charges a call that may be rejected. `head` is the size of its headers in bytes.
+    ///
+    /// # Errors
+    /// If the budget is exceeded.
+    pub(crate) fn begin_call(&self, head: usize) -> Result<CallMemory, NoMemory> {
+        let memory = self.connection.begin_request(head, 0)?;
+        Ok(CallMemory { memory, flows: Arc::clone(&self.flows) })
+    }
+}
 
 /// Flows of one connection.
 #[derive(Debug)]
@@ -31,6 +51,14 @@ pub(crate) struct CallMemory {
 }
 
 impl CallMemory {
+    /// Reserves memory for a request message of this size in bytes.
+    ///
+    /// # Errors
+    /// As [`reserve`](Self::reserve).
+    pub(crate) fn reserve_message(&self, bytes: usize) -> Result<(), NoMemory> {
+        self.reserve(Part::Body, COPIES.saturating_mul(bytes))
+    }
+
     /// Raises a part to at least `bytes`, in the flow for calls of that size.
     ///
     /// # Errors

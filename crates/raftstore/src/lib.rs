@@ -14,10 +14,12 @@
 
 pub mod backup;
 mod call_memory;
+mod call_metrics;
 mod counted_body;
 mod counters;
 pub mod crash_point;
 pub mod disk;
+mod draining;
 pub mod embedded;
 pub mod etcd_api;
 mod etcd_snapshot;
@@ -30,6 +32,7 @@ pub mod node;
 pub mod peers;
 pub mod raft;
 mod records;
+mod request_span;
 pub mod serve;
 pub mod snapshots;
 pub mod state_machine;

@@ -12,6 +12,7 @@ pub mod memory;
 pub mod suite;
 pub mod trace;
 
+mod batcher;
 mod clusters;
 mod error;
 mod lease;
@@ -24,6 +25,7 @@ mod txn;
 mod value;
 mod watch;
 
+pub use batcher::{ActiveWriter, Batcher};
 pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters};
 pub use error::{Error, Reason, Result};
 pub use key::KeyRange;

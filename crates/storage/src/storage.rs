@@ -78,6 +78,11 @@ pub trait Storage: Send + Sync + 'static {
     /// The current revision, linearizable: at or above that of every acknowledged write.
     fn revision(&self) -> StorageFuture<'_, Revision>;
 
+    /// Like [`revision`](Self::revision), but `None` if that needs waiting.
+    fn revision_now(&self) -> Option<Revision> {
+        None
+    }
+
     /// Compacts the history below `revision`. Returns the current revision.
     ///
     /// # Errors

@@ -86,6 +86,16 @@ impl Sampling {
     }
 }
 
+/// Whether the caller runs inside of a sampled request.
+pub fn is_sampled() -> bool {
+    let probe = tracing::info_span!(target: STAGE, "probe");
+    if probe.is_disabled() {
+        return false;
+    }
+    discard(probe);
+    true
+}
+
 /// Makes a span that has not been entered a child of `parent`. Without a parent it is not exported.
 pub fn nest(span: Span, parent: &Span) {
     if parent.is_disabled() { discard(span) } else { set_parent(&span, parent.context()) }

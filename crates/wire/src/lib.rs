@@ -42,6 +42,14 @@ pub mod grpc {
 
 /// Messages of Pintle: log entries, peer traffic, and extensions of etcd's API.
 pub mod pintle {
+    /// Many calls on one stream.
+    pub mod batch {
+        /// Metadata of a `Status` response by which a member offers this service.
+        pub const OFFERED: &str = "pintle-batch";
+
+        include!("generated/pintle.batch.rs");
+    }
+
     /// Commands in log entries.
     pub mod command {
         include!("generated/pintle.command.rs");

@@ -315,7 +315,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["watch", "snapshots"],
             &["records", "state_machine"],
             &["key_index", "log"],
-            &["disk", "files"],
+            &["call_metrics", "disk", "draining", "files", "request_span"],
             &["call_memory", "counted_body", "counters", "crash_point", "executor", "histograms"],
         ],
     },
@@ -341,7 +341,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["txn"],
             &["range", "watch"],
             &["error", "status", "value"],
-            &["key", "lease", "revision", "trace"],
+            &["batcher", "key", "lease", "revision", "trace"],
         ],
     },
     ModuleOrder {

@@ -75,6 +75,7 @@ impl Flags {
             quota_bytes: 0,
             compare_every: Some(Duration::from_secs(10)),
             lease_checkpoint_interval: Duration::from_millis(400),
+            max_cluster_version: None,
         };
 
         Options {

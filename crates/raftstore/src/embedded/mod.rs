@@ -138,6 +138,10 @@ impl Storage for Embedded {
         })
     }
 
+    fn revision_now(&self) -> Option<Revision> {
+        self.node.is_current().then(|| Revision::new(self.node.revision()))
+    }
+
     fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {
         Box::pin(async move {
             let revision = i64::try_from(revision.get()).unwrap_or(i64::MAX);

@@ -11,24 +11,36 @@ use tonic::{Request, Status};
 const HAS_LEADER: &str = "hasleader";
 
 impl Service {
-    /// Accepts a client's request unless this member is a learner or can't keep up.
+    /// Returns the message of a request that passes [`check_admission`](Self::check_admission).
     pub(super) fn admit<T>(&self, request: Request<T>) -> Result<T, Status> {
-        if self.node.is_learner() {
-            return Err(NodeError::NotServing.into());
-        }
-        let request = self.admit_to_learner(request)?;
-        if self.node.is_lagging() {
-            return Err(NodeError::NotServing.into());
-        }
-        Ok(request)
+        self.check_admission(wants_leader(request.metadata()))?;
+        Ok(request.into_inner())
     }
 
     /// Accepts a client's request that learners serve, too.
     pub(super) fn admit_to_learner<T>(&self, request: Request<T>) -> Result<T, Status> {
-        if wants_leader(request.metadata()) && !self.node.follows_leader() {
+        self.check_leader(wants_leader(request.metadata()))?;
+        Ok(request.into_inner())
+    }
+
+    /// Accepts a client's request unless this member is a learner or can't keep up.
+    pub(super) fn check_admission(&self, wants_leader: bool) -> Result<(), Status> {
+        if self.node.is_learner() {
+            return Err(NodeError::NotServing.into());
+        }
+        self.check_leader(wants_leader)?;
+        if self.node.is_lagging() {
+            return Err(NodeError::NotServing.into());
+        }
+        Ok(())
+    }
+
+    /// Rejects the request of a client that requires a leader, if this member can't use one.
+    pub(super) fn check_leader(&self, wants_leader: bool) -> Result<(), Status> {
+        if wants_leader && !self.node.follows_leader() {
             return Err(no_leader());
         }
-        Ok(request.into_inner())
+        Ok(())
     }
 
     /// Waits until a stream has to end because the node stops or because there is no leader and the client requires

@@ -1,6 +1,7 @@
 //! The KV service.
 
 use super::Service;
+use super::interceptor::wants_leader;
 use crate::call_memory::CallMemory;
 use crate::node::NodeError;
 use pintle_flowcontrol::memory::Part;
@@ -15,18 +16,8 @@ use tonic::{Request, Response, Status, async_trait};
 #[async_trait]
 impl Kv for Service {
     async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
-        let memory = request.extensions().get::<CallMemory>().cloned();
-        let request = if request.get_ref().serializable {
-            self.admit_to_learner(request)?
-        } else {
-            self.admit(request)?
-        };
-        let response = self.node.range(&request).await?;
-
-        // Only now is its size known. A read has no effect, so it can still be rejected.
-        if let Some(memory) = memory {
-            memory.reserve(Part::Response, response.encoded_len()).map_err(NodeError::from)?;
-        }
+        let wants_leader = wants_leader(request.metadata());
+        let response = self.read_range(request.get_ref(), wants_leader, request.extensions().get()).await?;
         Ok(Response::new(response))
     }
 
@@ -50,5 +41,28 @@ impl Kv for Service {
         request: Request<CompactionRequest>,
     ) -> Result<Response<CompactionResponse>, Status> {
         Ok(Response::new(self.node.compact(self.admit(request)?).await?))
+    }
+}
+
+impl Service {
+    /// Admits and serves a range request, and charges its response.
+    pub(super) async fn read_range(
+        &self,
+        request: &RangeRequest,
+        wants_leader: bool,
+        memory: Option<&CallMemory>,
+    ) -> Result<RangeResponse, Status> {
+        if request.serializable {
+            self.check_leader(wants_leader)?;
+        } else {
+            self.check_admission(wants_leader)?;
+        }
+        let response = self.node.range(request).await?;
+
+        // Only now is its size known. A read has no effect, so it can still be rejected.
+        if let Some(memory) = memory {
+            memory.reserve(Part::Response, response.encoded_len()).map_err(NodeError::from)?;
+        }
+        Ok(response)
     }
 }

@@ -1,6 +1,6 @@
 //! The Maintenance service.
 
-use super::{PURGE_LOG, Service, snapshot};
+use super::{CLUSTER_VERSION, MAX_CLUSTER_VERSION, PURGE_LOG, Service, snapshot};
 use crate::node::ETCD_VERSION;
 use crate::node::{Alarm, AlarmKind, NodeError};
 use crate::store::{DefragmentError, ReadError};
@@ -14,6 +14,7 @@ use pintle_wire::etcdserverpb::{
     HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest,
     StatusResponse,
 };
+use pintle_wire::pintle::batch;
 use std::sync::Arc;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, async_trait};
@@ -73,7 +74,7 @@ impl Maintenance for Service {
             errors.push(error.to_string());
             in_use
         });
-        Ok(Response::new(StatusResponse {
+        let mut response = Response::new(StatusResponse {
             header: Some(self.node.header()),
             version: ETCD_VERSION.to_owned(),
             db_size: signed(size),
@@ -87,7 +88,13 @@ impl Maintenance for Service {
             storage_version: STORAGE_VERSION.to_owned(),
             db_size_quota: signed(self.node.quota_bytes()),
             downgrade_info: Some(DowngradeInfo::default()),
-        }))
+        });
+
+        let metadata = response.metadata_mut();
+        metadata.insert(batch::OFFERED, MetadataValue::from_static("true"));
+        metadata.insert(CLUSTER_VERSION, store.cluster_version().into());
+        metadata.insert(MAX_CLUSTER_VERSION, self.node.max_cluster_version().into());
+        Ok(response)
     }
 
     /// Returns free space of the state database to the file system. Unlike in etcd, requests are served meanwhile.

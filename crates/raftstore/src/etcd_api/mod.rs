@@ -4,11 +4,12 @@
 //! interceptor                                     which requests a learner or a member without leader serves
 //! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services
 //! health                                          gRPC health checks
-//! scan                                            our extension for API servers: reads a whole range
+//! batch  scan                                     our extensions for API servers: many calls, a whole range
 //! status                                          errors as gRPC status
 //! ```
 
 mod auth;
+mod batch;
 mod cluster;
 mod health;
 mod interceptor;
@@ -28,6 +29,7 @@ use pintle_wire::etcdserverpb::lease_server::LeaseServer;
 use pintle_wire::etcdserverpb::maintenance_server::MaintenanceServer;
 use pintle_wire::etcdserverpb::watch_server::WatchServer;
 use pintle_wire::grpc::health::health_server::HealthServer;
+use pintle_wire::pintle::batch::batch_server::BatchServer;
 use pintle_wire::pintle::scan::scan_server::ScanServer;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +38,11 @@ use tonic::service::Routes;
 /// Metadata of a `Defragment` request that also asks to remove the earlier log and snapshots. The response repeats it,
 /// because etcd and earlier releases ignore it.
 pub const PURGE_LOG: &str = "pintle-purge-log";
+
+/// Metadata of a `Status` response: the cluster version in use.
+pub const CLUSTER_VERSION: &str = "pintle-cluster-version";
+/// Metadata of a `Status` response: the newest cluster version that this member agrees to.
+pub const MAX_CLUSTER_VERSION: &str = "pintle-max-cluster-version";
 
 /// Extra size allowed for a message around its request, as in etcd.
 const OVERHEAD: usize = 512 << 10;
@@ -81,5 +88,10 @@ pub fn routes(node: Node, options: Options) -> Routes {
     .add_service(AuthServer::from_arc(Arc::clone(&service)))
     .add_service(HealthServer::from_arc(Arc::clone(&service)))
     .add_service(MaintenanceServer::from_arc(Arc::clone(&service)))
+    .add_service(
+        BatchServer::from_arc(Arc::clone(&service))
+            .max_decoding_message_size(batch::REQUEST_MAX)
+            .max_encoding_message_size(RESPONSE_MAX),
+    )
     .add_service(ScanServer::from_arc(service).max_encoding_message_size(RESPONSE_MAX))
 }

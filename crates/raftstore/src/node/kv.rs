@@ -91,7 +91,8 @@ impl Node {
     async fn run_txn(&self, request: TxnRequest) -> Result<TxnResponse> {
         let request = checked_txn(request, self.inner.limits.txn_ops).await?;
         if only_reads(&request) {
-            return self.read_txn(&request).await;
+            // Boxed, so that the future of a write stays small.
+            return Box::pin(self.read_txn(&request)).await;
         }
         let (mut response, revision) = self.transact(request).await?;
         response.header = Some(self.header_at(revision));

@@ -2,7 +2,6 @@
 
 use super::identity::{AddTime, member_id};
 use super::peer_url::parse_peer_url;
-use super::versions::CLUSTER_VERSION_MAX;
 use super::{Inner, Node, NodeError, Result};
 use crate::raft::{Member, MemberStatus, Peer, PeerError, Rejection, wire_member};
 use pintle_storage::Error;
@@ -109,7 +108,7 @@ impl Node {
         let known = || self.inner.member(id).map(|own| own.member).ok_or(NodeError::MemberNotFound);
         let announced = |known: Member| {
             let (name, client_urls) = (name.to_owned(), client_urls.clone());
-            Member { name, client_urls, understands: CLUSTER_VERSION_MAX, ..known }
+            Member { name, client_urls, understands: self.max_cluster_version(), ..known }
         };
         if announced(known()?) == known()? {
             return Ok(());

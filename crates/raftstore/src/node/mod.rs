@@ -233,6 +233,11 @@ impl Node {
         self.inner.consensus.progress()
     }
 
+    /// Whether all acknowledged writes can be read on this member without asking another one.
+    pub(crate) fn is_current(&self) -> bool {
+        self.inner.is_current()
+    }
+
     /// Waits until all writes acknowledged by any member can be read on this one.
     ///
     /// # Errors

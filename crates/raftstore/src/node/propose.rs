@@ -3,7 +3,7 @@
 
 use super::check::check_forwarded;
 use super::{Inner, NodeError, Result, outcome, spans};
-use crate::raft::{ConsensusError, Lag, PeerError, Rejection};
+use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::{CommandError, CommandResponse};
 use crate::store::ApplyResult;
 use bytes::Bytes;
@@ -97,29 +97,31 @@ impl Inner {
                     .map(|(_, done)| done),
                 // A write that this member can't apply in time would end with an unknown outcome.
                 Some(leader) if self.consensus.has_leader_contact() && self.consensus.lag() == Lag::None => {
-                    self.forward_proposal(leader, command.clone(), deadline).await
+                    // Boxed, so that the future of a local write stays small.
+                    Box::pin(self.forward_proposal(leader, command.clone(), deadline)).await
                 }
                 _ => Err(ProposeError::NotDelivered),
             };
             match proposed {
                 Ok(done) => return Ok(done),
                 Err(ProposeError::Final(error)) => return Err(error),
-                Err(ProposeError::NotDelivered) => {
-                    if Instant::now() + PAUSE > deadline {
-                        return Err(NodeError::NO_LEADER);
-                    }
-                    tokio::time::sleep(PAUSE).await;
-                    if leadership.leader.is_none() {
-                        // No leader: wait for one until the timeout.
-                        let changed = self.consensus.leadership_after(leadership);
-                        match timeout_at(deadline, changed).await {
-                            Ok(changed) => drop(changed.map_err(NodeError::from_read)?),
-                            Err(_) => return Err(NodeError::NO_LEADER),
-                        }
-                    }
-                }
+                Err(ProposeError::NotDelivered) => Box::pin(self.wait_to_retry(leadership, deadline)).await?,
             }
         }
+    }
+
+    /// Waits until a write that was not delivered under this leadership can be tried again.
+    async fn wait_to_retry(&self, leadership: Leadership, deadline: Instant) -> Result<()> {
+        if Instant::now() + PAUSE > deadline {
+            return Err(NodeError::NO_LEADER);
+        }
+        tokio::time::sleep(PAUSE).await;
+
+        if leadership.leader.is_none() {
+            let changed = timeout_at(deadline, self.consensus.leadership_after(leadership)).await;
+            changed.map_err(|_| NodeError::NO_LEADER)?.map_err(NodeError::from_read)?;
+        }
+        Ok(())
     }
 
     /// Proposes a command as the leader. Also returns its log index.
@@ -243,7 +245,7 @@ impl Inner {
         }
         if is_exhausted {
             // Other programs have just filled the disk, and the reserved space is about to be released.
-            timeout(RELEASE_MAX, self.disk_quota.available()).await.map_err(|_| Error::NoSpace)?;
+            Box::pin(timeout(RELEASE_MAX, self.disk_quota.available())).await.map_err(|_| Error::NoSpace)?;
         }
         Ok(())
     }

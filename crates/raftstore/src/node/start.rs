@@ -24,6 +24,7 @@ use pintle_storage::Limits;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -76,6 +77,8 @@ pub struct ResourceLimits {
     pub compare_every: Option<Duration>,
     /// Time by which an election may prolong a lease. After this time, the leader commits how much of its TTL remains.
     pub lease_checkpoint_interval: Duration,
+    /// Holds the cluster version back: it does not rise above this one. `None`: no limit.
+    pub max_cluster_version: Option<NonZeroU32>,
 }
 
 impl Default for ResourceLimits {
@@ -89,6 +92,7 @@ impl Default for ResourceLimits {
             quota_bytes: 0,
             compare_every: Some(Duration::from_secs(12 * 60 * 60)),
             lease_checkpoint_interval: Duration::from_secs(30),
+            max_cluster_version: None,
         }
     }
 }
@@ -263,7 +267,7 @@ impl Node {
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
         let Components { data_dir, identity, log, store, peers, founder_delay } = parts;
-        versions::check(store.cluster_version())?;
+        versions::check(store.cluster_version(), options.bounds.max_cluster_version)?;
         let (disk_quota, gauge) = (DiskQuota::default(), log.gauge());
         let log_reader = log.reader();
         let log_backlog = Arc::clone(log.backlog());
@@ -320,6 +324,7 @@ impl Node {
             leaving: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
+        node.run(inner.consensus.submit_proposals());
         node.run(confirm_reads(Arc::clone(&inner), read_queue));
         node.run(revoke_expired_leases(Arc::clone(&inner)));
         node.run(maintenance::snapshot_and_purge_log(Arc::clone(&inner)));

@@ -1,13 +1,16 @@
 //! Cluster version: the newest version that all members support. The leader raises it when the last member supports a
 //! newer one, and commands that need it are proposed only after that. So members of two versions can run in one
 //! cluster, and an older one never receives unknown commands.
+//!
+//! A member that holds the version back announces an older one than it supports. So leaders of every release obey it.
 
 use super::start::StartError;
-use super::{Inner, NodeError, Result};
+use super::{Inner, Node, NodeError, Result};
 use crate::key_index::Checkpoint;
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command::ClusterVersion;
 use pintle_wire::pintle::command::command::Command;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,16 +22,33 @@ pub const ETCD_VERSION: &str = "3.6.5";
 /// Interval between the leader's checks whether the version can be raised.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Rejects a start if the cluster version is newer than this member supports.
+/// Rejects a start if the cluster version is newer than this member supports. Reports a `limit` that applies.
 ///
 /// # Errors
 /// [`StartError::Outdated`].
-pub(super) fn check(cluster: u32) -> std::result::Result<(), StartError> {
+pub(super) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Result<(), StartError> {
     if cluster > CLUSTER_VERSION_MAX {
-        Err(StartError::Outdated { cluster, understood: CLUSTER_VERSION_MAX })
-    } else {
-        Ok(())
+        return Err(StartError::Outdated { cluster, understood: CLUSTER_VERSION_MAX });
     }
+
+    match limit.map(NonZeroU32::get) {
+        Some(limit) if limit < cluster => {
+            tracing::warn!(
+                cluster,
+                limit,
+                "the cluster version is already above its limit; it is never lowered"
+            );
+        }
+        Some(limit) if limit < CLUSTER_VERSION_MAX => {
+            tracing::info!(
+                limit,
+                supported = CLUSTER_VERSION_MAX,
+                "this member holds the cluster version back"
+            );
+        }
+        Some(_) | None => {}
+    }
+    Ok(())
 }
 
 /// Raises the cluster version to what all members support, while this member is the leader.
@@ -40,7 +60,7 @@ pub(super) async fn raise(inner: Arc<Inner>) {
         }
         let understood = inner.consensus.members().into_iter().map(|member| member.member.understands);
         // This leader may not be the one that raised the version to its current value.
-        let version = understood.min().unwrap_or_default().min(CLUSTER_VERSION_MAX);
+        let version = understood.min().unwrap_or_default().min(inner.max_cluster_version());
         if version > inner.store.cluster_version() {
             match inner.propose(Command::ClusterVersion(ClusterVersion { version })).await {
                 Ok(_) => {
@@ -66,7 +86,19 @@ fn needed(command: &Command) -> u32 {
     }
 }
 
+impl Node {
+    /// Newest cluster version that this member agrees to.
+    pub fn max_cluster_version(&self) -> u32 {
+        self.inner.max_cluster_version()
+    }
+}
+
 impl Inner {
+    fn max_cluster_version(&self) -> u32 {
+        let limit = self.bounds.max_cluster_version.map_or(u32::MAX, NonZeroU32::get);
+        limit.min(CLUSTER_VERSION_MAX)
+    }
+
     /// Rejects a command that not all members support.
     pub(super) fn check_capable(&self, command: &Command) -> Result<()> {
         if needed(command) > self.store.cluster_version() {

@@ -7,7 +7,7 @@ mod leader_change;
 mod membership;
 mod participation;
 mod peer_requests;
-mod proposal_queue;
+mod proposals;
 mod status;
 
 pub use error::ConsensusError;
@@ -20,12 +20,12 @@ use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
 use super::network::Network;
 use super::peers::Peers;
+use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
-use super::types::{Config, Member, Proposal};
+use super::types::{Config, Member};
 use crate::log::{EntryId, Log};
-use crate::store::{ApplyResult, Store};
-use bytes::Bytes;
+use crate::store::Store;
 use error::{not_written, stopped};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
@@ -34,12 +34,13 @@ use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Raft, ReadPolicy, SnapshotPolicy};
 use parking_lot::Mutex;
 use participation::Participation;
-use proposal_queue::{AbandonedProposals, ProposalQueue, QueuedProposal};
+use pintle_storage::Batcher;
+use proposals::PendingProposal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 /// Maximum number of entries in a message to a peer. The log store limits their size.
 const PAYLOAD_ENTRIES: u64 = 4096;
@@ -75,7 +76,7 @@ pub struct Consensus {
     /// Whether a leader has found that this member lacks entries which it has acknowledged.
     is_log_reverted: watch::Sender<bool>,
     proposals: Arc<ProposalQueue>,
-    abandoned: Arc<AbandonedProposals>,
+    batcher: Arc<Batcher<PendingProposal>>,
 }
 
 impl std::fmt::Debug for Consensus {
@@ -120,7 +121,7 @@ impl Consensus {
             acknowledgements,
             is_log_reverted: watch::Sender::new(false),
             proposals: ProposalQueue::new(),
-            abandoned: Arc::default(),
+            batcher: Arc::new(Batcher::lingering()),
         })
     }
 
@@ -168,46 +169,6 @@ impl Consensus {
     pub async fn log_reverted(&self) {
         // `self` has the sender, so this does not fail.
         let _ = self.is_log_reverted.subscribe().wait_for(|is_reverted| *is_reverted).await;
-    }
-
-    /// Waits until a command of this size in bytes may be proposed.
-    ///
-    /// # Errors
-    /// [`Busy`](ConsensusError::Busy) if too many proposals are waiting.
-    pub(crate) async fn queue(
-        &self,
-        bytes: usize,
-        deadline: Instant,
-    ) -> Result<QueuedProposal, ConsensusError> {
-        self.proposals.enter(bytes, deadline).await.ok_or(ConsensusError::Busy)
-    }
-
-    /// Registers a command that must not wait behind those of clients.
-    pub(crate) fn skip_queue(&self, bytes: usize) -> QueuedProposal {
-        self.proposals.enter_at_once(bytes)
-    }
-
-    /// Proposes an encoded command and waits until it is applied on this member. Waits forever without a quorum: use a
-    /// timeout, and treat the outcome as unknown after it.
-    ///
-    /// # Errors
-    /// [`NotLeader`](ConsensusError::NotLeader), [`LeaderChanged`](ConsensusError::LeaderChanged),
-    /// [`Stopped`](ConsensusError::Stopped).
-    pub(crate) async fn propose(
-        &self,
-        command: Bytes,
-        queued: QueuedProposal,
-    ) -> Result<(u64, ApplyResult), ConsensusError> {
-        let raft = self.raft.clone();
-        let proposing = async move {
-            let written = raft.client_write(Proposal(command)).await;
-            if written.is_ok() {
-                queued.applied();
-            }
-            written
-        };
-        let response = self.abandoned.outcome(proposing).await.map_err(not_written)?;
-        Ok((response.log_id.index, response.data))
     }
 
     /// Writes a blank entry and waits until it is applied.

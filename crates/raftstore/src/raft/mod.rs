@@ -18,6 +18,8 @@ mod log_store;
 mod messages;
 mod network;
 mod peers;
+mod proposal_queue;
+mod proposal_responder;
 mod required_index;
 mod runtime;
 mod snapshot_receiver;

@@ -1,20 +1,33 @@
 //! Type parameters of openraft.
 
+use super::proposal_responder::ProposalResponder;
 use crate::snapshots::SnapshotFile;
 use crate::store::ApplyResult;
 use bytes::Bytes;
+use openraft::vote::RaftLeaderId;
+use openraft::{OptionalSend, impls};
 use std::fmt;
 
-openraft::declare_raft_types!(
-    /// openraft configuration: standard Raft with one leader per term.
-    pub(super) Config:
-        D = Proposal,
-        R = ApplyResult,
-        NodeId = u64,
-        Node = Member,
-        AsyncRuntime = super::runtime::Runtime,
-        LeaderId = openraft::impls::leader_id_std::LeaderId<Self::Term, Self::NodeId>,
-);
+/// openraft configuration: standard Raft with one leader per term.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Config;
+
+// `declare_raft_types!` can't set the responder.
+impl openraft::RaftTypeConfig for Config {
+    type D = Proposal;
+    type R = ApplyResult;
+    type NodeId = u64;
+    type Node = Member;
+    type Term = u64;
+    type LeaderId = impls::leader_id_std::LeaderId<u64, u64>;
+    type Vote = impls::Vote<Self::LeaderId>;
+    type Payload = openraft::EntryPayload<Proposal, u64, Member>;
+    type Entry = openraft::Entry<<Self::LeaderId as RaftLeaderId>::Committed, Self::Payload>;
+    type Responder<T: OptionalSend + 'static> = ProposalResponder<T>;
+    type Batch<T: OptionalSend + 'static> = impls::InlineBatch<T>;
+    type AsyncRuntime = super::runtime::Runtime;
+    type ErrorSource = impls::BoxedErrorSource;
+}
 
 /// Term and index of an entry.
 pub(super) type LogId = openraft::type_config::alias::LogIdOf<Config>;

@@ -2,9 +2,8 @@
 
 use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
-use super::memory::Client;
 use super::rejection_log::Rejections;
-use crate::call_memory::ClientFlows;
+use crate::call_memory::{Client, ClientFlows};
 use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream::{self, Stream, StreamExt};
 use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};

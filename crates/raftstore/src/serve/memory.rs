@@ -3,12 +3,12 @@
 //! A call of the KV service is rejected before its message is decoded, so it certainly has no effect. Other
 //! calls are only counted: watches, keep-alives of leases and health checks go on.
 
-use crate::call_memory::{CallMemory, ClientFlows};
+use crate::call_memory::{CallMemory, Client};
 use crate::node::NodeError;
 use bytes::Bytes;
 use http::Request;
 use http_body::{Frame, SizeHint};
-use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory, Part, RequestMemory};
+use pintle_flowcontrol::memory::{NoMemory, RequestMemory};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -17,15 +17,8 @@ use tonic::body::Body;
 
 /// Start of the paths of the calls that may be rejected.
 const KV_SERVICE: &str = "/etcdserverpb.KV/";
-/// Copies of a message that a write keeps at once: as received, as a command, in the log, and for the peers.
-const COPIES: usize = 4;
-
-/// Connection of a client, as an extension of its requests.
-#[derive(Clone, Debug)]
-pub(super) struct Client {
-    pub(super) connection: Arc<ConnectionMemory>,
-    pub(super) flows: Arc<ClientFlows>,
-}
+/// Start of the path of the stream that charges each of its calls itself.
+pub(super) const BATCH_SERVICE: &str = "/pintle.batch.Batch/";
 
 /// Charges a call, and adds a [`CallMemory`] to one that may be rejected. Returns `None` if it is not counted.
 ///
@@ -34,21 +27,21 @@ pub(super) struct Client {
 pub(super) fn begin_call(request: &mut Request<Body>) -> Result<Option<Arc<RequestMemory>>, Status> {
     let Some(Some(client)) = request.extensions_mut().remove::<Option<Client>>() else { return Ok(None) };
     let head = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-    let may_reject = request.uri().path().starts_with(KV_SERVICE);
-    let memory = match client.connection.begin_request(head, 0) {
-        Ok(memory) => memory,
-        Err(error) if may_reject => return Err(too_many_requests(error)),
-        Err(NoMemory) => return Ok(None),
-    };
 
-    if may_reject {
-        let call = CallMemory { memory: Arc::clone(&memory), flows: client.flows };
+    if request.uri().path().starts_with(KV_SERVICE) {
+        let call = client.begin_call(head).map_err(too_many_requests)?;
+        let memory = Arc::clone(&call.memory);
         request.extensions_mut().insert(call.clone());
         let body = std::mem::take(request.body_mut());
         *request.body_mut() = Body::new(Message { body, call, announced: 0, read: 0 });
-    } else {
-        client.connection.used_by(&client.flows.small);
+        return Ok(Some(memory));
     }
+    if request.uri().path().starts_with(BATCH_SERVICE) {
+        request.extensions_mut().insert(client.clone());
+    }
+
+    let Ok(memory) = client.connection.begin_request(head, 0) else { return Ok(None) };
+    client.connection.used_by(&client.flows.small);
     Ok(Some(memory))
 }
 
@@ -90,8 +83,7 @@ impl http_body::Body for Message {
                 self.announced = u32::from_be_bytes(*length) as usize;
             }
             self.read += data.len();
-            let bytes = COPIES.saturating_mul(self.announced.max(self.read));
-            self.call.reserve(Part::Body, bytes).map_err(too_many_requests)?;
+            self.call.reserve_message(self.announced.max(self.read)).map_err(too_many_requests)?;
         }
         Poll::Ready(frame)
     }

@@ -2,13 +2,11 @@
 
 mod accept;
 mod authority;
-mod client_requests;
 mod grpc_metrics;
 mod listener;
 mod memory;
 mod rejection_log;
 mod request_filter;
-mod request_span;
 
 pub use listener::{ListenError, Listener};
 pub use pintle_tls::{
@@ -16,6 +14,7 @@ pub use pintle_tls::{
 };
 pub use request_filter::HostWhitelist;
 
+use crate::draining::Draining;
 use accept::incoming;
 use futures_util::future::BoxFuture;
 use request_filter::RequestFilter;
@@ -59,7 +58,7 @@ async fn serve_until_stopped(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let hosts = if listener.uses_tls() { HostWhitelist::default() } else { listener.hosts.clone() };
-    let services = RequestFilter::new(routes, hosts);
+    let services = RequestFilter::new(routes, hosts, Draining(stop.clone()));
     let (connections, accepting) = incoming(listener, tls, stop.clone())?;
     let serving = Server::builder()
         .max_concurrent_streams(STREAMS_MAX)

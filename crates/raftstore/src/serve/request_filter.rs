@@ -2,8 +2,9 @@
 //! user can reach. So gRPC requires the properties of a gRPC client, and plain pages an allowed host name.
 
 use super::grpc_metrics::GrpcMetrics;
-use super::memory;
-use super::request_span::request_span;
+use super::memory::{self, BATCH_SERVICE};
+use crate::draining::Draining;
+use crate::request_span::request_span;
 use futures_util::future::{BoxFuture, FutureExt, ready};
 use http::header::{CONTENT_TYPE, HOST, HeaderValue};
 use http::{Request, Response, StatusCode, Version};
@@ -44,15 +45,16 @@ pub(super) struct RequestFilter {
     services: GrpcMetrics,
     /// With TLS all hosts are allowed, because the certificate contains the host name.
     hosts: HostWhitelist,
+    draining: Draining,
 }
 
 impl RequestFilter {
-    pub(super) fn new(services: Routes, hosts: HostWhitelist) -> RequestFilter {
+    pub(super) fn new(services: Routes, hosts: HostWhitelist, draining: Draining) -> RequestFilter {
         let mut services = services;
         let router = std::mem::take(services.axum_router_mut());
         // tonic's own fallback responds to every path with status 200, which health checks would accept.
         *services.axum_router_mut() = router.fallback(not_found);
-        RequestFilter { services: GrpcMetrics::new(services.prepare()), hosts }
+        RequestFilter { services: GrpcMetrics::new(services.prepare()), hosts, draining }
     }
 
     /// Returns an error response for a request that is not allowed.
@@ -98,7 +100,11 @@ impl Service<Request<Body>> for RequestFilter {
             Err(status) => return ready(Ok(status.into_http())).boxed(),
         };
 
-        let span = request_span(&request);
+        if request.uri().path().starts_with(BATCH_SERVICE) {
+            request.extensions_mut().insert(self.draining.clone());
+        }
+
+        let span = request_span(request.uri().path(), request.headers());
         let response = self.services.call(request).instrument(span);
         let Some(memory) = memory else { return response.boxed() };
         async move { Ok(response.await?.map(|body| memory::charged(body, memory))) }.boxed()

@@ -4,6 +4,7 @@
 
 mod backups;
 mod bootstrap;
+mod call_stream;
 mod cancellations;
 mod cluster;
 mod data_loss;

@@ -2,6 +2,7 @@
 
 use super::members::Members;
 use pintle_raftstore::node::CLUSTER_VERSION_MAX;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 pub(crate) async fn rises(members: &Members) {
@@ -39,4 +40,34 @@ async fn the_version_rises_when_all_members_have_reported_their_support() {
     members.leader().await;
     members.node(index).linearize().await.unwrap();
     assert_eq!(members.node(index).store().cluster_version(), CLUSTER_VERSION_MAX);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_member_holds_the_version_back() {
+    let mut members = Members::start(3).await;
+    members.leader().await;
+    members.stop(2).await;
+    members.restart_with(2, |options| options.bounds.max_cluster_version = NonZeroU32::new(1)).await;
+    for index in 0..3 {
+        announce_until_done(&members, index).await;
+    }
+
+    // The leader raises the version in one step, to what all members have announced.
+    while members.node(0).store().cluster_version() == 0 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(members.node(0).store().cluster_version(), 1);
+
+    members.stop(2).await;
+    members.restart(2).await;
+    announce_until_done(&members, 2).await;
+    rises(&members).await;
+}
+
+/// An election may fail an announcement.
+async fn announce_until_done(members: &Members, index: usize) {
+    let urls = vec![members.client_urls()[index].clone()];
+    while members.node(index).announce(&index.to_string(), urls.clone()).await.is_err() {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 }

@@ -27,6 +27,12 @@ pub enum TransportError {
     /// The connection failed after the request was sent.
     #[error("the connection to the etcd member failed")]
     Broken(#[source] hyper::Error),
+    /// The stream that was to carry the request ended before the member started it. It had no effect.
+    #[error("the request was not started")]
+    NotStarted,
+    /// The stream that carried the request ended before its response.
+    #[error("the stream to the etcd member ended")]
+    StreamEnded,
 }
 
 impl Transport {

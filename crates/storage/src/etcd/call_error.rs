@@ -193,7 +193,7 @@ pub(super) fn compacted_above(error: Error, asked: Revision) -> Error {
 
 fn was_not_sent(status: &Status) -> bool {
     let transport = status.source().and_then(|source| source.downcast_ref::<TransportError>());
-    matches!(transport, Some(TransportError::NotSent(_)))
+    matches!(transport, Some(TransportError::NotSent(_) | TransportError::NotStarted))
 }
 
 /// Reason with the transport's error, the member's message, or the code if there is neither.

@@ -1,5 +1,6 @@
 //! Transactions, the current revision, and compaction.
 
+use futures_util::FutureExt;
 use pintle_wire::etcdserverpb as wire;
 
 use super::call::{CallOptions, call};
@@ -9,15 +10,25 @@ use super::connection::Session;
 use super::messages::{header_revision, txn_request, txn_response, wire_number};
 use crate::{Error, KeyRange, Op, RangeRequest, Result, Revision, Txn, TxnResponse};
 
+/// Largest [size](Txn::size) of a transaction on the stream of calls. A larger one would delay the others, and gain
+/// little.
+pub(super) const SMALL_BYTES: usize = 32 << 10;
+/// Most operations of a transaction on the stream of calls. This limits its response to as many values.
+const SMALL_OPS: usize = 4;
+
 impl Etcd {
     pub(super) async fn write(&self, txn: Txn) -> Result<TxnResponse> {
         txn.check(&self.options.limits)?;
         let effect = if writes(&txn) { Effect::Write } else { Effect::Read };
         let options = CallOptions { effect, require_leader: true, timeout: self.options.call_timeout };
         let asked = oldest_revision(&txn);
-        let send = |session: &Session, request| {
+        let is_small = is_small(&txn);
+        let send = |session: &Session, request: tonic::Request<wire::TxnRequest>| {
+            if is_small && let Some(slot) = session.calls.reserve() {
+                return slot.txn(request.into_inner()).left_future();
+            }
             let mut kv = session.kv.clone();
-            async move { kv.txn(request).await }
+            async move { kv.txn(request).await }.boxed().right_future()
         };
 
         let seen = self.pool.continuity.revision();
@@ -49,6 +60,21 @@ impl Etcd {
         let response = response.map_err(|failed| compacted_above(failed.error, below))?;
         header_revision(response.header.as_ref()).map_err(|malformed| Effect::Write.malformed(malformed))
     }
+}
+
+/// Whether the request and every possible response are small enough for the stream of calls.
+fn is_small(txn: &Txn) -> bool {
+    let has_small_response = |op: &Op| match op {
+        Op::Put { .. } | Op::Delete { .. } => true,
+        Op::Range(request) => matches!(request.range, KeyRange::Key(_)),
+        Op::Txn(_) => false,
+    };
+    let is_short = |ops: &[Op]| ops.len() <= SMALL_OPS && ops.iter().all(has_small_response);
+
+    txn.compares.len() <= SMALL_OPS
+        && is_short(&txn.success)
+        && is_short(&txn.failure)
+        && txn.size() <= SMALL_BYTES
 }
 
 /// Whether either list of the transaction writes.

@@ -1,8 +1,13 @@
 //! Range requests. A response that exceeds the message limit is read in pages at one revision, and returned as a result.
 
+use futures_util::FutureExt;
+use pintle_wire::etcdserverpb as wire;
+
 use super::call::{CallOptions, call};
 use super::call_error::{CallError, Effect, compacted_above};
 use super::client::Etcd;
+use super::connection::Session;
+use super::kv::SMALL_BYTES;
 use super::messages::{range_request, range_response};
 use crate::key::successor;
 use crate::{Consistency, Error, KeyRange, KeyValue, RangeRequest, RangeResponse, Reason, Result};
@@ -28,9 +33,15 @@ impl Etcd {
                 KeyRange::Between { .. } | KeyRange::From(_) => self.options.range_timeout,
             },
         };
-        let send = |session: &super::connection::Session, request| {
+        // Every call on the stream requires a leader.
+        let is_small = options.require_leader
+            && matches!(&request.range, KeyRange::Key(key) if key.len() <= SMALL_BYTES);
+        let send = |session: &Session, request: tonic::Request<wire::RangeRequest>| {
+            if is_small && let Some(slot) = session.calls.reserve() {
+                return slot.range(request.into_inner()).left_future();
+            }
             let mut kv = session.kv.clone();
-            async move { kv.range(request).await }
+            async move { kv.range(request).await }.boxed().right_future()
         };
         let asked = request.revision.unwrap_or_default();
 

@@ -3,7 +3,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -14,9 +14,12 @@ use pintle_wire::etcdserverpb::kv_server::{Kv, KvServer};
 use pintle_wire::etcdserverpb::lease_server::{Lease, LeaseServer};
 use pintle_wire::etcdserverpb::maintenance_server::{Maintenance, MaintenanceServer};
 use pintle_wire::etcdserverpb::watch_server::{Watch, WatchServer};
+use pintle_wire::pintle::batch::batch_server::{Batch, BatchServer};
+use pintle_wire::pintle::batch::{CallRequest, CallResponse, OFFERED};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
+use tonic::metadata::MetadataValue;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -35,6 +38,7 @@ pub(crate) struct Fake {
     /// Streams opened by clients.
     pub(crate) watches: Incoming<wire::WatchRequest, wire::WatchResponse>,
     pub(crate) keep_alives: Incoming<wire::LeaseKeepAliveRequest, wire::LeaseKeepAliveResponse>,
+    pub(crate) batches: Incoming<CallRequest, CallResponse>,
 }
 
 /// Scripted responses, and recorded requests.
@@ -42,6 +46,7 @@ pub(crate) struct Scripts {
     pub(crate) range: Script<wire::RangeRequest, wire::RangeResponse>,
     pub(crate) txn: Script<wire::TxnRequest, wire::TxnResponse>,
     pub(crate) version: Mutex<&'static str>,
+    pub(crate) offers_batch: AtomicBool,
     /// Revision in status responses.
     pub(crate) revision: AtomicI64,
     pub(crate) ranges: AtomicUsize,
@@ -119,8 +124,9 @@ impl Fake {
             .expect("a runtime can be created");
         let (watching, watches) = mpsc::channel(64);
         let (keeping, keep_alives) = mpsc::channel(64);
+        let (batching, batches) = mpsc::channel(64);
         let script = Arc::new(Scripts::default());
-        let member = Member { script: Arc::clone(&script), watching, keeping };
+        let member = Member { script: Arc::clone(&script), watching, keeping, batching };
         runtime.spawn(serve(listener, member, age));
         Fake {
             script,
@@ -128,6 +134,7 @@ impl Fake {
             runtime: Some(runtime),
             watches: Incoming(watches),
             keep_alives: Incoming(keep_alives),
+            batches: Incoming(batches),
         }
     }
 
@@ -215,6 +222,7 @@ impl Default for Scripts {
             range: Mutex::new(Arc::new(range)),
             txn: Mutex::new(Arc::new(txn)),
             version: Mutex::new("3.6.0"),
+            offers_batch: AtomicBool::new(false),
             revision: AtomicI64::new(7),
             ranges: AtomicUsize::new(0),
             txns: AtomicUsize::new(0),
@@ -228,6 +236,7 @@ struct Member {
     script: Arc<Scripts>,
     watching: mpsc::Sender<Call<wire::WatchRequest, wire::WatchResponse>>,
     keeping: mpsc::Sender<Call<wire::LeaseKeepAliveRequest, wire::LeaseKeepAliveResponse>>,
+    batching: mpsc::Sender<Call<CallRequest, CallResponse>>,
 }
 
 async fn serve(listener: TcpListener, member: Member, age: Option<Duration>) {
@@ -237,6 +246,7 @@ async fn serve(listener: TcpListener, member: Member, age: Option<Duration>) {
         .add_service(KvServer::new(member.clone()))
         .add_service(WatchServer::new(member.clone()))
         .add_service(LeaseServer::new(member.clone()))
+        .add_service(BatchServer::new(member.clone()))
         .add_service(MaintenanceServer::new(member))
         .serve_with_incoming(TcpListenerStream::new(listener))
         .await
@@ -316,6 +326,25 @@ impl Watch for Member {
 }
 
 #[tonic::async_trait]
+impl Batch for Member {
+    type CallsStream = ReceiverStream<Result<CallResponse, Status>>;
+
+    async fn calls(
+        &self,
+        request: Request<Streaming<CallRequest>>,
+    ) -> Result<Response<Self::CallsStream>, Status> {
+        let (responses, response_stream) = mpsc::channel(64);
+        let wants_leader = wants_leader(&request);
+        let call = Call { requests: request.into_inner(), responses, wants_leader };
+        self.batching
+            .send(call)
+            .await
+            .map_err(|_| Status::unavailable("the test does not accept streams"))?;
+        Ok(Response::new(ReceiverStream::new(response_stream)))
+    }
+}
+
+#[tonic::async_trait]
 impl Lease for Member {
     type LeaseKeepAliveStream = ReceiverStream<Result<wire::LeaseKeepAliveResponse, Status>>;
 
@@ -367,12 +396,16 @@ impl Maintenance for Member {
         &self,
         _: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
-        Ok(Response::new(wire::StatusResponse {
+        let mut response = Response::new(wire::StatusResponse {
             header: header(self.script.revision.load(Ordering::SeqCst)),
             version: (*self.script.version.lock()).to_owned(),
             leader: 1,
             ..wire::StatusResponse::default()
-        }))
+        });
+        if self.script.offers_batch.load(Ordering::SeqCst) {
+            response.metadata_mut().insert(OFFERED, MetadataValue::from_static("true"));
+        }
+        Ok(response)
     }
 
     async fn alarm(&self, _: Request<wire::AlarmRequest>) -> Result<Response<wire::AlarmResponse>, Status> {

@@ -1,5 +1,6 @@
 //! Runs the etcd client against scripted members, to test retries, broken streams and slow readers.
 
+mod call_stream;
 mod calls;
 mod failover;
 mod fake;

@@ -43,4 +43,5 @@ pub const METHODS: &[GrpcMethod] = &[
     GrpcMethod { service: "grpc.health.v1.Health", name: "Check", kind: "unary" },
     GrpcMethod { service: "grpc.health.v1.Health", name: "Watch", kind: "server_stream" },
     GrpcMethod { service: "pintle.scan.Scan", name: "Scan", kind: "server_stream" },
+    GrpcMethod { service: "pintle.batch.Batch", name: "Calls", kind: "bidi_stream" },
 ];

@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "pintle/raft.proto",
         "pintle/peer.proto",
         "pintle/scan.proto",
+        "pintle/batch.proto",
     ];
     let files = protox::compile(protocols, [root])?;
     // A table of the methods for clients. Members call `pintle.peer` among themselves.

@@ -7,6 +7,9 @@ use std::time::Duration;
 use pintle_retry::Backoff;
 use pintle_wire::etcdserverpb::StatusRequest;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
+use pintle_wire::pintle::batch;
+use pintle_wire::pintle::batch::batch_client::BatchClient;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
@@ -35,8 +38,11 @@ pub(super) async fn keep_connected(pool: Arc<Pool>, index: usize) {
 async fn reconnect(pool: &Pool, index: usize) -> Infallible {
     let member = &pool.members[index];
     let mut backoff = BACKOFF;
+    // Tasks of their own: a driver ends when its member begins to stop, before the last responses.
+    let mut call_streams = JoinSet::new();
     loop {
-        match timeout(pool.session_options.connect_timeout, connect(pool, index)).await {
+        while call_streams.try_join_next().is_some() {}
+        match timeout(pool.session_options.connect_timeout, connect(pool, index, &mut call_streams)).await {
             Ok(Ok((session, driver))) => {
                 backoff.reset();
                 member.responded();
@@ -65,15 +71,25 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
 }
 
 /// Connects, and requests the status to check that the endpoint is a member and to get its version. Then
-/// verifies its history.
-async fn connect(pool: &Pool, index: usize) -> Result<(Arc<Session>, Driver), Box<str>> {
+/// verifies its history, and starts the stream for calls if the member offers it.
+async fn connect(
+    pool: &Pool,
+    index: usize,
+    call_streams: &mut JoinSet<()>,
+) -> Result<(Arc<Session>, Driver), Box<str>> {
     let member = &pool.members[index];
     let (transport, mut driver) = pool.dial(&member.address).await.map_err(|error| error_chain(&error))?;
     let open = async {
-        let version = ask_status(member, &transport).await?;
+        let Offer { version, has_batch } = ask_status(member, &transport).await?;
         let progress = progress_is_trusted(&version);
         let session = Session::new(index, &transport, &member.address.origin, pool.session_options, progress);
         pool.continuity.verify_member(&member.address, &session).await?;
+
+        if has_batch {
+            let client = BatchClient::with_origin(transport.clone(), member.address.origin.clone())
+                .max_decoding_message_size(pool.session_options.response_bytes);
+            call_streams.spawn(Arc::clone(&session.calls).keep_open(client, transport.clone()));
+        }
 
         member.state.lock().progress = Some(progress);
         tracing::info!(endpoint = %member.address, %version, progress, "connected to etcd");
@@ -88,23 +104,32 @@ async fn connect(pool: &Pool, index: usize) -> Result<(Arc<Session>, Driver), Bo
     Ok((session, driver))
 }
 
-/// Requests the member's status. Returns its version; "" if it is unknown.
-async fn ask_status(member: &Member, transport: &Transport) -> Result<String, Box<str>> {
+/// What a member says that it supports.
+#[derive(Default)]
+struct Offer {
+    /// Empty if it is unknown.
+    version: String,
+    has_batch: bool,
+}
+
+/// Requests the member's status.
+async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box<str>> {
     let mut maintenance = MaintenanceClient::with_origin(transport.clone(), member.address.origin.clone());
-    let (version, learner, leader) = match maintenance.status(StatusRequest {}).await {
-        Ok(status) => {
-            let status = status.into_inner();
-            (status.version, status.is_learner, status.leader)
+    let (offer, learner, leader) = match maintenance.status(StatusRequest {}).await {
+        Ok(response) => {
+            let has_batch = response.metadata().contains_key(batch::OFFERED);
+            let status = response.into_inner();
+            (Offer { version: status.version, has_batch }, status.is_learner, status.leader)
         }
         // The endpoint is a member, but does not allow this request.
         Err(status) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
-            (String::new(), false, 0)
+            (Offer::default(), false, 0)
         }
-        Err(status) if status.code() == Code::Unauthenticated => (String::new(), false, 0),
+        Err(status) if status.code() == Code::Unauthenticated => (Offer::default(), false, 0),
         Err(status) => return Err(error_chain(&status).into()),
     };
     let mut state = member.state.lock();
     state.learner = learner;
     state.suspect_until = (leader == 0).then(|| Instant::now() + SUSPECT_TIME);
-    Ok(version)
+    Ok(offer)
 }

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //!   Pool -- Member -- Session   one HTTP/2 connection, shared by all calls and streams to the member
+//!     |        |      '- CallStream   small calls on one gRPC stream, if the member offers it
 //!     |        '- connector     background task that connects and reconnects
 //!     |               '- lag    compares the member's revision with that of the cluster
 //!     |- continuity             rejects members with another history
 //!     '- changed                wakes calls that wait for a connection
 //! ```
 
+mod call_stream;
 mod connector;
 mod continuity;
 mod lag;

@@ -10,6 +10,7 @@ use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::pintle::scan::scan_client::ScanClient;
 use tokio::sync::watch;
 
+use super::call_stream::CallStream;
 use crate::dial::Transport;
 use crate::etcd::options::Options;
 
@@ -40,6 +41,7 @@ pub(in crate::etcd) struct Session {
     pub(in crate::etcd) watch: WatchClient<Transport>,
     pub(in crate::etcd) maintenance: MaintenanceClient<Transport>,
     pub(in crate::etcd) scan: ScanClient<Transport>,
+    pub(in crate::etcd) calls: Arc<CallStream>,
     /// Whether the member's progress notifications are reliable.
     pub(in crate::etcd) progress: bool,
     pub(super) lag: LagStatus,
@@ -63,6 +65,7 @@ impl Session {
                 .max_decoding_message_size(most),
             maintenance: MaintenanceClient::with_origin(transport.clone(), origin.clone()),
             scan: ScanClient::with_origin(transport.clone(), origin.clone()).max_decoding_message_size(most),
+            calls: Arc::default(),
             progress,
             lag: LagStatus::none(),
         })
@@ -76,6 +79,12 @@ impl Session {
     /// Index of the member, for [`TriedMembers`](super::TriedMembers).
     pub(in crate::etcd) fn member(&self) -> usize {
         self.member
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.calls.retire();
     }
 }
 

@@ -1,6 +1,6 @@
 //! Span of a gRPC request. It continues the trace of the client, such as an API server.
 
-use http::Request;
+use http::HeaderMap;
 use pintle_storage::trace::{self, Caller, Sampling};
 use tracing::Span;
 
@@ -10,8 +10,7 @@ const CLIENT_SERVICES: &str = "/etcdserverpb.";
 /// Span of a request; none if it is not sampled. For streams, it ends when the response begins.
 ///
 /// Upstream: otelgrpc.NewServerHandler
-pub(super) fn request_span<B>(request: &Request<B>) -> Span {
-    let (path, headers) = (request.uri().path(), request.headers());
+pub(crate) fn request_span(path: &str, headers: &HeaderMap) -> Span {
     let sampling =
         if path.starts_with(CLIENT_SERVICES) { Sampling::new(headers) } else { Sampling::continued(headers) };
     let Some(sampling) = sampling else { return Span::none() };

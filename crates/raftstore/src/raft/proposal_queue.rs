@@ -9,17 +9,11 @@
 //!
 //! The window adapts to the latency of proposals: it holds as much as can be applied within [`LATENCY`].
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// Target latency of a proposal in flight.
@@ -169,51 +163,13 @@ impl Drop for QueuedProposal {
     }
 }
 
-/// Proposals whose clients no longer wait. They can still be written and applied, and stay in flight until then.
-#[derive(Debug, Default)]
-pub(super) struct AbandonedProposals(Mutex<JoinSet<()>>);
-
-/// Waits for the outcome of a proposal. If this is dropped, the proposal continues without it.
-struct Outcome<'a, T: 'static> {
-    proposing: Option<BoxFuture<'static, T>>,
-    abandoned: &'a AbandonedProposals,
-}
-
-impl AbandonedProposals {
-    /// Waits for the outcome of `proposing`, which continues even if nobody waits any more.
-    pub(super) fn outcome<T: 'static>(
-        &self,
-        proposing: impl Future<Output = T> + Send + 'static,
-    ) -> impl Future<Output = T> {
-        Outcome { proposing: Some(proposing.boxed()), abandoned: self }
-    }
-}
-
-impl<T> Future for Outcome<'_, T> {
-    type Output = T;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let proposing = self.proposing.as_mut().expect("the future is not polled after completion");
-        let outcome = ready!(proposing.as_mut().poll(context));
-        self.proposing = None;
-        Poll::Ready(outcome)
-    }
-}
-
-impl<T> Drop for Outcome<'_, T> {
-    fn drop(&mut self) {
-        // There is no runtime any more when the process ends.
-        if let (Some(proposing), Ok(runtime)) = (self.proposing.take(), Handle::try_current()) {
-            let mut abandoned = self.abandoned.0.lock();
-            while abandoned.try_join_next().is_some() {}
-            abandoned.spawn_on(proposing.map(drop), &runtime);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::proposal_responder::ProposalResponder;
+    use super::super::types::Config;
     use super::*;
+    use futures_util::FutureExt;
+    use openraft::raft::responder::Responder;
 
     const LARGE: usize = 100 << 20;
 
@@ -273,6 +229,17 @@ mod tests {
         assert!(queue.enter(1, later()).now_or_never().is_none(), "it waits");
     }
 
+    #[tokio::test]
+    async fn an_abandoned_proposal_stays_in_flight_until_its_outcome() {
+        let queue = ProposalQueue::new();
+        let (responder, outcome) = ProposalResponder::new(queue.enter_at_once(1));
+        drop(outcome);
+        assert!(!is_empty(&queue));
+
+        Responder::<Config, ()>::on_complete(responder, ());
+        assert!(is_empty(&queue));
+    }
+
     #[tokio::test(start_paused = true)]
     async fn adapts_the_window_to_the_latency_of_proposals() {
         let queue = ProposalQueue::new();
@@ -290,16 +257,5 @@ mod tests {
             fast.applied();
         }
         assert_eq!(window(), WINDOW_MAX);
-    }
-
-    #[tokio::test]
-    async fn completes_an_abandoned_proposal() {
-        let (abandoned, (sender, receiver)) = (AbandonedProposals::default(), oneshot::channel());
-        let proposing = async move {
-            tokio::task::yield_now().await;
-            sender.send(()).unwrap();
-        };
-        assert!(abandoned.outcome(proposing).now_or_never().is_none());
-        receiver.await.unwrap();
     }
 }

@@ -1,0 +1,124 @@
+//! Calls on the stream that our own members offer: which ones use it, and what becomes of them when it ends.
+
+use std::sync::atomic::Ordering;
+
+use pintle_storage::etcd::Etcd;
+use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn};
+use pintle_wire::etcdserverpb as wire;
+use pintle_wire::pintle::batch::call_response::Response;
+use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker};
+use tonic::{Code, Status};
+
+use super::fake::{Call, Fake, header};
+
+type Stream = Call<CallRequest, CallResponse>;
+
+fn write() -> Txn {
+    Txn::new().then(Op::put("/a", "1"))
+}
+
+async fn respond(stream: &Stream, id: u64, response: Response) {
+    stream.send(CallResponse { id, response: Some(response) }).await;
+}
+
+fn written(revision: i64) -> Response {
+    Response::Txn(wire::TxnResponse { header: header(revision), succeeded: true, responses: Vec::new() })
+}
+
+/// A member that offers the stream, and a client that has begun to use it.
+async fn opened() -> (Fake, Etcd, Stream) {
+    let mut fake = Fake::start();
+    fake.script.offers_batch.store(true, Ordering::SeqCst);
+    let client = fake.client();
+    let mut stream = fake.batches.next().await;
+    assert!(stream.wants_leader);
+    respond(&stream, 0, Response::Opened(Marker {})).await;
+
+    let probing = async { while client.revision().await != Ok(Revision::new(99)) {} };
+    let responding = async {
+        let id = stream.request().await.id;
+        let range = wire::RangeResponse { header: header(99), ..wire::RangeResponse::default() };
+        respond(&stream, id, Response::Range(range)).await;
+    };
+    tokio::join!(probing, responding);
+    (fake, client, stream)
+}
+
+#[tokio::test]
+async fn the_stream_is_not_opened_unless_it_is_offered() {
+    let fake = Fake::start();
+    let client = fake.client();
+    client.txn(write()).await.expect("it is a unary call");
+    assert!(fake.batches.is_empty());
+}
+
+#[tokio::test]
+async fn responses_reach_their_callers_in_any_order() {
+    let (fake, client, mut stream) = opened().await;
+    let responding = async {
+        let first = stream.request().await.id;
+        let second = stream.request().await.id;
+        let failure = Failure { code: Code::NotFound.into(), message: Error::LeaseNotFound.to_string() };
+        respond(&stream, second, Response::Failure(failure)).await;
+        respond(&stream, first, written(100)).await;
+    };
+
+    let (first, second, ()) = tokio::join!(biased; client.txn(write()), client.txn(write()), responding);
+    assert_eq!(first.map(|response| response.revision), Ok(Revision::new(100)));
+    assert_eq!(second, Err(Error::LeaseNotFound));
+    assert_eq!(fake.txns(), 0);
+}
+
+#[tokio::test]
+async fn calls_that_may_be_large_or_need_no_leader_are_unary() {
+    let (fake, client, _stream) = opened().await;
+    let all = RangeRequest::new(KeyRange::all());
+    let ranges = fake.ranges();
+
+    client.txn(Txn::new().then(Op::put("/a", vec![0; 100_000]))).await.expect("the script responds");
+    client.txn(write().otherwise(Op::Range(all.clone()))).await.expect("the script responds");
+    client.txn(Txn::new().then(Op::Txn(write()))).await.expect("the script responds");
+    client.range(all).await.expect("the script responds");
+    client.range(RangeRequest::new(KeyRange::key("/a")).serializable()).await.expect("the script responds");
+    assert_eq!((fake.txns(), fake.ranges() - ranges), (3, 2));
+}
+
+#[tokio::test]
+async fn a_write_that_was_not_started_is_sent_again() {
+    let (fake, client, mut stream) = opened().await;
+    let closing = async {
+        stream.request().await;
+        respond(&stream, 0, Response::Closed(Marker {})).await;
+    };
+
+    let (outcome, ()) = tokio::join!(client.txn(write()), closing);
+    assert_eq!(outcome.map(|response| response.revision), Ok(Revision::new(8)));
+    assert_eq!(fake.txns(), 1);
+}
+
+#[tokio::test]
+async fn a_write_is_unknown_and_a_read_is_repeated_after_any_other_end() {
+    // For a unary call, the second status would mean that it had no effect.
+    for status in [None, Some(Status::unavailable(Reason::NoLeader.to_string()))] {
+        let (fake, client, mut stream) = opened().await;
+        let ending = async move {
+            stream.request().await;
+            stream.request().await;
+            if let Some(status) = status {
+                stream.fail(status).await;
+            }
+        };
+
+        let (written, read, ()) = tokio::join!(client.txn(write()), client.revision(), ending);
+        assert!(matches!(written, Err(Error::Unknown(_))), "{written:?}");
+        assert_eq!(read, Ok(Revision::new(7)));
+        assert_eq!(fake.txns(), 0);
+    }
+}
+
+#[tokio::test]
+async fn a_stream_that_has_ended_is_opened_again() {
+    let (mut fake, _client, stream) = opened().await;
+    drop(stream);
+    fake.batches.next().await;
+}
