@@ -5,6 +5,7 @@
 //!                                                 +- no > queue > dispatcher --^
 //! ```
 //! A turn is one poll. Nothing is held between polls, so work that is never polled again delays nobody.
+//! Short requests that go on after a wait skip the queue, together for one slice after each batch.
 //!
 //! New code cooperates as follows:
 //!

@@ -1,15 +1,16 @@
 //! Runs requests and TLS handshakes in turns.
 
+use super::SLICE;
 use super::account::CpuAccount;
 use super::queue::Lane;
 use super::scheduler::CpuScheduler;
+use super::slice::{self, Polled};
 use super::turn::{Payer, Turn, Turns};
-use super::{SLICE, slice};
 use crate::RequestUsage;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Poll, ready};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,8 +27,8 @@ pub struct RequestCpu<'a> {
 
 impl RequestCpu<'_> {
     /// Runs `work` in turns of the request's flow, or of its connection as long as it has none.
-    pub async fn run<F: Future>(&self, work: Pin<&mut F>) -> F::Output {
-        self.scheduler.run_in_turns(&self.connection, Some(&self.usage), work).await
+    pub fn run<'a, F: Future>(&'a self, work: Pin<&'a mut F>) -> impl Future<Output = F::Output> {
+        self.scheduler.run_in_turns(&self.connection, Some(&self.usage), work)
     }
 }
 
@@ -40,15 +41,10 @@ impl CpuScheduler {
     /// Call this inside of [`RequestCpu::run`] when the request has got its flow. If the flow has to wait, it
     /// ends the turn that the connection has got.
     pub async fn enter_flow(&self, usage: &RequestUsage) {
-        let mut may_run = usage.flow.get().is_none_or(|flow| self.may_run(&flow.cpu, Instant::now()));
-        poll_fn(|context| {
-            if std::mem::replace(&mut may_run, true) {
-                return Poll::Ready(());
-            }
-            context.waker().wake_by_ref();
-            Poll::Pending
-        })
-        .await;
+        let may_run = usage.flow.get().is_none_or(|flow| self.may_run(&flow.cpu, Instant::now()));
+        if !may_run {
+            slice::end_turn().await;
+        }
     }
 
     /// Runs work that belongs to no request in turns of `account`.
@@ -56,49 +52,121 @@ impl CpuScheduler {
         self.run_in_turns(account, None, work).await
     }
 
-    async fn run_in_turns<F: Future>(
-        &self,
-        account: &CpuAccount,
-        usage: Option<&Arc<RequestUsage>>,
-        mut work: Pin<&mut F>,
-    ) -> F::Output {
-        let mut turns = Turns::default();
-        let mut lane = Lane::Short;
-        // End of a slice that tokio's budget has interrupted.
-        let mut interrupted = None;
+    fn run_in_turns<'a, F: Future>(
+        &'a self,
+        account: &'a CpuAccount,
+        usage: Option<&'a Arc<RequestUsage>>,
+        mut work: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> {
+        let mut run = Run {
+            scheduler: self,
+            account,
+            usage,
+            turns: Turns::default(),
+            lane: Lane::Short,
+            interrupted: None,
+            has_run_in_flow: false,
+        };
+        poll_fn(move |context| run.poll(work.as_mut(), context))
+    }
+}
 
-        poll_fn(|context| {
-            let now = Instant::now();
-            let payer = Payer::flow_or(account, usage);
-            let (turn, end) = match interrupted.take() {
-                Some(end) if now < end => (Turn::Inline, end),
-                _ => (ready!(turns.poll_next(self, payer, lane, now, context)), now + SLICE),
-            };
-            let expects_long_polls = lane == Lane::Long || !self.supports_blocking();
+/// Work that runs in turns, between its polls.
+struct Run<'a> {
+    scheduler: &'a CpuScheduler,
+    /// Pays as long as there is no flow.
+    account: &'a CpuAccount,
+    usage: Option<&'a Arc<RequestUsage>>,
+    turns: Turns,
+    lane: Lane,
+    /// End of a slice that tokio's budget has interrupted.
+    interrupted: Option<Instant>,
+    /// Whether the request has had a turn of its flow.
+    has_run_in_flow: bool,
+}
+
+/// Permission for the next poll.
+struct Start {
+    turn: Turn,
+    /// End of the slice.
+    end: Instant,
+    is_on_allowance: bool,
+}
+
+impl Run<'_> {
+    fn poll<F: Future>(&mut self, mut work: Pin<&mut F>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let mut now = Instant::now();
+        loop {
+            let start = ready!(self.poll_start(now, context));
+            let expects_long_polls = self.lane == Lane::Long || !self.scheduler.supports_blocking();
             let poll = || work.as_mut().poll(context);
-            let polled = turn.run(|| slice::run(now, end, expects_long_polls, poll));
+            let polled = start.turn.run(|| slice::run(now, start.end, expects_long_polls, poll));
 
-            // The poll may have set the flow.
-            let Payer { account, shares, .. } = Payer::flow_or(account, usage);
-            if let Some(usage) = usage {
-                usage.add_cpu_time(polled.cost);
-            }
-            let is_busy = self.charge(account, shares, polled.cost + POLL_OVERHEAD, polled.ended);
-            // A large write says nothing about the other requests of its flow, such as Lease renewals.
-            if is_busy && lane != Lane::Long {
-                account.record_poll(polled.cost, polled.is_long);
+            self.charge(&polled, &start);
+            self.choose_lane(&polled, &start, expects_long_polls);
+            if polled.result.is_ready() || !polled.needs_turn {
+                return polled.result;
             }
 
-            if polled.expects_long_polls && !expects_long_polls {
-                lane = Lane::Long;
-            } else if polled.has_more && lane != Lane::Long {
-                lane = Lane::Sliced;
-                if !account.has_long_polls() {
-                    interrupted = Some(end);
-                }
+            self.interrupted = None;
+            now = polled.ended;
+        }
+    }
+
+    fn poll_start(&mut self, now: Instant, context: &mut Context<'_>) -> Poll<Start> {
+        if let Some(end) = self.interrupted.take()
+            && now < end
+        {
+            return Poll::Ready(Start { turn: Turn::Inline, end, is_on_allowance: false });
+        }
+
+        let payer = Payer::flow_or(self.account, self.usage);
+        let end = now + SLICE;
+        if self.may_use_allowance(payer.account) {
+            return Poll::Ready(Start { turn: Turn::Inline, end, is_on_allowance: true });
+        }
+
+        let turn = ready!(self.turns.poll_next(self.scheduler, payer, self.lane, now, context));
+        Poll::Ready(Start { turn, end, is_on_allowance: false })
+    }
+
+    /// After its wait for storage, a short request has little left to do: the queue would cost about as much.
+    fn may_use_allowance(&self, account: &CpuAccount) -> bool {
+        self.has_run_in_flow
+            && self.lane == Lane::Short
+            && !self.turns.is_waiting()
+            && !account.has_long_polls()
+            && self.scheduler.has_allowance()
+    }
+
+    fn charge<T>(&mut self, polled: &Polled<T>, start: &Start) {
+        if let Some(usage) = self.usage {
+            usage.add_cpu_time(polled.cost);
+            self.has_run_in_flow = usage.flow.get().is_some() && !polled.needs_turn;
+        }
+
+        let cost = polled.cost + POLL_OVERHEAD;
+        if start.is_on_allowance {
+            self.scheduler.spend_allowance(cost);
+        }
+
+        // The poll may have set the flow.
+        let Payer { account, shares, .. } = Payer::flow_or(self.account, self.usage);
+        let is_busy = self.scheduler.charge(account, shares, cost, polled.ended);
+        // A large write says nothing about the other requests of its flow, such as Lease renewals.
+        if is_busy && self.lane != Lane::Long {
+            account.record_poll(polled.cost, polled.is_long);
+        }
+    }
+
+    fn choose_lane<T>(&mut self, polled: &Polled<T>, start: &Start, expected_long_polls: bool) {
+        if polled.expects_long_polls && !expected_long_polls {
+            self.lane = Lane::Long;
+        } else if polled.has_more && self.lane != Lane::Long {
+            self.lane = Lane::Sliced;
+            if !Payer::flow_or(self.account, self.usage).account.has_long_polls() {
+                self.interrupted = Some(start.end);
             }
-            polled.result
-        })
-        .await
+        }
     }
 }

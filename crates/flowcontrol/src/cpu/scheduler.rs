@@ -6,13 +6,13 @@
 
 use super::account::CpuAccount;
 use super::load::Load;
-use super::nanos;
 use super::queue::{Batch, FairQueue, PoolThreads};
+use super::{SLICE, nanos};
 use parking_lot::Mutex;
 use std::array;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::task::Waker;
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -38,6 +38,9 @@ struct Shared {
     clock: AtomicU64,
     /// Time at which the queue was last empty, in nanoseconds since `started`.
     waiting_since: AtomicU64,
+    /// Time for which short requests may go on after a wait without asking for a turn, in nanoseconds. Each
+    /// batch renews it, so they delay other tasks by one more slice at most.
+    allowance: AtomicI64,
     state: Mutex<State>,
 }
 
@@ -83,6 +86,7 @@ impl CpuScheduler {
             load: Load::new(threads),
             clock,
             waiting_since: AtomicU64::new(NEVER),
+            allowance: AtomicI64::new(0),
             state: Mutex::new(state),
         }))
     }
@@ -100,6 +104,16 @@ impl CpuScheduler {
         }
         account.forgive();
         true
+    }
+
+    /// Whether a short request that has had a turn of its flow may go on without another one.
+    pub(super) fn has_allowance(&self) -> bool {
+        self.0.allowance.load(Relaxed) > 0
+    }
+
+    /// Records a poll that has run on the allowance.
+    pub(super) fn spend_allowance(&self, cost: Duration) {
+        self.0.allowance.fetch_sub(nanos(cost.min(SLICE)).cast_signed(), Relaxed);
     }
 
     /// Records work that ends `now`. The account pays for it only if the server is busy. Returns whether it is.
@@ -172,6 +186,7 @@ impl CpuScheduler {
             });
 
             reserved = batch.blocking;
+            self.0.allowance.store(nanos(SLICE).cast_signed(), Relaxed);
             for waiter in batch.waiters {
                 waiter.wake();
             }

@@ -27,6 +27,7 @@ struct Slice {
     longest_step: Duration,
     items: u32,
     has_more: bool,
+    needs_turn: bool,
     expects_long_polls: bool,
     blocking_time: Duration,
 }
@@ -44,6 +45,8 @@ pub(super) struct Polled<T> {
     pub(super) items: u32,
     /// Whether the work has stopped for the sake of others, and not because it waits for something.
     pub(super) has_more: bool,
+    /// Whether the work has stopped to wait for a turn of its flow. Nothing else wakes it.
+    pub(super) needs_turn: bool,
     pub(super) expects_long_polls: bool,
 }
 
@@ -69,6 +72,7 @@ pub(super) fn run<T>(
         longest_step: Duration::ZERO,
         items: 0,
         has_more: false,
+        needs_turn: false,
         expects_long_polls,
         blocking_time: Duration::ZERO,
     };
@@ -87,6 +91,7 @@ pub(super) fn run<T>(
         is_long: cost >= LONG_POLL && slice.longest_step.max(ended - slice.last_check) >= LONG_POLL,
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
+        needs_turn: slice.needs_turn,
         expects_long_polls: slice.expects_long_polls,
     }
 }
@@ -133,6 +138,12 @@ pub fn yield_while_busy<T>(context: &mut Context<'_>) -> Poll<T> {
     update(|slice| slice.has_more = true);
     context.waker().wake_by_ref();
     Poll::Pending
+}
+
+/// Ends the poll of a request, which goes on in its next turn. Returns at once outside of the scheduler.
+pub(super) async fn end_turn() {
+    let mut has_turn = update(|slice| slice.needs_turn = true).is_none();
+    poll_fn(|_| if std::mem::replace(&mut has_turn, true) { Poll::Ready(()) } else { Poll::Pending }).await;
 }
 
 /// Announces that the rest of the request has long polls. Returns when it may block its thread.

@@ -9,6 +9,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::task::{Context, Poll, Waker};
+use tokio::sync::Notify;
 use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, advance};
@@ -111,6 +112,36 @@ async fn other_tasks_and_those_that_they_wake_go_before_a_flood() {
 
     tasks.join_all().await;
     assert_eq!(order.lock()[..2], ["storage", "flood"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_go_on_after_a_wait_skip_the_queue_for_one_slice() {
+    const REQUESTS: usize = 300;
+
+    let (cpu, flood) = flooded().await;
+    let started = Mutex::new(0);
+    let stored = Notify::new();
+    let work = || async {
+        *started.lock() += 1;
+        stored.notified().await;
+    };
+
+    let mut requests: Vec<_> =
+        (0..REQUESTS).map(|_| Box::pin(request(&cpu, &usage_of(&flood), work()))).collect();
+    for request in &mut requests {
+        let before = *started.lock();
+        while poll_once(request.as_mut()).is_pending() && *started.lock() == before {
+            yield_now().await;
+        }
+    }
+
+    cpu.charge(&flood.cpu, flood.shares(), Duration::from_millis(50), Instant::now());
+    stored.notify_waiters();
+    requests.retain_mut(|request| poll_once(request.as_mut()).is_pending());
+
+    // Each poll costs its overhead of 5 µs.
+    assert_eq!(requests.len(), REQUESTS - 100);
+    assert_eq!(waiters(&cpu), requests.len());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -49,6 +49,11 @@ pub(super) struct Turns {
 }
 
 impl Turns {
+    /// Whether the work has asked for a turn that it has not taken yet.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.waiter.is_some()
+    }
+
     /// Waits for the next turn.
     pub(super) fn poll_next(
         &mut self,

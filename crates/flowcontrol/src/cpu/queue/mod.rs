@@ -85,7 +85,8 @@ struct WaitingFlow<W> {
     /// Virtual time when the flow was last sorted, with the expected cost of the turns that it got then.
     position: u64,
     last_lane: Lane,
-    waiters: BTreeMap<Ticket, W>,
+    /// Waiters of each [`Lane`].
+    lanes: [BTreeMap<Ticket, W>; 4],
 }
 
 impl<W> FairQueue<W> {
@@ -130,10 +131,10 @@ impl<W> FairQueue<W> {
             let position = account.virtual_time();
             self.order.insert((position, key));
             let account = account.clone();
-            WaitingFlow { account, shares, position, last_lane: Lane::Long, waiters: BTreeMap::new() }
+            WaitingFlow { account, shares, position, last_lane: Lane::Long, lanes: Default::default() }
         });
         flow.shares = shares;
-        if flow.waiters.insert(ticket, waiter).is_none() {
+        if flow.lanes[ticket.lane as usize].insert(ticket, waiter).is_none() {
             self.is_last_alone = self.len == 0;
             self.len += 1;
         }
@@ -141,7 +142,8 @@ impl<W> FairQueue<W> {
 
     /// Whether the ticket still waits for its turn.
     pub(super) fn contains(&self, account: &CpuAccount, ticket: Ticket) -> bool {
-        self.flows.get(&account.queue_key()).is_some_and(|flow| flow.waiters.contains_key(&ticket))
+        let flow = self.flows.get(&account.queue_key());
+        flow.is_some_and(|flow| flow.lanes[ticket.lane as usize].contains_key(&ticket))
     }
 
     /// Removes a waiter; `None` if it has got its turn.
@@ -151,7 +153,7 @@ impl<W> FairQueue<W> {
 
     /// Removes the waiters whose turn it is. They need at most `blocking_max` blocking threads.
     pub(super) fn next_batch(&mut self, blocking_max: PoolThreads) -> Batch<W> {
-        let mut batch = Batch { waiters: Vec::new(), blocking: [0; 2] };
+        let mut batch = Batch { waiters: Vec::with_capacity(self.len.min(BATCH_MAX)), blocking: [0; 2] };
         let mut cost = Duration::ZERO;
         let mut skipped = Vec::new();
 
@@ -195,10 +197,10 @@ impl<W> FairQueue<W> {
 
     fn take(&mut self, key: u64, ticket: Ticket) -> Option<W> {
         let flow = self.flows.get_mut(&key)?;
-        let waiter = flow.waiters.remove(&ticket)?;
+        let waiter = flow.lanes[ticket.lane as usize].remove(&ticket)?;
         self.len -= 1;
 
-        if flow.waiters.is_empty() {
+        if flow.lanes.iter().all(BTreeMap::is_empty) {
             flow.account.set_queue_key(0);
             self.order.remove(&(flow.position, key));
             self.flows.remove(&key);
@@ -210,15 +212,16 @@ impl<W> FairQueue<W> {
 impl<W> WaitingFlow<W> {
     /// First ticket of the next lane that can run.
     fn next_ticket(&self, has_thread: impl Fn(Pool) -> bool) -> Option<Ticket> {
-        let mut lanes = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
-        lanes.rotate_left(self.last_lane as usize + 1);
+        const LANES: [Lane; 4] = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
 
-        let mut runnable = lanes.into_iter().filter(|lane| lane.pool(&self.account).is_none_or(&has_thread));
-        runnable.find_map(|lane| self.first_of(lane))
-    }
-
-    fn first_of(&self, lane: Lane) -> Option<Ticket> {
-        let (first, _) = self.waiters.range(Ticket { lane, rank: 0, number: 0 }..).next()?;
-        if first.lane == lane { Some(*first) } else { None }
+        for step in 1..=LANES.len() {
+            let lane = LANES[(self.last_lane as usize + step) % LANES.len()];
+            if let Some((ticket, _)) = self.lanes[lane as usize].first_key_value()
+                && lane.pool(&self.account).is_none_or(&has_thread)
+            {
+                return Some(*ticket);
+            }
+        }
+        None
     }
 }
