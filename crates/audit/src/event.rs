@@ -9,12 +9,14 @@ use super::source_ips::source_ips;
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::USER_AGENT;
-use pintle_config::User;
+use pintle_config::{User, micro_time};
 use pintle_meta::time::MicroTime;
 use pintle_meta::value::{DEPTH_MAX, check_depth, write_json, write_json_string};
 use pintle_meta::{Status, Str};
-use pintle_resources::{AuditContent, RequestInfo};
+use pintle_resources::{AuditContent, RequestInfo, header_text};
+use std::borrow::Cow;
 use std::io::Write;
+use std::net::IpAddr;
 
 /// Beginning of every event. The items of an EventList don't have it.
 pub(super) const TYPE: &[u8] = br#"{"kind":"Event","apiVersion":"audit.k8s.io/v1","#;
@@ -23,8 +25,10 @@ pub(super) const TYPE: &[u8] = br#"{"kind":"Event","apiVersion":"audit.k8s.io/v1
 /// Upstream: audit.maybeTruncateUserAgent
 const USER_AGENT_MAX: usize = 1024;
 const TRUNCATED: &str = "...TRUNCATED";
-/// Usual size of an event without objects, in bytes.
-const USUAL_SIZE: usize = 1024;
+/// Size that the common fields of most requests fit in, in bytes.
+const COMMON_SIZE: usize = 1024;
+/// Size that the other fields of most events fit in, without objects, in bytes.
+const OTHERS_SIZE: usize = 768;
 
 /// Fields that are the same in all events of a request, encoded once.
 #[derive(Debug)]
@@ -34,6 +38,8 @@ pub(super) struct CommonFields {
     stage_at: usize,
     /// Position of the impersonated user.
     impersonated_at: usize,
+    /// Position of the time of arrival, which comes last.
+    arrived_at: usize,
 }
 
 /// Resource that a request is about, from its URL.
@@ -61,7 +67,7 @@ pub(super) struct RecordedResponse {
 impl CommonFields {
     /// Encodes the fields of a request. `user` is `None` if authentication failed.
     pub(super) fn new(level: Level, request: &AuditedRequest<'_>, user: Option<&User>) -> CommonFields {
-        let mut json = Vec::with_capacity(USUAL_SIZE);
+        let mut json = Vec::with_capacity(COMMON_SIZE);
         json.extend_from_slice(TYPE);
         // The prefix ends with a comma.
         json.extend_from_slice(b"\"level\":\"");
@@ -84,19 +90,31 @@ impl CommonFields {
         write_key(&mut json, "sourceIPs");
         json.push(b'[');
         for (index, address) in source_ips(request.headers, request.peer).iter().enumerate() {
-            let comma = if index == 0 { "" } else { "," };
-            print(&mut json, format_args!("{comma}\"{address}\""));
+            if index > 0 {
+                json.push(b',');
+            }
+            write_address(&mut json, *address);
         }
         json.push(b']');
         write_text(&mut json, "userAgent", &user_agent(request.headers));
 
-        CommonFields { json, stage_at, impersonated_at }
+        let arrived_at = json.len();
+        write_time(&mut json, micro_time(request.arrived));
+
+        CommonFields { json, stage_at, impersonated_at, arrived_at }
+    }
+
+    /// Time of arrival, as a JSON string.
+    fn arrived(&self) -> &[u8] {
+        &self.json[self.arrived_at..]
     }
 
     /// Appends the fields, with the stage and the impersonated user in their places.
     fn write(&self, out: &mut Vec<u8>, stage: Stage, content: &AuditContent) {
         out.extend_from_slice(&self.json[..self.stage_at]);
-        print(out, format_args!("\"{}\"", stage.as_str()));
+        out.push(b'"');
+        out.extend_from_slice(stage.as_str().as_bytes());
+        out.push(b'"');
         out.extend_from_slice(&self.json[self.stage_at..self.impersonated_at]);
 
         if let Some(impersonated) = &content.impersonated {
@@ -111,7 +129,7 @@ impl CommonFields {
             }
         }
 
-        out.extend_from_slice(&self.json[self.impersonated_at..]);
+        out.extend_from_slice(&self.json[self.impersonated_at..self.arrived_at]);
     }
 }
 
@@ -172,19 +190,21 @@ impl RecordedResponse {
             }
         }
 
-        print(out, format_args!(",\"code\":{}}}", self.code));
+        write_key(out, "code");
+        write_number(out, self.code);
+        out.push(b'}');
     }
 }
 
-/// Encodes the event of a stage, with a line end.
-pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Bytes {
+/// Encodes the event of a stage, with a line end. That of RequestReceived has the time of arrival.
+pub(super) fn encode(record: &AuditRecord, stage: Stage) -> Bytes {
     let content = record.context.content();
     let response = record.response.as_ref();
     let request_object = content.request_object.as_ref();
     let response_object = response.and_then(|response| response.object.as_ref());
 
     let objects_size = request_object.map_or(0, Bytes::len) + response_object.map_or(0, Bytes::len);
-    let mut out = Vec::with_capacity(USUAL_SIZE + objects_size);
+    let mut out = Vec::with_capacity(record.common.json.len() + OTHERS_SIZE + objects_size);
 
     record.common.write(&mut out, stage, &content);
     if let Some(reference) = &record.reference {
@@ -204,8 +224,15 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
     }
     drop(content);
 
-    let arrived = record.arrived;
-    print(&mut out, format_args!(",\"requestReceivedTimestamp\":\"{arrived}\",\"stageTimestamp\":\"{now}\""));
+    write_key(&mut out, "requestReceivedTimestamp");
+    out.extend_from_slice(record.common.arrived());
+    write_key(&mut out, "stageTimestamp");
+    if stage == Stage::RequestReceived {
+        out.extend_from_slice(record.common.arrived());
+    } else {
+        write_time(&mut out, micro_time(record.sources.since_epoch()));
+    }
+
     record.annotations.read(|all| write_annotations(&mut out, all));
     out.extend_from_slice(b"}\n");
     out.into()
@@ -283,16 +310,45 @@ fn write_list(out: &mut Vec<u8>, items: &[String]) {
     out.push(b']');
 }
 
-fn user_agent(headers: &HeaderMap) -> String {
+fn user_agent(headers: &HeaderMap) -> Cow<'_, str> {
     let sent = headers.get(USER_AGENT).map(|value| value.as_bytes()).unwrap_or_default();
     if sent.len() <= USER_AGENT_MAX {
-        return String::from_utf8_lossy(sent).into_owned();
+        return header_text(sent);
     }
 
-    String::from_utf8_lossy(&sent[..USER_AGENT_MAX]).into_owned() + TRUNCATED
+    header_text(&sent[..USER_AGENT_MAX]) + TRUNCATED
+}
+
+fn write_time(out: &mut Vec<u8>, time: MicroTime) {
+    print(out, format_args!("\"{time}\""));
+}
+
+fn write_address(out: &mut Vec<u8>, address: IpAddr) {
+    out.push(b'"');
+    match address {
+        // `Display` would call a formatter for each number and each dot.
+        IpAddr::V4(address) => {
+            for (index, octet) in address.octets().into_iter().enumerate() {
+                if index > 0 {
+                    out.push(b'.');
+                }
+                write_number(out, octet.into());
+            }
+        }
+        IpAddr::V6(address) => print(out, format_args!("{address}")),
+    }
+    out.push(b'"');
+}
+
+fn write_number(out: &mut Vec<u8>, number: u16) {
+    if number >= 10 {
+        write_number(out, number / 10);
+    }
+    out.push(b'0' + (number % 10) as u8);
 }
 
 /// Appends a text field, unless it is empty.
+#[inline]
 fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
     if !text.is_empty() {
         write_key(out, name);
@@ -301,6 +357,7 @@ fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
 }
 
 /// Appends the name of a field that needs no escapes, after a comma if it is not the first one.
+#[inline]
 fn write_key(out: &mut Vec<u8>, name: &str) {
     separate(out);
     out.push(b'"');
@@ -315,6 +372,7 @@ fn write_escaped_key(out: &mut Vec<u8>, name: &str) {
     out.push(b':');
 }
 
+#[inline]
 fn separate(out: &mut Vec<u8>) {
     if !out.ends_with(b"{") {
         out.push(b',');
@@ -323,4 +381,21 @@ fn separate(out: &mut Vec<u8>) {
 
 fn print(out: &mut Vec<u8>, text: std::fmt::Arguments<'_>) {
     out.write_fmt(text).expect("writing to a Vec can't fail");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_written_as_they_are_displayed() {
+        let mut addresses = vec![IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
+        addresses.extend((0..=u8::MAX).map(|octet| IpAddr::from([octet, 0, u8::MAX - octet, 10])));
+
+        for address in addresses {
+            let mut written = Vec::new();
+            write_address(&mut written, address);
+            assert_eq!(String::from_utf8(written).unwrap(), format!("\"{address}\""));
+        }
+    }
 }

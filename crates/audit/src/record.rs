@@ -14,8 +14,7 @@ use super::request::AuditedRequest;
 use super::response_object::{Encoding, bytes_of, is_whole};
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use pintle_config::{Sources, User, micro_time};
-use pintle_meta::time::MicroTime;
+use pintle_config::{Sources, User};
 use pintle_meta::{Reason, Status};
 use pintle_resources::{AuditAnnotations, AuditContext};
 use pintle_transport::{Response, UpgradedConnection};
@@ -28,7 +27,7 @@ const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 #[derive(Debug)]
 pub struct AuditRecord {
     backends: Arc<Backends>,
-    sources: Sources,
+    pub(super) sources: Sources,
     detail: AuditDetail,
     is_long_running: bool,
     /// Whether the request changes nothing.
@@ -42,7 +41,6 @@ pub struct AuditRecord {
     pub(super) reference: Option<ObjectReference>,
     pub(super) context: Arc<AuditContext>,
     pub(super) annotations: Arc<AuditAnnotations>,
-    pub(super) arrived: MicroTime,
     pub(super) response: Option<RecordedResponse>,
 }
 
@@ -69,7 +67,6 @@ impl AuditRecord {
             reference: ObjectReference::of(request.info),
             context,
             annotations: Arc::clone(request.annotations),
-            arrived: micro_time(request.arrived),
             response: None,
         }
     }
@@ -86,7 +83,7 @@ impl AuditRecord {
             return true;
         }
 
-        let event = event::encode(self, Stage::RequestReceived, self.arrived);
+        let event = event::encode(self, Stage::RequestReceived);
         if self.is_read && !self.backends.are_strict() {
             self.received = Some(event);
             return true;
@@ -191,7 +188,7 @@ impl AuditRecord {
         if self.detail.omitted.has(stage) {
             return None;
         }
-        Some(event::encode(self, stage, micro_time(self.sources.since_epoch())))
+        Some(event::encode(self, stage))
     }
 }
 

@@ -12,13 +12,14 @@ const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 ///
 /// Upstream: net.SourceIPs
 pub(super) fn source_ips(headers: &HeaderMap, peer: IpAddr) -> Vec<IpAddr> {
-    let text =
-        |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let text = |name: &HeaderName| headers.get(name)?.to_str().ok();
     let parse = |text: &str| parse_ip(text).map(|address| address.to_canonical());
 
-    let mut found: Vec<IpAddr> =
-        text(&FORWARDED_FOR).split(',').filter_map(|part| parse(part.trim())).collect();
-    if let Some(address) = parse(text(&REAL_IP))
+    let mut found = Vec::new();
+    if let Some(forwarded) = text(&FORWARDED_FOR) {
+        found.extend(forwarded.split(',').filter_map(|part| parse(part.trim())));
+    }
+    if let Some(address) = text(&REAL_IP).and_then(parse)
         && !found.contains(&address)
     {
         found.push(address);

@@ -36,7 +36,8 @@ impl Sources {
 
     /// A random (version 4) UUID.
     pub fn uuid(&self) -> String {
-        uuid::Uuid::new_v4().to_string()
+        let mut buffer = uuid::Uuid::encode_buffer();
+        uuid::Uuid::new_v4().hyphenated().encode_lower(&mut buffer).to_owned()
     }
 
     /// Wall clock time as objects store it: RFC 3339, in whole seconds.

@@ -20,8 +20,8 @@ pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry};
 pub use cluster_services::{ClusterServices, ServicePort};
 pub use context::{
     AuditAnnotations, AuditContent, AuditContext, MeasuredRequest, Query, Received, RecentRequests,
-    RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, path_matches,
-    remove_managed_fields,
+    RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, header_text,
+    path_matches, remove_managed_fields,
 };
 pub use context::{
     Change, FinishedTrace, ListedWatch, Note, ObjectRef, OpenWatches, Purpose, RecordedStep, Sensitivity,

@@ -1,6 +1,7 @@
 //! Results of storing an event, for requests that wait for them.
 
 use super::queue::Queue;
+use futures_util::future::join;
 use pintle_config::AuditMode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,8 +67,12 @@ impl Receipt {
 impl Receipts {
     /// Waits as the modes of the backends ask. Returns whether the request may continue.
     pub(crate) async fn wait(self) -> bool {
-        let (log, webhook) = tokio::join!(self.log.wait(), self.webhook.wait());
+        if matches!(self, Receipts { log: Receipt::Done, webhook: Receipt::Done }) {
+            return true;
+        }
 
+        // Boxed, so that requests that don't wait don't reserve memory for the timers.
+        let (log, webhook) = Box::pin(join(self.log.wait(), self.webhook.wait())).await;
         log && webhook
     }
 }

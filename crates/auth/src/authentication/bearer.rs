@@ -4,31 +4,33 @@
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use pintle_resources::Warnings;
+use pintle_resources::{Warnings, header_text};
+use std::borrow::Cow;
 
+const SCHEME: &[u8] = b"bearer ";
 const EXTRA_SPACE: &str =
     "the provided Authorization header contains extra space before the bearer token, and is ignored";
 
 /// Bearer token of a request. Bytes that are not UTF-8 are replaced, so that no such token is valid.
-pub(super) fn token(headers: &HeaderMap, warnings: &Warnings) -> Option<String> {
+pub(super) fn token<'a>(headers: &'a HeaderMap, warnings: &Warnings) -> Option<Cow<'a, str>> {
     let value = headers.get(AUTHORIZATION)?.as_bytes().trim_ascii();
     let extra_space = b"bearer  ";
     if value.get(..extra_space.len()).is_some_and(|start| start.eq_ignore_ascii_case(extra_space)) {
         warnings.add(EXTRA_SPACE);
     }
 
-    let token = token_of(value)?;
-    Some(String::from_utf8_lossy(token).into_owned())
+    token_of(value).map(header_text)
 }
 
 /// Token after `Bearer` and exactly one space. The rest of the value is ignored.
 pub(super) fn token_of(value: &[u8]) -> Option<&[u8]> {
-    let mut words = value.trim_ascii().split(|byte| *byte == b' ');
-    let scheme = words.next()?;
-    let token = words.next()?;
+    let (scheme, rest) = value.trim_ascii().split_at_checked(SCHEME.len())?;
+    if !scheme.eq_ignore_ascii_case(SCHEME) {
+        return None;
+    }
 
-    let is_bearer = scheme.eq_ignore_ascii_case(b"bearer");
-    if is_bearer && !token.is_empty() { Some(token) } else { None }
+    let length = memchr::memchr(b' ', rest).unwrap_or(rest.len());
+    if length == 0 { None } else { Some(&rest[..length]) }
 }
 
 #[cfg(test)]
@@ -43,6 +45,8 @@ mod tests {
             ("Bearer abc def", Some("abc")),
             ("Bearer  abc", None),
             ("Bearer", None),
+            ("Bearerabc def", None),
+            ("Bearer\tabc", None),
             ("Basic abc", None),
             ("", None),
         ] {

@@ -46,9 +46,11 @@ impl BootstrapTokens {
         let Some(found) = found.map_err(|status| TokenError(status.message))? else { return Ok(None) };
 
         match user(&found, id, secret, self.sources.unix_seconds()) {
-            Ok(user) => {
-                Ok(Some(TokenUser { user, objects: in_use.into_iter().collect(), ..TokenUser::default() }))
-            }
+            Ok(user) => Ok(Some(TokenUser {
+                user: user.into(),
+                objects: in_use.into_iter().collect(),
+                ..TokenUser::default()
+            })),
             Err(reason) => {
                 tracing::debug!(secret = name, reason, "bootstrap token rejected");
                 Ok(None)

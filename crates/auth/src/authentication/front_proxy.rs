@@ -1,5 +1,5 @@
 //! Users that an authenticating proxy names in request headers. The proxy's client certificate is verified
-//! before any header is read.
+//! before the value of any header is read.
 //!
 //! Upstream: x509.Verifier, headerrequest.AuthenticateRequest
 
@@ -66,6 +66,11 @@ impl FrontProxy {
         }
 
         Ok(self.named_user(headers))
+    }
+
+    /// Whether a request has a header with which a proxy names a user.
+    pub(super) fn has_user_header(&self, headers: &HeaderMap) -> bool {
+        self.username_headers.iter().any(|name| headers.contains_key(name))
     }
 
     /// User that the headers name. The caller must have verified the proxy.

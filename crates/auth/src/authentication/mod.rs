@@ -33,13 +33,13 @@ pub use token_webhook::TokenWebhook;
 pub use websocket::TOKEN_PROTOCOL;
 
 use pintle_config::{
-    ANONYMOUS, AUTHENTICATED, AuthenticationResult, FeatureGates, Sources, UNAUTHENTICATED, User,
-    client_certificate_expires, record_authentication,
+    AuthenticationResult, FeatureGates, User, client_certificate_expires, record_authentication,
 };
 use pintle_meta::Status;
 use pintle_resources::{Received, Warnings};
 use pintle_tls::ServerTls;
 use service_account::{IssuerDiscovery, LegacyTokenUses, TokenIssuer};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Accepted credentials.
@@ -64,7 +64,7 @@ pub struct Authentication {
 
 /// User whose credential is valid. Only [`authenticate`] creates it.
 #[derive(Debug)]
-pub struct Identified(User);
+pub struct Identified(Arc<User>);
 
 impl Identified {
     /// The user, with the group `system:authenticated` unless it is anonymous.
@@ -85,7 +85,7 @@ pub struct Authenticated {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User who sent the request.
-    pub user: User,
+    pub user: Arc<User>,
     _proof: (),
 }
 
@@ -118,12 +118,11 @@ enum Rejected {
 /// accepted.
 pub async fn authenticate(
     authentication: &Authentication,
-    sources: Sources,
     gates: FeatureGates,
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
-    let identified = identify(authentication, sources, gates, received, warnings).await;
+    let identified = identify(authentication, gates, received, warnings).await;
     let duration = received.measured.arrived.elapsed();
 
     match identified {
@@ -141,20 +140,30 @@ pub async fn authenticate(
 /// Upstream: authenticator.Config.New, union.AuthenticateRequest
 async fn identify(
     authentication: &Authentication,
-    sources: Sources,
     gates: FeatureGates,
     received: &Received,
     warnings: &Warnings,
-) -> Result<User, AuthenticationResult<'static>> {
-    // Most clients have a certificate that the front proxy's CA did not sign. This matters only if no
-    // credential is valid.
+) -> Result<Arc<User>, AuthenticationResult<'static>> {
+    let headers = &received.head.headers;
     let mut rejected = Vec::new();
-    if let Some(user) = identify_by_certificate(authentication, sources, gates, received, &mut rejected) {
-        return Ok(user);
+
+    let has_user_header = authentication.front_proxy.has_user_header(headers);
+    if has_user_header {
+        match user_of_proxy(authentication, received) {
+            Ok(Some(user)) => return Ok(user),
+            Ok(None) => {}
+            Err(reason) => rejected.push(reason),
+        }
     }
 
-    let headers = &received.head.headers;
-    for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
+    match user_of_certificate(authentication, gates, received) {
+        Ok(Some(user)) => return Ok(user),
+        Ok(None) => {}
+        Err(reason) => rejected.push(reason),
+    }
+
+    let in_subprotocol = websocket::token(headers).map(|token| token.map(Cow::Owned));
+    for token in [Ok(bearer::token(headers, warnings)), in_subprotocol] {
         let found = match token {
             Ok(None) => continue,
             Ok(Some(token)) => authentication.tokens.authenticate(&token).await.map_err(Rejected::from),
@@ -166,12 +175,18 @@ async fn identify(
         }
     }
 
+    // Most clients have a certificate that the front proxy's CA did not sign. This matters only now, when no
+    // credential is valid.
+    if !has_user_header && let Err(reason) = user_of_proxy(authentication, received) {
+        rejected.insert(0, reason);
+    }
+
     if rejected.is_empty() {
         let Some(user) = authentication.anonymous.user(&received.info.path) else {
             trace::failed(received, &[]);
             return Err(AuthenticationResult::Failure);
         };
-        return Ok(trace::accepted(received, "anonymous", user));
+        return Ok(trace::accepted(received, "anonymous", Arc::new(user)));
     }
 
     trace::failed(received, &rejected);
@@ -181,42 +196,39 @@ async fn identify(
     Err(AuthenticationResult::Error)
 }
 
-/// User that a front proxy names, or else the one of the client certificate.
-fn identify_by_certificate(
+/// User that a front proxy names.
+fn user_of_proxy(
     authentication: &Authentication,
-    sources: Sources,
+    received: &Received,
+) -> Result<Option<Arc<User>>, Rejected> {
+    let certificate = &received.client.certificate;
+    let authorities = authentication.tls.as_ref().and_then(ServerTls::proxy_authorities);
+    let headers = &received.head.headers;
+
+    let named =
+        authentication.front_proxy.user(certificate, authorities.as_ref(), received.arrived, headers)?;
+    let Some(user) = named else { return Ok(None) };
+    Ok(Some(trace::accepted(received, "front proxy", Arc::new(user.with_authenticated_group()))))
+}
+
+/// User of the client certificate.
+fn user_of_certificate(
+    authentication: &Authentication,
     gates: FeatureGates,
     received: &Received,
-    rejected: &mut Vec<Rejected>,
-) -> Option<User> {
+) -> Result<Option<Arc<User>>, Rejected> {
     let certificate = &received.client.certificate;
-    let tls = authentication.tls.as_ref();
-    let now = sources.since_epoch();
+    let Some(lifetime) = certificate.remaining_lifetime(received.arrived) else { return Ok(None) };
+    client_certificate_expires(lifetime);
 
-    let authorities = tls.and_then(ServerTls::proxy_authorities);
-    match authentication.front_proxy.user(certificate, authorities.as_ref(), now, &received.head.headers) {
-        Ok(Some(user)) => return Some(trace::accepted(received, "front proxy", with_authenticated(user))),
-        Ok(None) => {}
-        Err(error) => rejected.push(Rejected::FrontProxy(error)),
-    }
-
-    let authorities = tls.and_then(ServerTls::authorities);
-    if let Some(lifetime) = certificate.remaining_lifetime(now) {
-        client_certificate_expires(lifetime);
-    }
-
-    match certificate.user(authorities.as_ref(), now, gates) {
-        Ok(Some(user)) => Some(trace::accepted(received, "client certificate", with_authenticated(user))),
-        Ok(None) => None,
-        Err(error) => {
-            rejected.push(Rejected::Certificate(error));
-            None
-        }
-    }
+    let authorities = authentication.tls.as_ref().and_then(ServerTls::authorities);
+    let user =
+        certificate.user(authorities.as_ref(), received.arrived, gates).map_err(Rejected::Certificate)?;
+    Ok(user.map(|user| trace::accepted(received, "client certificate", user)))
 }
 
 /// Adds the audit annotations and warnings of a valid token to its request. Returns its user.
-fn accept_token(token: &TokenUser, received: &Received, warnings: &Warnings) -> User {
+fn accept_token(token: &TokenUser, received: &Received, warnings: &Warnings) -> Arc<User> {
     for (key, value) in &token.annotations {
         received.annotations.add(key, || value.as_str());
     }
@@ -224,13 +236,5 @@ fn accept_token(token: &TokenUser, received: &Received, warnings: &Warnings) -> 
         warnings.add(text.as_str());
     }
 
-    trace::accepted(received, token.authenticator, with_authenticated(token.user.clone()))
-}
-
-/// Upstream: group.AuthenticatedGroupAdder
-fn with_authenticated(mut user: User) -> User {
-    if user.name != ANONYMOUS && !user.is_in(AUTHENTICATED) && !user.is_in(UNAUTHENTICATED) {
-        user.groups.push(AUTHENTICATED.to_owned());
-    }
-    user
+    trace::accepted(received, token.authenticator, Arc::clone(&token.user))
 }

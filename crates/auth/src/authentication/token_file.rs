@@ -69,7 +69,8 @@ impl TokenAuthenticator for TokenFile {
         token: &'a str,
         _: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
-        let found = self.user(token.as_bytes()).map(|user| TokenUser { user, ..TokenUser::default() });
+        let found =
+            self.user(token.as_bytes()).map(|user| TokenUser { user: user.into(), ..TokenUser::default() });
         Box::pin(std::future::ready(Ok(found)))
     }
 }

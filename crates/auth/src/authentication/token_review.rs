@@ -2,7 +2,7 @@
 //!
 //! Upstream: tokenreview.REST.Create
 
-use super::{TokenError, TokenUser, Tokens, bearer, with_authenticated};
+use super::{TokenError, TokenUser, Tokens, bearer};
 use pintle_config::user_info;
 use pintle_meta::{Map, Status, Value};
 
@@ -50,7 +50,7 @@ fn check_audiences(found: &TokenUser, audiences: &[String]) -> Result<(), Status
 fn accepted_status(found: &TokenUser, sent: &Value) -> Map {
     let mut status = Map::new();
     status.insert("authenticated", true);
-    status.insert("user", user_info(&with_authenticated(found.user.clone())));
+    status.insert("user", user_info(&found.user));
     if !found.audiences.is_empty() {
         status.insert("audiences", texts(&found.audiences));
     }
@@ -106,7 +106,11 @@ mod tests {
                 ..User::default()
             };
 
-            let found = if token == "abc" { Some(TokenUser { user, ..TokenUser::default() }) } else { None };
+            let found = if token == "abc" {
+                Some(TokenUser { user: user.into(), ..TokenUser::default() })
+            } else {
+                None
+            };
             Box::pin(std::future::ready(Ok(found)))
         }
     }

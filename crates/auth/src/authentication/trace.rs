@@ -3,11 +3,13 @@
 use super::{Rejected, bearer, websocket};
 use pintle_config::User;
 use pintle_resources::{Received, Sensitivity, Step, Verdict, Warnings};
+use std::borrow::Cow;
+use std::sync::Arc;
 
 const STAGE: &str = "authentication";
 
 /// Records the authenticator that has found `user`, and returns the user.
-pub(super) fn accepted(received: &Received, authenticator: &str, user: User) -> User {
+pub(super) fn accepted(received: &Received, authenticator: &str, user: Arc<User>) -> Arc<User> {
     describe_user(&mut received.stages.tracer().report(STAGE, authenticator), &user);
     user
 }
@@ -25,7 +27,8 @@ pub(super) fn failed(received: &Received, rejected: &[Rejected]) {
     }
 
     let headers = &received.head.headers;
-    let tokens = [bearer::token(headers, &Warnings::default()), websocket::token(headers).ok().flatten()];
+    let in_subprotocol = websocket::token(headers).ok().flatten().map(Cow::Owned);
+    let tokens = [bearer::token(headers, &Warnings::default()), in_subprotocol];
     for reason in rejected.iter().map(Rejected::to_string) {
         // The error of a token webhook is any text.
         let quotes_token = tokens.iter().flatten().any(|token| quotes(&reason, token));

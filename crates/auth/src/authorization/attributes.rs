@@ -5,6 +5,7 @@ use pintle_meta::field::go_quote;
 use pintle_meta::selector::{FieldRequirement, FieldSelector, LabelRequirement, LabelSelector};
 use pintle_meta::{GroupResource, Status};
 use pintle_resources::RequestInfo;
+use std::borrow::Cow;
 
 /// Attributes of an authorization check: who wants to do what.
 ///
@@ -78,9 +79,11 @@ impl<'a> Attributes<'a> {
     }
 
     /// Resource and subresource as in the rules of a role: `pods/log`.
-    pub fn combined_resource(&self) -> String {
-        let slash = if self.subresource.is_empty() { "" } else { "/" };
-        [self.resource, slash, self.subresource].concat()
+    pub fn combined_resource(&self) -> Cow<'a, str> {
+        if self.subresource.is_empty() {
+            return Cow::Borrowed(self.resource);
+        }
+        Cow::Owned([self.resource, "/", self.subresource].concat())
     }
 
     /// Resource, group and subresource as kubectl names them: `deployments.apps/scale`.

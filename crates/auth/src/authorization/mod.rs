@@ -71,19 +71,8 @@ impl Authorization {
             return first;
         }
 
-        let mut updated = Vec::with_capacity(authorizers.len());
-        for authorizer in authorizers.iter() {
-            let may_differ = authorizer.catch_up(attributes).await;
-            if may_differ {
-                updated.push(Arc::clone(authorizer));
-            }
-        }
-        if updated.is_empty() {
-            return first;
-        }
-
-        let second = ask(&updated, attributes).await;
-        if second.decision == Decision::NoOpinion { first } else { second }
+        // Boxed, so that allowed requests don't reserve memory for it.
+        Box::pin(ask_after_catching_up(&authorizers, attributes)).await.unwrap_or(first)
     }
 
     /// Whether an action is allowed by what the authorizers know now. Unlike [`evaluate`](Self::evaluate), a
@@ -152,6 +141,23 @@ impl Authorization {
     }
 }
 
+/// The first opinion of the authorizers that have caught up with storage.
+async fn ask_after_catching_up(
+    authorizers: &[Arc<dyn Authorizer>],
+    attributes: &Attributes<'_>,
+) -> Option<Evaluation> {
+    let mut updated = Vec::with_capacity(authorizers.len());
+    for authorizer in authorizers {
+        let may_differ = authorizer.catch_up(attributes).await;
+        if may_differ {
+            updated.push(Arc::clone(authorizer));
+        }
+    }
+
+    let evaluation = ask(&updated, attributes).await;
+    if evaluation.decision == Decision::NoOpinion { None } else { Some(evaluation) }
+}
+
 /// The first opinion of an authorizer, or else the reasons and errors of all.
 async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -> Evaluation {
     let mut reasons = Vec::new();
@@ -184,7 +190,7 @@ pub struct Authorized {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User as whom the request acts, after any impersonation.
-    pub user: User,
+    pub user: Arc<User>,
     _proof: (),
 }
 

@@ -23,7 +23,7 @@ const UID_OID: &str = "1.3.6.1.4.1.57683.2";
 pub struct ClientCertificate {
     /// Leaf first; empty if the client sent none.
     chain: Vec<Certificate>,
-    user: Verification<Option<User>>,
+    user: Verification<Option<Arc<User>>>,
     common_name: Verification<String>,
 }
 
@@ -59,14 +59,14 @@ impl ClientCertificate {
         self.chain.first().map(|leaf| leaf.not_after().saturating_sub(now))
     }
 
-    /// User of the certificate; `None` without a certificate, a CA bundle, or a common name. `now` is the
-    /// time since the Unix epoch.
+    /// User of the certificate, with the group `system:authenticated`; `None` without a certificate, a CA
+    /// bundle, or a common name. `now` is the time since the Unix epoch.
     pub fn user(
         &self,
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
         gates: FeatureGates,
-    ) -> Result<Option<User>, InvalidCertificate> {
+    ) -> Result<Option<Arc<User>>, InvalidCertificate> {
         let user = self.user.verify(&self.chain, authorities, now, |leaf| user(leaf, gates))?;
         Ok(user.flatten())
     }
@@ -123,7 +123,7 @@ impl<T> Default for Verification<T> {
 }
 
 /// User of a verified certificate.
-fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<User>, InvalidCertificate> {
+fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<Arc<User>>, InvalidCertificate> {
     let subject = leaf.subject();
     if subject.common_name.is_empty() {
         return Ok(None);
@@ -133,12 +133,13 @@ fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<User>, Invalid
         if gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth) { uid(subject)? } else { String::new() };
     let credential_id = format!("X509SHA256={}", fingerprint(leaf));
 
-    Ok(Some(User {
+    let user = User {
         name: subject.common_name.clone(),
         uid,
         groups: subject.organizations.clone(),
         extra: vec![("authentication.kubernetes.io/credential-id".to_owned(), vec![credential_id])],
-    }))
+    };
+    Ok(Some(Arc::new(user.with_authenticated_group())))
 }
 
 /// SHA-256 of a certificate, in hexadecimal.
@@ -209,7 +210,7 @@ mod tests {
                 Duration::from_secs(START + second),
                 FeatureGates::default(),
             );
-            user.map(|user| user.unwrap().name).map_err(|invalid| invalid.to_string())
+            user.map(|user| user.unwrap().name.clone()).map_err(|invalid| invalid.to_string())
         };
 
         assert_eq!(name(&authorities, 0), Ok("bob".to_owned()));

@@ -52,6 +52,17 @@ impl User {
         self.groups.iter().any(|have| have == group)
     }
 
+    /// The user with the group `system:authenticated`, unless it is anonymous.
+    ///
+    /// Upstream: group.AuthenticatedGroupAdder
+    #[must_use]
+    pub fn with_authenticated_group(mut self) -> User {
+        if self.name != ANONYMOUS && !self.is_in(AUTHENTICATED) && !self.is_in(UNAUTHENTICATED) {
+            self.groups.push(AUTHENTICATED.to_owned());
+        }
+        self
+    }
+
     /// Name of the user's node if the user is a kubelet: `system:node:NAME` in the group `system:nodes`. It
     /// can be empty: then the user is a kubelet whose node is not known, and must be rejected.
     ///

@@ -110,8 +110,8 @@ fn number(text: &str) -> Option<usize> {
 /// The number in the line that starts with the word `name`.
 fn field(text: &str, name: &str) -> Option<usize> {
     text.lines().find_map(|line| {
-        let mut words = line.split_whitespace();
-        if words.next()? == name { number(words.next()?) } else { None }
+        let rest = line.strip_prefix(name)?.strip_prefix([' ', '\t'])?;
+        number(rest.split_whitespace().next()?)
     })
 }
 

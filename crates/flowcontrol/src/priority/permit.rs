@@ -161,7 +161,13 @@ impl Drop for Permit {
 fn finish(ticket: &Arc<Ticket>) {
     ticket.withdraw();
     ticket.release(State::Idle);
-    ticket.flow.seats.tickets.lock().retain(|other| !Arc::ptr_eq(other, ticket));
+
+    // The oldest come first, and most often end first.
+    let mut tickets = ticket.flow.seats.tickets.lock();
+    if let Some(at) = tickets.iter().position(|other| Arc::ptr_eq(other, ticket)) {
+        tickets.remove(at);
+    }
+    drop(tickets);
 
     if let Some(started) = ticket.started.get() {
         ticket.schema.running().requests.decrement(1);

@@ -2,14 +2,17 @@
 //! of an object or namespace gets into an account.
 
 use crate::server::Server;
-use http::{HeaderMap, StatusCode};
+use http::header::USER_AGENT;
+use http::{HeaderMap, HeaderName, StatusCode};
 use http_body::Body as _;
 use pintle_flowcontrol::RequestUsage;
 use pintle_flowcontrol::accounts::{Key, Meter};
-use pintle_resources::{Received, RequestInfo};
+use pintle_resources::{Received, RequestInfo, header_text};
 use pintle_transport::{Body, BodyObserver, Response, UpgradedConnection, observed};
 use std::borrow::Cow;
 use std::sync::Arc;
+
+const IMPERSONATE_USER: HeaderName = HeaderName::from_static("impersonate-user");
 
 /// Number of bytes of a header that are read. A key keeps fewer.
 const HEADER_MAX: usize = 256;
@@ -75,8 +78,8 @@ impl BodyObserver for ByteCounter {
 /// An impersonated user is a part of the user agent. As the user, it would let one client spread its cost
 /// over any number of accounts.
 fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
-    let agent = header(headers, "user-agent");
-    let impersonated = header(headers, "impersonate-user");
+    let agent = header(headers, &USER_AGENT);
+    let impersonated = header(headers, &IMPERSONATE_USER);
     let agent: &[&str] =
         if impersonated.is_empty() { &[&agent] } else { &["as ", &impersonated, ": ", &agent] };
 
@@ -90,7 +93,7 @@ fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
     Key::new(agent, &info.verb, &[&info.resource, dot, &info.group, slash, &info.subresource])
 }
 
-fn header<'a>(headers: &'a HeaderMap, name: &'static str) -> Cow<'a, str> {
+fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Cow<'a, str> {
     let bytes = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
-    String::from_utf8_lossy(&bytes[..bytes.len().min(HEADER_MAX)])
+    header_text(&bytes[..bytes.len().min(HEADER_MAX)])
 }

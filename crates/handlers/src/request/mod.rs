@@ -83,7 +83,7 @@ async fn respond_to(
         Err(Rejected::Unroutable { audit_id, response }) => {
             return respond::finish(*response, &audit_id, &warnings);
         }
-        Err(Rejected::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
+        Err(Rejected::Invalid(invalid)) => return Box::pin(reject(&server, *invalid, &warnings)).await,
     };
 
     if let Some(response) = early_response(&server, &received) {
@@ -122,7 +122,8 @@ async fn respond_to(
             }
         }
         Outcome::Completed(Err(status)) => {
-            let response = reject(&server, Unauthenticated { received, status }, &open.warnings).await;
+            let response =
+                Box::pin(reject(&server, Unauthenticated { received, status }, &open.warnings)).await;
             return open.unauthenticated(&server, response);
         }
         Outcome::Panicked(message) => {

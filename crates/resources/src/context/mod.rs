@@ -3,6 +3,7 @@
 
 mod audit_annotations;
 mod audit_context;
+mod header_text;
 mod measured_request;
 mod object_name;
 mod query;
@@ -17,6 +18,7 @@ mod warnings;
 
 pub use audit_annotations::AuditAnnotations;
 pub use audit_context::{AuditContent, AuditContext, remove_managed_fields};
+pub use header_text::header_text;
 pub use measured_request::MeasuredRequest;
 pub use object_name::check_object_name;
 pub use query::Query;

@@ -1,19 +1,24 @@
 //! Query parameters, parsed as Go's `net/url` does.
 
 use http::request::Parts;
+use pintle_meta::Str;
 use std::sync::Arc;
 
 /// Decoded parameters in order. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Query(Arc<[(String, String)]>);
+pub struct Query(Arc<[(Str, Str)]>);
 
 impl Query {
     /// Parses a query string. Drops parameters with a semicolon or an invalid escape, as Go does.
     pub fn parse(text: &str) -> Query {
+        if text.is_empty() {
+            return Query::default();
+        }
+
         let is_valid = |pair: &&str| !pair.is_empty() && !pair.contains(';') && escapes_are_valid(pair);
         let pairs = text.split('&').filter(is_valid);
-        let decoded = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()).into_owned());
-        Query(decoded.collect())
+        let decoded = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()));
+        Query(decoded.map(|(name, value)| (Str::from(&*name), Str::from(&*value))).collect())
     }
 
     /// Query of a request: the one in its extensions if it is decoded already.
@@ -29,7 +34,7 @@ impl Query {
 
     /// All values of `key`, in order.
     pub fn all(&self, key: &str) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |(name, _)| name == key).map(|(_, value)| value.as_str())
+        self.0.iter().filter(move |(name, _)| name.as_str() == key).map(|(_, value)| value.as_str())
     }
 
     /// Boolean parameter `key`: true if it is present and neither `false` nor `0`.

@@ -57,7 +57,7 @@ impl RecentRequests {
         head: &http::request::Parts,
         audit_id: &str,
         status: http::StatusCode,
-        took: Duration,
+        arrived: Instant,
         stages: &Stages,
     ) {
         if !self.is_recording.load(Ordering::Relaxed) || is_polled_by_page(head.uri.path()) {
@@ -74,7 +74,7 @@ impl RecentRequests {
             ("method", shorten(head.method.as_str()).into()),
             ("path", shorten(path).into()),
             ("code", i64::from(status.as_u16()).into()),
-            ("micros", micros(took)),
+            ("micros", micros(arrived.elapsed())),
             ("stages", stages.times().into_iter().map(stage).collect()),
         ]);
 

@@ -6,6 +6,7 @@ use super::Query;
 use http::Method;
 use pintle_meta::Str;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
+use smallvec::SmallVec;
 
 /// Action and resource of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,16 +46,21 @@ impl RequestInfo {
     /// # Errors
     /// kube-apiserver's message, without the URL, if nothing follows a `watch` or `proxy` prefix.
     pub fn of(method: &Method, raw_path: &str, query: &Query) -> Result<RequestInfo, &'static str> {
-        let path = percent_encoding::percent_decode_str(raw_path).decode_utf8_lossy().into_owned();
-        let verb = Str::from(method.as_str().to_lowercase());
-        let non_resource = RequestInfo { verb, path, ..RequestInfo::default() };
+        let path = if raw_path.contains('%') {
+            percent_encoding::percent_decode_str(raw_path).decode_utf8_lossy().into_owned()
+        } else {
+            raw_path.to_owned()
+        };
 
-        let trimmed = non_resource.path.trim_matches('/').to_owned();
-        let segments: Vec<&str> = if trimmed.is_empty() { Vec::new() } else { trimmed.split('/').collect() };
+        let segments = segments(&path);
         let (prefix, group, version, parts) = match segments.as_slice() {
             ["api", version, parts @ ..] if !parts.is_empty() => ("api", "", *version, parts),
             ["apis", group, version, parts @ ..] if !parts.is_empty() => ("apis", *group, *version, parts),
-            _ => return Ok(non_resource),
+            _ => {
+                drop(segments);
+                let verb = Str::from(method.as_str().to_lowercase());
+                return Ok(RequestInfo { verb, path, ..RequestInfo::default() });
+            }
         };
 
         let mut info = RequestInfo {
@@ -62,21 +68,24 @@ impl RequestInfo {
             prefix: prefix.into(),
             group: group.into(),
             version: version.into(),
-            ..non_resource
+            ..RequestInfo::default()
         };
         info.read_resource(method, parts)?;
         info.refine_verb(query);
         if !is_verb_segment(parts[0]) {
             info.read_selectors(query);
         }
+
+        drop(segments);
+        info.path = path;
         Ok(info)
     }
 
     /// Whether `namespaces/NAME`, with any or an empty name, precedes the resource in the path.
     pub fn has_namespace_segments(&self) -> bool {
         let up_to_version = if self.prefix == "api" { 2 } else { 3 };
-        let segments = self.path.trim_matches('/').split('/').count();
-        segments >= up_to_version + 2 + self.parts.len()
+        let slashes = self.path.trim_matches('/').bytes().filter(|byte| *byte == b'/').count();
+        slashes + 1 >= up_to_version + 2 + self.parts.len()
     }
 
     /// Whether the request changes nothing.
@@ -152,6 +161,23 @@ impl RequestInfo {
             self.label_selector = selector("labelSelector");
         }
     }
+}
+
+/// Segments of a path, without the slashes at its ends. Those of resources fit on the stack.
+fn segments(path: &str) -> SmallVec<[&str; 8]> {
+    let path = path.trim_matches('/');
+    let mut segments = SmallVec::new();
+    let mut start = 0;
+
+    // `split` calls `memchr` and `memcmp` for each of these short pieces.
+    for (at, byte) in path.bytes().enumerate() {
+        if byte == b'/' {
+            segments.push(&path[start..at]);
+            start = at + 1;
+        }
+    }
+    segments.push(&path[start..]);
+    segments
 }
 
 /// Whether the segment after the version is a verb, as in the deprecated `/api/v1/watch/pods`.

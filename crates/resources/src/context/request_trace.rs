@@ -92,9 +92,8 @@ impl RequestTrace {
         }
 
         if !self.is_long_running {
-            let took = self.started.elapsed();
             self.slow_log.responded(status);
-            recent.record(head, audit_id, status, took, &self.stages);
+            recent.record(head, audit_id, status, self.started, &self.stages);
         }
     }
 }

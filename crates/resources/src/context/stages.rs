@@ -2,8 +2,10 @@
 //! is sampled. If it is traced, also the steps within them.
 
 use super::{Trace, Tracer};
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use pintle_storage::trace::STAGE;
+use smallvec::SmallVec;
 use std::fmt;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,11 +13,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
+/// Number of stages that a write has.
+const USUAL_STAGES: usize = 8;
+
 /// Times of the stages of one request. A stage that runs again is added to its first run, so that the number
 /// of entries is bounded.
 #[derive(Debug, Default)]
 pub struct Stages {
-    times: Mutex<Vec<StageTime>>,
+    times: Mutex<SmallVec<[StageTime; USUAL_STAGES]>>,
     is_traced: AtomicBool,
     trace: OnceLock<Box<Mutex<Trace>>>,
 }
@@ -28,17 +33,25 @@ struct StageTime {
 }
 
 impl Stages {
-    /// Runs a stage with a span of the same name.
-    pub async fn run<T>(&self, name: &'static str, work: impl Future<Output = T>) -> T {
+    /// Runs a stage with a span of the same name. Its time begins with this call.
+    pub fn run<F: Future>(&self, name: &'static str, work: F) -> impl Future<Output = F::Output> {
         let span = tracing::info_span!(target: STAGE, "stage", otel.name = name);
-        self.run_in(name, span, work).await
+        self.run_in(name, span, work)
     }
 
-    /// Runs a stage with this span.
-    pub async fn run_in<T>(&self, name: &'static str, span: Span, work: impl Future<Output = T>) -> T {
+    /// Runs a stage with this span. It is no `async fn`, whose future would have room for `work` twice.
+    pub fn run_in<F: Future>(
+        &self,
+        name: &'static str,
+        span: Span,
+        work: F,
+    ) -> impl Future<Output = F::Output> {
         // Also records a stage that is dropped at the deadline.
-        let _running = Running { stages: self, name, started: Instant::now() };
-        work.instrument(span).await
+        let running = Running { stages: self, name, started: Instant::now() };
+        work.instrument(span).map(move |output| {
+            drop(running);
+            output
+        })
     }
 
     /// Access to the trace of the request.

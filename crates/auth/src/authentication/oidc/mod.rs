@@ -100,7 +100,7 @@ impl JwtAuthenticators {
         };
 
         let user = authenticator.authenticate(&jwt).await.map_err(|error| TokenError(error.to_string()))?;
-        Ok(Some(TokenUser { user, ..TokenUser::default() }))
+        Ok(Some(TokenUser { user: user.into(), ..TokenUser::default() }))
     }
 }
 

@@ -159,7 +159,7 @@ impl BoundClaims {
             pod_uid: pod.map_or("", |pod| &pod.uid),
         };
         Ok(TokenUser {
-            user: user(namespace, &account.name, &account.uid, &extra),
+            user: user(namespace, &account.name, &account.uid, &extra).into(),
             annotations: self.stale_annotation(&registered.subject, now).into_iter().collect(),
             ..TokenUser::default()
         })

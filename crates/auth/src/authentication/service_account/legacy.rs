@@ -50,7 +50,7 @@ pub(super) async fn authenticate(
 ) -> Result<TokenUser, TokenError> {
     let legacy = LegacyClaims::read(&registered.subject, claims)?;
     let user = user(legacy.namespace, legacy.service_account, legacy.uid, &Extra::default());
-    let mut authenticated = TokenUser { user, ..TokenUser::default() };
+    let mut authenticated = TokenUser { user: user.into(), ..TokenUser::default() };
     let Some(uses) = lookup else { return Ok(authenticated) };
 
     authenticated.objects = legacy.in_use(objects);

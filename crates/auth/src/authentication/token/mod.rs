@@ -56,8 +56,8 @@ pub trait TokenAuthenticator: Debug + Send + Sync {
 /// Upstream: authenticator.Response
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TokenUser {
-    /// Without the group `system:authenticated`, which is added later.
-    pub user: User,
+    /// [`Tokens`] adds the group `system:authenticated`. All requests with the token share it.
+    pub user: Arc<User>,
     /// Requested audiences for which the token is valid.
     pub audiences: Vec<String>,
     /// Annotations for the audit event.
@@ -139,7 +139,8 @@ async fn find(
     for authenticator in authenticators {
         match authenticator.authenticate(token, audiences).await {
             Ok(Some(found)) => {
-                return Ok(Arc::new(TokenUser { authenticator: authenticator.name(), ..found }));
+                let user = Arc::new(Arc::unwrap_or_clone(found.user).with_authenticated_group());
+                return Ok(Arc::new(TokenUser { user, authenticator: authenticator.name(), ..found }));
             }
             Ok(None) => {}
             Err(error) => errors.push(error.0),

@@ -87,7 +87,7 @@ impl ReviewStatus {
         }
 
         if self.is_authenticated {
-            Ok(Some(TokenUser { user: self.user, audiences: shared, ..TokenUser::default() }))
+            Ok(Some(TokenUser { user: self.user.into(), audiences: shared, ..TokenUser::default() }))
         } else if self.error.is_empty() {
             Ok(None)
         } else {

@@ -8,6 +8,7 @@ use pintle_meta::Status;
 use pintle_meta::field::go_quote;
 use std::collections::BTreeMap;
 
+const PREFIX: &str = "impersonate-";
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 
 /// User that the headers name; `None` without such headers.
@@ -15,6 +16,10 @@ const EXTRA_PREFIX: &str = "impersonate-extra-";
 /// # Errors
 /// 400 if the headers have no user name.
 pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
+    if !headers.keys().any(|name| name.as_str().starts_with(PREFIX)) {
+        return Ok(None);
+    }
+
     let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     let first = |name: &str| headers.get(name).map(text).unwrap_or_default();
 

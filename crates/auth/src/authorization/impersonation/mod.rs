@@ -23,6 +23,7 @@ use pintle_meta::Status;
 use pintle_resources::{Received, Sensitivity, Verdict};
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
 /// Maximum number of clients whose last mode is remembered. When it is exceeded, all are forgotten.
 const CLIENTS_MAX: usize = 10_000;
@@ -33,7 +34,7 @@ pub struct Acting {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,
     /// User as whom the request acts.
-    pub user: User,
+    pub user: Arc<User>,
     _proof: (),
 }
 
@@ -90,19 +91,33 @@ pub async fn impersonate(
         return Ok(Acting { received, user: client, _proof: () });
     };
 
-    let attributes = Attributes::of_request(&client, &received.info);
+    // Boxed, so that other requests don't reserve memory for it.
+    let modes = Box::pin(try_modes(authorization, last_modes, gates, &received, &client, wanted));
+    let user = Arc::new(modes.await?);
+    Ok(Acting { received, user, _proof: () })
+}
+
+/// The user by the first mode that lets `client` act as `wanted`.
+async fn try_modes(
+    authorization: &Authorization,
+    last_modes: &LastModes,
+    gates: FeatureGates,
+    received: &Received,
+    client: &User,
+    wanted: User,
+) -> Result<User, Status> {
+    let attributes = Attributes::of_request(client, &received.info);
     let mut first_rejection = None;
-    for mode in modes(last_modes, &client, gates) {
+    for mode in modes(last_modes, client, gates) {
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
-                last_modes.set(&client, mode);
-                drop(attributes);
+                last_modes.set(client, mode);
 
-                trace(&received, &wanted, Ok(&user));
+                trace(received, &wanted, Ok(&user));
                 if let Some(audit) = &received.audit {
                     audit.record_impersonation(&user, mode.constraint());
                 }
-                return Ok(Acting { received, user, _proof: () });
+                return Ok(user);
             }
             Ok(None) => {}
             Err(status) if first_rejection.is_none() => first_rejection = Some(status),
@@ -111,7 +126,7 @@ pub async fn impersonate(
     }
 
     let status = first_rejection.unwrap_or_else(|| Status::internal("all impersonation modes failed"));
-    trace(&received, &wanted, Err(&status));
+    trace(received, &wanted, Err(&status));
     Err(status)
 }
 

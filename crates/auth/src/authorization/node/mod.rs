@@ -60,13 +60,13 @@ fn node_rules(gates: FeatureGates) -> Vec<PolicyRule> {
 
 impl Authorizer for NodeAuthorizer {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
-        Box::pin(async move {
-            match attributes.user.node_name() {
-                None => Evaluation::default(),
-                Some("") => unknown_node(attributes.user),
-                Some(node) => self.evaluate(node, attributes).await.unwrap_or_else(failure),
+        match attributes.user.node_name() {
+            None => Box::pin(std::future::ready(Evaluation::default())),
+            Some("") => Box::pin(std::future::ready(unknown_node(attributes.user))),
+            Some(node) => {
+                Box::pin(async move { self.evaluate(node, attributes).await.unwrap_or_else(failure) })
             }
-        })
+        }
     }
 
     fn rules<'a>(&'a self, user: &'a User, _: &'a str) -> BoxFuture<'a, UserRules> {
@@ -172,7 +172,9 @@ impl NodeAuthorizer {
         if request.name.is_empty() {
             return no_opinion("No Object name found");
         }
-        if self.objects.is_related(node, kind, request.namespace, request.name).await? {
+
+        // Boxed, so that renewals of Leases and updates of a status don't reserve memory for it.
+        if Box::pin(self.objects.is_related(node, kind, request.namespace, request.name)).await? {
             return allow();
         }
         no_opinion(format!("no relationship found between node '{node}' and this object"))

@@ -6,7 +6,8 @@ use pintle_catalog::references::persistent_volume_secrets;
 use pintle_config::cache_status;
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::{CachedResource, EntryMemo};
-use pintle_watchcache::{Entry, Freshness, ListRequest, WatchCache};
+use pintle_schema::protobuf::numbers;
+use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, Snapshot, WatchCache};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -16,6 +17,9 @@ const REFERENCES_MAX: usize = 32 * 1024 * 1024;
 
 /// How long a rejection waits for the watch cache. Only a failure of storage takes that long.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Field with the node of a pod.
+const NODE_NAME: &str = "spec.nodeName";
 
 /// Kind of an object that can be related to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +42,8 @@ pub(super) enum ObjectKind {
 #[derive(Debug)]
 pub(super) struct NodeObjects {
     pods: CachedResource,
+    /// Reads the node of a pod without decoding it.
+    node_name: IndexedField,
     volumes: CachedResource,
     attachments: CachedResource,
     slices: CachedResource,
@@ -48,8 +54,10 @@ pub(super) struct NodeObjects {
 
 impl NodeObjects {
     pub(super) fn new(cache: &WatchCache) -> NodeObjects {
+        let pods = CachedResource::new(cache, "", "pods");
         NodeObjects {
-            pods: CachedResource::new(cache, "", "pods"),
+            node_name: node_name_field(&pods),
+            pods,
             volumes: CachedResource::new(cache, "", "persistentvolumes"),
             attachments: CachedResource::new(cache, "storage.k8s.io", "volumeattachments"),
             slices: CachedResource::new(cache, "resource.k8s.io", "resourceslices"),
@@ -105,7 +113,7 @@ impl NodeObjects {
         let found = self.pods.view().get(&key, Freshness::Any).await.map_err(cache_status)?;
 
         let Some(pod) = found.entry else { return Ok(false) };
-        Ok(self.references(&pod)?.node == node)
+        Ok(self.node_name.value(&pod) == node)
     }
 
     async fn is_volume_of_node(&self, name: &str, node: &str) -> Result<bool, Status> {
@@ -116,15 +124,14 @@ impl NodeObjects {
     }
 
     async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
-        let pods = self.pods_of(node).await?;
-        if pods.iter().any(|pod| pod.has(ObjectKind::Secret, namespace, name)) {
+        if self.is_referenced(node, ObjectKind::Secret, namespace, name).await? {
             return Ok(true);
         }
 
-        self.is_secret_of_volume(&pods, namespace, name).await
+        self.is_secret_of_volume(node, namespace, name).await
     }
 
-    /// Whether a pod of the node names the object.
+    /// Whether a pod of the node names the object. Only pods of its namespace are decoded, until one does.
     async fn is_referenced(
         &self,
         node: &str,
@@ -133,24 +140,20 @@ impl NodeObjects {
         name: &str,
     ) -> Result<bool, Status> {
         let pods = self.pods_of(node).await?;
-        Ok(pods.iter().any(|pod| pod.has(kind, namespace, name)))
-    }
-
-    /// References of all pods of a node.
-    async fn pods_of(&self, node: &str) -> Result<Vec<Arc<PodReferences>>, Status> {
-        let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
-        let request = all.field(Some(("spec.nodeName".into(), node.into())));
-        let listed = self.pods.view().list(request).await.map_err(cache_status)?;
-
-        let mut pods = Vec::new();
-        for entry in listed.iter() {
+        for entry in pods.iter().filter(|entry| entry.namespace() == namespace) {
             let pod = self.references(entry)?;
-            // A list from storage has the pods of all nodes.
-            if pod.node == node {
-                pods.push(pod);
+            if pod.node == node && pod.has(kind, namespace, name) {
+                return Ok(true);
             }
         }
-        Ok(pods)
+        Ok(false)
+    }
+
+    /// Pods of a node. A list from storage also has those of all other nodes.
+    async fn pods_of(&self, node: &str) -> Result<Snapshot, Status> {
+        let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
+        let request = all.field(Some((NODE_NAME.into(), node.into())));
+        self.pods.view().list(request).await.map_err(cache_status)
     }
 
     fn references(&self, pod: &Entry) -> Result<Arc<PodReferences>, Status> {
@@ -165,14 +168,17 @@ impl NodeObjects {
         Ok(references)
     }
 
-    /// Whether a volume that is bound to a claim of these pods has the secret. The binding is `claimRef` of
-    /// the volume: users write the `volumeName` of their claims.
-    async fn is_secret_of_volume(
-        &self,
-        pods: &[Arc<PodReferences>],
-        namespace: &str,
-        name: &str,
-    ) -> Result<bool, Status> {
+    /// Whether a volume that is bound to a claim of the node's pods has the secret. The binding is `claimRef`
+    /// of the volume: users write the `volumeName` of their claims.
+    async fn is_secret_of_volume(&self, node: &str, namespace: &str, name: &str) -> Result<bool, Status> {
+        let mut pods = Vec::new();
+        for entry in self.pods_of(node).await?.iter() {
+            let pod = self.references(entry)?;
+            if pod.node == node {
+                pods.push(pod);
+            }
+        }
+
         for pod in pods {
             for claim in pod.claims() {
                 for volume in self.volumes_of(&pod.namespace, claim).await? {
@@ -200,6 +206,14 @@ impl NodeObjects {
         }
         Ok(volumes)
     }
+}
+
+fn node_name_field(pods: &CachedResource) -> IndexedField {
+    let storage = pods.resource().storage.as_ref().expect("pods are stored");
+    let json: Vec<Str> = NODE_NAME.split('.').map(Str::from).collect();
+    let protobuf = numbers(&storage.schema, &json).expect("pods have this field in protobuf");
+
+    IndexedField { name: NODE_NAME.into(), json, protobuf }
 }
 
 /// Namespace and name of the claim that a volume is bound to.

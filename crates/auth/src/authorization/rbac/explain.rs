@@ -1,13 +1,11 @@
 //! RBAC in the trace of a request: the binding and the rule that allow it, or the rule that is missing.
 
+use super::index::ALLOWED;
 use super::{Index, PolicyRule};
 use crate::authorization::{Attributes, Decision, Evaluation};
 use pintle_config::{ANONYMOUS, service_account};
 use pintle_meta::Str;
 use pintle_resources::{Sensitivity, Step};
-
-/// Start of the reason if RBAC has allowed a request.
-const ALLOWED: &str = "RBAC: allowed by ";
 
 /// Returns whether the notes replace the reason of `evaluation`.
 pub(super) fn explain(

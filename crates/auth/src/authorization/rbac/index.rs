@@ -3,18 +3,29 @@
 
 use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
+use super::seen::Seen;
 use crate::authorization::{Attributes, Evaluation};
 use foldhash::HashSet;
-use imbl::HashMap;
+use foldhash::fast::RandomState;
+use imbl::GenericHashMap;
+use imbl::shared_ptr::DefaultSharedPtr;
 use pintle_config::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
 use pintle_resources::ObjectRef;
 use pintle_storage::Revision;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
+
+/// Up to this number of a user's groups, comparing a subject with all of them is faster than a hash set.
+const FEW_GROUPS: usize = 8;
+
+/// Beginning of the reason for an allowed request.
+pub(super) const ALLOWED: &str = "RBAC: allowed by ";
+
+type HashMap<K, V> = GenericHashMap<K, V, RandomState, DefaultSharedPtr>;
 
 /// Roles and bindings at one revision.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +58,8 @@ struct Binding {
     role_kind: Str,
     role: Str,
     subjects: Vec<Subject>,
+    /// Description of the binding for each subject, from its first use.
+    descriptions: Box<[OnceLock<Box<str>>]>,
 }
 
 /// Subject of a binding that can name a user.
@@ -99,25 +112,37 @@ impl Binding {
             name: Str::from(binding.name()),
             role_kind: Str::from(binding.text_at(&["roleRef", "kind"])),
             role: Str::from(binding.text_at(&["roleRef", "name"])),
+            descriptions: subjects.iter().map(|_| OnceLock::new()).collect(),
             subjects,
         }
     }
 
-    /// Why the binding applies to a user, for audit events.
-    ///
+    /// Why the binding applies to a user, for audit events; "" if it does not.
+    fn description(&self, user: &User) -> &str {
+        let Some(at) = self.first_subject(user) else { return "" };
+        self.descriptions[at].get_or_init(|| self.describe(&self.subjects[at]).into())
+    }
+
+    /// Position of the first subject that names the user, or one of the user's groups.
+    fn first_subject(&self, user: &User) -> Option<usize> {
+        let mut subjects = self.subjects.iter();
+        if user.groups.len() <= FEW_GROUPS {
+            return subjects.position(|subject| subject.applies_to(&user.name, |group| user.is_in(group)));
+        }
+
+        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
+        subjects.position(|subject| subject.applies_to(&user.name, |group| groups.contains(group)))
+    }
+
     /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
-    fn describe(&self, user: &User) -> String {
+    fn describe(&self, subject: &Subject) -> String {
         let (kind, name) = if self.namespace.is_empty() {
             ("ClusterRoleBinding", go_quote(&self.name))
         } else {
             ("RoleBinding", go_quote(&format!("{}/{}", self.name, self.namespace)))
         };
 
-        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
-        let subject = self.subjects.iter().find(|subject| subject.applies_to(&user.name, &groups));
-        let subject = subject.map(Subject::describe).unwrap_or_default();
-
-        format!("{kind} {name} of {} {} to {subject}", self.role_kind, go_quote(&self.role))
+        format!("{kind} {name} of {} {} to {}", self.role_kind, go_quote(&self.role), subject.describe())
     }
 }
 
@@ -146,10 +171,10 @@ impl Subject {
     }
 
     /// Upstream: validation.appliesToUser
-    fn applies_to(&self, user: &str, groups: &HashSet<&str>) -> bool {
+    fn applies_to(&self, user: &str, is_in: impl Fn(&str) -> bool) -> bool {
         match self {
             Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => user_name == user,
-            Subject::Group(name) => groups.contains(name.as_str()),
+            Subject::Group(name) => is_in(name),
         }
     }
 
@@ -217,16 +242,13 @@ impl Index {
         let scopes = std::iter::once("").chain(namespace).filter_map(|scope| self.scopes.get(scope));
 
         // A user can have a group many times.
-        let mut seen_lists = HashSet::default();
-        let lists = scopes
-            .flat_map(|scope| scope.lists_of(user))
-            .filter(move |list| seen_lists.insert(Arc::as_ptr(list)));
+        let mut seen_lists = Seen::default();
+        let lists = scopes.flat_map(|scope| scope.lists_of(user)).filter(move |list| seen_lists.insert(list));
 
         // A binding can name many of the user's groups.
-        let mut seen_bindings = HashSet::default();
-        let bindings = lists
-            .flat_map(|list| list.iter())
-            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)));
+        let mut seen_bindings = Seen::default();
+        let bindings =
+            lists.flat_map(|list| list.iter()).filter(move |binding| seen_bindings.insert(binding));
 
         bindings.map(|binding| BoundRole {
             binding,
@@ -252,7 +274,7 @@ impl Index {
     pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
-        let mut seen_roles = HashSet::default();
+        let mut seen_roles = Seen::default();
 
         for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
             let Some(role) = role else {
@@ -260,9 +282,9 @@ impl Index {
                 continue;
             };
 
-            let is_new = seen_roles.insert(Arc::as_ptr(role));
+            let is_new = seen_roles.insert(role);
             if is_new && role.allows(&requested) {
-                return Evaluation::allow(format!("RBAC: allowed by {}", binding.describe(attributes.user)));
+                return Evaluation::allow([ALLOWED, binding.description(attributes.user)].concat());
             }
         }
 
@@ -289,7 +311,7 @@ impl Index {
 
         Some(Grant {
             binding: object("rolebindings", &binding.namespace, &binding.name),
-            description: binding.describe(attributes.user),
+            description: binding.description(attributes.user).to_owned(),
             role: object("roles", role_namespace, &binding.role),
             rule,
         })
@@ -308,8 +330,8 @@ impl Index {
 impl<'a> Grants<'a> {
     /// Rules of each role, once.
     pub fn rules(&self) -> Vec<&'a PolicyRule> {
-        let mut seen = HashSet::default();
-        let roles = self.roles().filter(|role| seen.insert(Arc::as_ptr(role)));
+        let mut seen = Seen::default();
+        let roles = self.roles().filter(|role| seen.insert(role));
         roles.flat_map(|role| role.rules()).collect()
     }
 
@@ -317,11 +339,11 @@ impl<'a> Grants<'a> {
     /// but only up to a size.
     pub fn listed_rules(&self) -> Vec<PolicyRule> {
         let mut rules = Vec::new();
-        let mut seen = HashSet::default();
+        let mut seen = Seen::default();
         let mut repeated_size = 0;
 
         for role in self.roles() {
-            let is_repeated = !seen.insert(Arc::as_ptr(role));
+            let is_repeated = !seen.insert(role);
             if is_repeated {
                 if repeated_size > REPEATED_SIZE_MAX {
                     continue;
@@ -489,8 +511,10 @@ mod tests {
             ..User::default()
         };
 
-        let reasons: Vec<_> =
-            index.bindings(&account, "a").map(|bound| bound.binding.describe(&account)).collect();
+        let reasons: Vec<_> = index
+            .bindings(&account, "a")
+            .map(|bound| bound.binding.description(&account).to_owned())
+            .collect();
         assert_eq!(
             reasons,
             [

@@ -4,6 +4,7 @@ use super::policy_rule::PolicyRule;
 use crate::authorization::Attributes;
 use foldhash::HashMap;
 use pintle_meta::Str;
+use std::borrow::Cow;
 
 /// Up to this number of rules, comparing all of them is faster than a lookup.
 const UNINDEXED_RULES_MAX: usize = 8;
@@ -22,7 +23,7 @@ pub struct Role {
 #[derive(Debug)]
 pub struct Requested<'a> {
     attributes: &'a Attributes<'a>,
-    resource: String,
+    resource: Cow<'a, str>,
 }
 
 impl<'a> Requested<'a> {
@@ -60,7 +61,7 @@ impl Role {
 
     /// Whether a rule allows the request.
     pub fn allows(&self, requested: &Requested<'_>) -> bool {
-        let named = self.by_resource.get(requested.resource.as_str());
+        let named = self.by_resource.get(&*requested.resource);
         let mut candidates = named.into_iter().flatten().chain(&self.others);
         candidates.any(|at| self.rules[*at].allows(requested.attributes, &requested.resource))
     }

@@ -50,8 +50,8 @@ pub(crate) async fn read(
 
     if endpoint.resource.storage.is_none() {
         return match verb {
-            Verb::Get => component_statuses::get(&server, &request, &endpoint, negotiated).await,
-            _ => component_statuses::list(&server, &request, &endpoint, negotiated).await,
+            Verb::Get => Box::pin(component_statuses::get(&server, &request, &endpoint, negotiated)).await,
+            _ => Box::pin(component_statuses::list(&server, &request, &endpoint, negotiated)).await,
         };
     }
 

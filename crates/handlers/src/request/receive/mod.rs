@@ -17,7 +17,6 @@ use pintle_resources::{AuditAnnotations, MeasuredRequest, Query, Received, Reque
 use pintle_transport::{ClientConnection, Incoming, LongTarget, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Time limit for a write of one object, even if the client and the server's request timeout allow more.
 const WRITE_MAX: Duration = Duration::from_secs(34);
@@ -61,7 +60,7 @@ pub(crate) fn receive(
         head.extensions.insert(memory::MemoryOfRequest(Arc::downgrade(memory)));
     }
 
-    let deadline = deadline(server.config.request_timeout, &info, &query);
+    let timeout = timeout(server.config.request_timeout, &info, &query);
     let annotations =
         if server.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };
 
@@ -82,9 +81,9 @@ pub(crate) fn receive(
         stages: Arc::default(),
     });
 
-    match deadline {
-        Ok(deadline) => {
-            received.deadline = deadline;
+    match timeout {
+        Ok(timeout) => {
+            received.deadline = timeout.map(|timeout| received.measured.arrived + timeout);
             Ok(received)
         }
         Err(status) => Err(Rejected::Invalid(Box::new(Unauthenticated { received, status }))),
@@ -113,15 +112,15 @@ pub(crate) enum Rejected {
 
 /// Audit ID from the client, or a new one.
 fn audit_id(server: &Server, headers: &http::HeaderMap) -> String {
-    let sent = headers.get("audit-id").and_then(|value| value.to_str().ok());
+    let sent = headers.get(respond::AUDIT_ID).and_then(|value| value.to_str().ok());
     match sent.filter(|id| !id.is_empty()) {
         Some(id) => id.to_owned(),
         None => server.sources.uuid(),
     }
 }
 
-/// Deadline by `?timeout=`, after `limit` at the latest; `None` for long-running requests.
-fn deadline(limit: Duration, info: &RequestInfo, query: &Query) -> Result<Option<Instant>, Status> {
+/// Time limit by `?timeout=`, and `limit` at most; `None` for long-running requests.
+fn timeout(limit: Duration, info: &RequestInfo, query: &Query) -> Result<Option<Duration>, Status> {
     if info.is_long_running() {
         return Ok(None);
     }
@@ -132,8 +131,7 @@ fn deadline(limit: Duration, info: &RequestInfo, query: &Query) -> Result<Option
     };
 
     let limit = if is_write(info) { limit.min(WRITE_MAX) } else { limit };
-    let timeout = requested.unwrap_or(limit).min(limit);
-    Ok(Some(Instant::now() + timeout))
+    Ok(Some(requested.unwrap_or(limit).min(limit)))
 }
 
 fn is_write(info: &RequestInfo) -> bool {
@@ -152,12 +150,12 @@ fn parse_timeout(text: &str) -> Result<Option<Duration>, Status> {
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn timeout_parameter_can_only_shorten_the_deadline() {
+    #[test]
+    fn timeout_parameter_can_only_shorten_the_deadline() {
         const LIMIT: Duration = Duration::from_secs(60);
         let left = |query: &str| {
-            let read = deadline(LIMIT, &RequestInfo::default(), &Query::parse(query));
-            read.map(|deadline| deadline.unwrap() - Instant::now()).map_err(|status| status.message)
+            let read = timeout(LIMIT, &RequestInfo::default(), &Query::parse(query));
+            read.map(Option::unwrap).map_err(|status| status.message)
         };
 
         assert_eq!(left("timeout=1500ms"), Ok(Duration::from_millis(1500)));
@@ -169,11 +167,10 @@ mod tests {
         assert_eq!(left("timeout=5"), Err(message.to_owned()));
 
         let write = RequestInfo { is_resource: true, verb: "patch".into(), ..RequestInfo::default() };
-        let until = deadline(LIMIT, &write, &Query::parse("timeout=1m")).unwrap().unwrap();
-        assert_eq!(until - Instant::now(), WRITE_MAX);
+        assert_eq!(timeout(LIMIT, &write, &Query::parse("timeout=1m")).unwrap(), Some(WRITE_MAX));
 
         let watch = RequestInfo { verb: "watch".into(), ..RequestInfo::default() };
-        assert_eq!(deadline(LIMIT, &watch, &Query::parse("timeout=x")).unwrap(), None);
+        assert_eq!(timeout(LIMIT, &watch, &Query::parse("timeout=x")).unwrap(), None);
     }
 
     #[test]

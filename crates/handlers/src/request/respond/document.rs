@@ -3,11 +3,14 @@
 use super::negotiate::{Format, Negotiated, negotiate_error};
 use super::protobuf::enveloped;
 use bytes::Bytes;
-use http::{HeaderValue, header};
+use http::{HeaderName, HeaderValue, header};
 use pintle_meta::value::{to_json, to_pretty_json};
 use pintle_meta::{Status, Value};
 use pintle_resources::Warnings;
 use pintle_transport::{Response, response};
+
+/// Header with the ID of a request in audit events.
+pub(crate) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
 /// Response with a document in the negotiated format, or with the Status of the encoding error.
 pub(crate) fn document(code: u16, negotiated: &Negotiated, document: &Value) -> Response {
@@ -85,7 +88,7 @@ pub(crate) fn internal_error(uri: &http::Uri, error: &str) -> Response {
 pub(crate) fn finish(mut response: Response, audit_id: &str, warnings: &Warnings) -> Response {
     let headers = response.headers_mut();
     if let Ok(id) = HeaderValue::from_str(audit_id) {
-        headers.insert("audit-id", id);
+        headers.insert(AUDIT_ID, id);
     }
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache, private"));
     warnings.write(headers);

@@ -9,7 +9,7 @@ mod protobuf;
 mod scheduled;
 
 pub(crate) use accept::{Clause, accept_clauses};
-pub(crate) use document::{document, finish, internal_error, status, status_document, timed_out};
+pub(crate) use document::{AUDIT_ID, document, finish, internal_error, status, status_document, timed_out};
 pub(crate) use encoder::{ListMeta, ListPage, ResponseEncoder};
 pub(crate) use gzip::compressed;
 pub(crate) use negotiate::{

@@ -143,6 +143,29 @@ pub(crate) fn negotiate(
     with_streams: bool,
     encodings: Encodings,
 ) -> Result<Negotiated, Status> {
+    if let Some(format) = leading_format(accept_header(&head.headers))
+        && Shapes::All(encodings).allow(format, &As::Object)
+    {
+        return Ok(Negotiated { format, pretty: is_pretty(head), shape: As::Object });
+    }
+    negotiate_by_clauses(head, with_streams, encodings)
+}
+
+/// Format that `Accept` names first, if it has no parameters and no other clause can come before it. That is
+/// what client libraries send for whole objects.
+fn leading_format(accept: &str) -> Option<Format> {
+    Format::ALL.into_iter().find(|format| {
+        let Some(rest) = accept.strip_prefix(format.content_type()) else { return false };
+        let may_have_quality = rest.contains('q');
+        rest.is_empty() || (rest.starts_with(',') && !may_have_quality)
+    })
+}
+
+fn negotiate_by_clauses(
+    head: &Parts,
+    with_streams: bool,
+    encodings: Encodings,
+) -> Result<Negotiated, Status> {
     if encodings.has_route {
         Route { consumes: None, produces: &media_types(with_streams) }.check(head)?;
     }
@@ -271,8 +294,10 @@ fn is_pretty(head: &Parts) -> bool {
         return matches!(pretty, "1" | "t" | "T" | "true" | "TRUE" | "True");
     }
 
-    let agent = header_text(head, http::header::USER_AGENT);
-    ["curl", "Wget", "Mozilla/5.0"].iter().any(|name| agent.starts_with(name))
+    let Some(agent) = head.headers.get(http::header::USER_AGENT) else { return false };
+    let is_known =
+        ["curl", "Wget", "Mozilla/5.0"].iter().any(|name| agent.as_bytes().starts_with(name.as_bytes()));
+    is_known && agent.to_str().is_ok()
 }
 
 #[cfg(test)]
@@ -303,6 +328,37 @@ mod tests {
             assert_eq!(got.map(|got| (got.format, got.shape)), want, "{accept}");
         }
         assert_eq!(negotiate_error(&head("/", TABLE)), None);
+    }
+
+    #[test]
+    fn leading_format_is_the_one_that_the_clauses_give() {
+        let clauses = [
+            "application/json",
+            "application/yaml",
+            "application/vnd.kubernetes.protobuf",
+            "application/jsonl",
+            "application/json;pretty=1",
+            "application/json;as=Table;g=meta.k8s.io;v=v1",
+            "application/yaml;q=2",
+            "application/json; q =0.5",
+            " application/yaml ",
+            "application/*",
+            "*/*",
+            "",
+        ];
+        let custom = Encodings { protobuf: false, table: true, has_route: false };
+
+        for first in clauses {
+            let longer =
+                clauses.iter().flat_map(|second| clauses.map(|third| format!("{first},{second},{third}")));
+            for accept in longer.chain([first.to_owned()]) {
+                let head = head("/", &accept);
+                for encodings in [ALL, custom] {
+                    let by_clauses = negotiate_by_clauses(&head, false, encodings);
+                    assert_eq!(negotiate(&head, false, encodings), by_clauses, "{accept}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
         return Ok(served);
     }
 
-    let has_crd = server.crds.wait_for(&info.group, &info.resource).await?;
+    let has_crd = Box::pin(server.crds.wait_for(&info.group, &info.resource)).await?;
     Ok(if has_crd { server.served() } else { served })
 }
 

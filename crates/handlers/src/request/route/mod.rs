@@ -91,10 +91,10 @@ async fn dispatch(
         return Box::pin(connect::connect(server, request, endpoint, warnings)).await;
     }
     if let Some(action) = write::Action::of(&endpoint) {
-        return write::act(server, request, endpoint, action, warnings).await;
+        return Box::pin(write::act(server, request, endpoint, action, warnings)).await;
     }
     if let Some(review) = write::Review::of(&endpoint) {
-        return write::review(server, request, endpoint, review, warnings).await;
+        return Box::pin(write::review(server, request, endpoint, review, warnings)).await;
     }
 
     let is_read = matches!(verb, Verb::Get | Verb::List | Verb::Watch);

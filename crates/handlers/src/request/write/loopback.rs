@@ -212,7 +212,7 @@ impl WriteContext {
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),
             name: object.name().into(),
-            user: USER.clone(),
+            user: Arc::new(USER.clone()),
             origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
             conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },

@@ -74,7 +74,7 @@ struct WriteContext {
     namespace: Str,
     /// The name in the URL; for a create that in its body, once it is decoded.
     name: Str,
-    user: User,
+    user: Arc<User>,
     origin: Origin,
     /// Further conditions of the transaction. If one fails, the write ends with 409.
     conditions: Vec<pintle_storage::Compare>,

@@ -34,7 +34,7 @@ struct Connect {
     endpoint: ResourceEndpoint,
     info: RequestInfo,
     head: Arc<http::request::Parts>,
-    user: User,
+    user: Arc<User>,
     client: ClientConnection,
     /// Options from the query, as a document of the options kind (such as PodExecOptions).
     options: Value,

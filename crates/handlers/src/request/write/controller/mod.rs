@@ -250,7 +250,7 @@ impl ControllerClient<'_> {
         let mut ctx = WriteContext::loopback(self.server, endpoint, object)?;
         let head = Arc::make_mut(&mut ctx.head);
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        Ok(WriteContext { user: user(self.name), origin: Origin::Controller, ..ctx })
+        Ok(WriteContext { user: Arc::new(user(self.name)), origin: Origin::Controller, ..ctx })
     }
 }
 
