@@ -23,14 +23,15 @@ impl GroupVersion {
     /// # Errors
     /// Kubernetes' message when there is more than one slash.
     pub fn parse(text: &str) -> Result<GroupVersion, String> {
-        match text.matches('/').count() {
-            0 => Ok(GroupVersion::new("", text)),
-            1 => {
-                let (group, version) = text.split_once('/').unwrap_or_default();
-                Ok(GroupVersion::new(group, version))
-            }
-            _ => Err(format!("unexpected GroupVersion string: {text}")),
+        let Some(slash) = text.bytes().position(|byte| byte == b'/') else {
+            return Ok(GroupVersion::new("", text));
+        };
+
+        let version = &text[slash + 1..];
+        if version.as_bytes().contains(&b'/') {
+            return Err(format!("unexpected GroupVersion string: {text}"));
         }
+        Ok(GroupVersion::new(&text[..slash], version))
     }
 
     /// This group and version with a kind.
@@ -73,6 +74,19 @@ impl GroupVersionKind {
     /// Makes a group, version and kind.
     pub fn new(group: impl Into<Str>, version: impl Into<Str>, kind: impl Into<Str>) -> GroupVersionKind {
         GroupVersionKind { group: group.into(), version: version.into(), kind: kind.into() }
+    }
+
+    /// The group and version as in `apiVersion`.
+    pub fn api_version(&self) -> Str {
+        if self.group.is_empty() {
+            return self.version.clone();
+        }
+
+        let mut text = Str::with_capacity(self.group.len() + 1 + self.version.len());
+        text.push_str(&self.group);
+        text.push('/');
+        text.push_str(&self.version);
+        text
     }
 
     /// The group and version, without the kind.

@@ -1,7 +1,7 @@
 //! Reads and writes the metadata that every object has.
 
 use crate::group::{GroupVersion, GroupVersionKind};
-use crate::value::{List, Map, Str, Value};
+use crate::value::{List, Map, Value};
 
 /// Reads the fields that every object has. Absent fields read as Go's zero values.
 pub trait Object {
@@ -126,8 +126,7 @@ pub trait ObjectMut: Object {
     /// Sets `kind` and `apiVersion`, which are the first fields.
     fn set_group_version_kind(&mut self, gvk: &GroupVersionKind) {
         let Some(map) = self.document_mut().as_map_mut() else { return };
-        let group_version = Str::from(gvk.group_version().to_string());
-        for (at, key, text) in [(0, "kind", gvk.kind.clone()), (1, "apiVersion", group_version)] {
+        for (at, key, text) in [(0, "kind", gvk.kind.clone()), (1, "apiVersion", gvk.api_version())] {
             match map.get_mut(key) {
                 Some(place) => *place = Value::String(text),
                 None => map.insert_at(at.min(map.len()), key.into(), Value::String(text)),

@@ -1,6 +1,6 @@
 //! Parses JSON, and limits its depth.
 
-use super::{List, Map, Str, Value, replace_invalid_text};
+use super::{JsonReader, List, Map, Str, Value, replace_invalid_text};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
@@ -33,6 +33,30 @@ pub enum ParseError {
 /// [`ParseError`] when the bytes are not a single JSON document or have more than [`STORED_DEPTH_MAX`]
 /// levels.
 pub fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
+    match parse_regular(bytes) {
+        Some(document) => Ok(document),
+        None => parse_any(bytes),
+    }
+}
+
+/// [`parse`] for nearly all documents. `None` for invalid JSON, invalid text, duplicate keys and unusual depth.
+pub fn parse_regular(bytes: &[u8]) -> Option<Value> {
+    let mut reader = JsonReader::new(bytes)?;
+    let document = reader.value()?;
+    reader.end()?;
+    Some(document)
+}
+
+/// Parses text that is known to be a JSON object, of any depth.
+pub(super) fn read_object(bytes: &[u8]) -> Map {
+    let regular = JsonReader::new(bytes).and_then(|mut reader| reader.parsed_value());
+    let Some(Value::Map(map)) = regular.or_else(|| read(bytes).ok()) else {
+        unreachable!("the text was printed or checked as a JSON object")
+    };
+    map
+}
+
+fn parse_any(bytes: &[u8]) -> Result<Value, ParseError> {
     check_levels(bytes, STORED_DEPTH_MAX)?;
     read(bytes).or_else(|error| match replace_invalid_text(bytes) {
         Some(bytes) => Ok(read(&bytes)?),
@@ -139,6 +163,73 @@ impl<'de> Visitor<'de> for ValueVisitor {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::value::to_json;
+
+    /// Seeded variants of `json`, each with up to three pieces inserted or removed.
+    fn variants(json: &str) -> impl Iterator<Item = Vec<u8>> {
+        let pieces: Vec<&str> =
+            r#"" \ \" \\ \n \u00e9 \ud83d é < , : { } {} [ ] 0 - . e 9 a b null "a":{}, "#.split(' ').collect();
+        let mut seed = 0x7157_beef_7157_beef_u64;
+        let mut below = move |limit: usize| {
+            seed ^= seed << 13;
+            seed ^= seed >> 7;
+            seed ^= seed << 17;
+            (seed >> 8) as usize % limit
+        };
+
+        (0..20_000).map(move |_| {
+            let mut bytes = json.as_bytes().to_vec();
+            for _ in 0..below(4) {
+                let start = below(bytes.len());
+                let end = bytes.len().min(start + below(2));
+                bytes.splice(start..end, pieces[below(pieces.len())].bytes());
+            }
+            bytes
+        })
+    }
+
+    #[test]
+    fn regular_documents_are_parsed_like_all_others() {
+        let json = r#" {"a":[0,-1,123456789012345678,1.5e3, true,false,null],
+            "b":{"a":"x\"y","ab":"long enough\tfor two words"},"fieldsV1":{"b":{},"a":{".":{}}}} "#;
+        assert!(parse_regular(json.as_bytes()).is_some());
+        assert!(parse_regular(br#"{"a":1,"a":2}"#).is_none());
+
+        for bytes in variants(json) {
+            let Some(regular) = parse_regular(&bytes) else { continue };
+            let expected = parse_any(&bytes).unwrap();
+            assert_eq!(to_json(&regular), to_json(&expected), "{}", bytes.escape_ascii());
+            assert_eq!(format!("{regular:?}"), format!("{expected:?}"));
+        }
+    }
+
+    #[test]
+    fn key_trees_behave_like_parsed_maps() {
+        fn is_sorted(map: &Map) -> bool {
+            map.keys().is_sorted() && map.values().filter_map(Value::as_map).all(is_sorted)
+        }
+        let json = r#"{"a":{".":{},"k\"":{},"k0":{"a":{},"ab":{}}},"b":{}}"#;
+        let original = Value::Map(Map::from_key_tree(json.as_bytes()).unwrap());
+
+        for bytes in variants(json) {
+            let Some(mut tree) = Map::from_key_tree(&bytes) else { continue };
+            let parsed = parse_any(&bytes).unwrap();
+            assert_eq!(to_json(&parsed), bytes);
+            assert_eq!(tree.is_sorted_json(), is_sorted(parsed.as_map().unwrap()));
+            assert!((0..6).all(|levels| tree.nests_within(levels) == parsed.nests_within(levels)));
+            assert_eq!(Value::Map(tree.clone()) == original, parsed == original);
+
+            tree.insert("new", 1);
+            assert!(to_json(&Value::Map(tree)).ends_with(br#","new":1}"#));
+        }
+
+        assert_eq!(Map::from_key_tree(br#"{"a":{},"b":{}}"#), Map::from_key_tree(br#"{"b":{},"a":{}}"#));
+        let large: Vec<String> = (0..100).map(|number| format!(r#""{number}":{{}}"#)).collect();
+        assert!(
+            Map::from_key_tree(format!("{{{}}}", large.join(",")).as_bytes()).is_none(),
+            "it gets sorted"
+        );
+    }
 
     #[test]
     fn depth_is_limited() {

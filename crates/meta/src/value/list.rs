@@ -1,6 +1,7 @@
 //! A shared, copy-on-write list of values.
 
-use super::{Value, detach_containers, drain};
+use super::Value;
+use super::release::{detach_containers, release};
 use ecow::EcoVec;
 use std::ops::{Deref, Index};
 
@@ -17,6 +18,7 @@ impl PartialEq for List {
 
 impl List {
     /// Whether both are the same list in memory: clones of each other that have not been changed.
+    #[inline]
     pub fn shares(&self, other: &List) -> bool {
         self.0.as_ptr() == other.0.as_ptr() && self.0.len() == other.0.len()
     }
@@ -78,15 +80,21 @@ impl List {
     }
 
     pub(super) fn detach_containers(&mut self, pending: &mut Vec<Value>) {
-        if self.0.is_unique() {
-            detach_containers(self.0.make_mut().iter_mut(), pending);
-        }
+        detach_items(&mut self.0, pending);
+    }
+}
+
+/// For items with other owners, dropping only decrements a counter.
+fn detach_items(items: &mut EcoVec<Value>, pending: &mut Vec<Value>) {
+    if items.is_unique() {
+        detach_containers(items.make_mut().iter_mut(), pending);
     }
 }
 
 impl Deref for List {
     type Target = [Value];
 
+    #[inline]
     fn deref(&self) -> &[Value] {
         &self.0
     }
@@ -118,8 +126,8 @@ impl<'a> IntoIterator for &'a List {
 
 impl Drop for List {
     fn drop(&mut self) {
-        let mut pending = Vec::new();
-        self.detach_containers(&mut pending);
-        drain(pending);
+        if self.0.is_unique() {
+            release(std::mem::take(&mut self.0), detach_items);
+        }
     }
 }

@@ -3,131 +3,197 @@
 //! Up to [`ORDERED_MAX`] entries keep the order in which they were inserted, which is enough for Go structs. A larger
 //! map is always sorted by key, so that a lookup is fast in a map of any size.
 
-use super::{Str, Value, detach_containers, drain};
+use super::json::read_object;
+use super::key_tree::KeyTree;
+use super::release::{detach_containers, release};
+use super::{Str, Value, same_text};
 use ecow::EcoVec;
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Maximum number of entries that keep their order.
-const ORDERED_MAX: usize = 64;
+pub(super) const ORDERED_MAX: usize = 64;
 
-/// Up to this number of entries, comparing all keys is cheaper than hashing them.
+/// Up to this number of entries, inserting them one by one is cheaper than making a new map.
 const FEW: usize = 8;
 
+/// Up to this number of entries, comparing all keys is cheaper than hashing them.
+const COMPARED_MAX: usize = 32;
+
+type Entry = (Str, Value);
+
 /// A map from unique keys to values that is cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub struct Map(EcoVec<(Str, Value)>);
+pub struct Map(Content);
+
+enum Content {
+    Entries {
+        entries: EcoVec<Entry>,
+        /// See [`Map::mark`].
+        mark: AtomicU32,
+    },
+    /// JSON that is parsed when its entries are first needed.
+    Json(Arc<KeyTree>),
+}
 
 impl Map {
     /// An empty map.
+    #[inline]
     pub fn new() -> Map {
-        Map(EcoVec::new())
+        Map::of(EcoVec::new())
     }
 
     /// An empty map with room for `capacity` entries.
+    #[inline]
     pub fn with_capacity(capacity: usize) -> Map {
-        Map(EcoVec::with_capacity(capacity))
+        Map::of(EcoVec::with_capacity(capacity))
     }
 
     /// Makes a map of `entries`. The last of several equal keys counts and takes the position of the first. Calls
     /// `duplicate` for each key that occurs again.
     pub fn from_entries(entries: Vec<(Str, Value)>, mut duplicate: impl FnMut(&str)) -> Map {
-        if entries.len() <= FEW {
-            let mut map = Map::with_capacity(entries.len());
-            for (key, value) in entries {
-                if map.insert(key.clone(), value).is_some() {
-                    duplicate(&key);
-                }
-            }
-            return map;
+        let entries = if has_unique_keys(&entries) { entries } else { merged(entries, &mut duplicate) };
+        Map::sorted_if_large(EcoVec::from(entries))
+    }
+
+    /// Makes a map of entries whose keys differ.
+    pub(super) fn from_unique(entries: impl ExactSizeIterator<Item = Entry>) -> Map {
+        Map::sorted_if_large(entries.collect())
+    }
+
+    /// A map that keeps `json` as text until its entries are needed. `None` unless `json` is an object that only
+    /// contains objects, is not empty, and is what printing the map gives.
+    pub fn from_key_tree(json: &[u8]) -> Option<Map> {
+        let (map, length) = Map::from_key_tree_at_start(json)?;
+        if length == json.len() { Some(map) } else { None }
+    }
+
+    /// [`Map::from_key_tree`] for the start of `json`, with the length of that text.
+    pub(super) fn from_key_tree_at_start(json: &[u8]) -> Option<(Map, usize)> {
+        let tree = KeyTree::read(json)?;
+        let length = tree.json().len();
+        Some((Map(Content::Json(Arc::new(tree))), length))
+    }
+
+    /// The map of a JSON object that the caller has printed, kept as text if [`Map::from_key_tree`] accepts it.
+    ///
+    /// # Panics
+    /// If `json` is not a JSON object.
+    pub fn from_printed(json: &[u8]) -> Map {
+        Map::from_key_tree(json).unwrap_or_else(|| read_object(json))
+    }
+
+    /// The compact JSON of a map that is kept as text. Code that visits whole documents uses it to avoid parsing.
+    #[inline]
+    pub fn as_json(&self) -> Option<&[u8]> {
+        self.key_tree().map(KeyTree::json)
+    }
+
+    /// Whether the map is kept as text in which the keys of each object are sorted.
+    pub fn is_sorted_json(&self) -> bool {
+        self.key_tree().is_some_and(KeyTree::is_sorted)
+    }
+
+    /// The number from [`Map::set_mark`], which clones keep. It is 0 at first, and after each edit of the map or of a
+    /// value in it. So a check of a whole tree can note its result, and skip the tree next time.
+    #[inline]
+    pub fn mark(&self) -> u32 {
+        match &self.0 {
+            Content::Entries { mark, .. } => mark.load(Ordering::Relaxed),
+            Content::Json(_) => 0,
         }
-        let mut first = std::collections::HashMap::with_capacity(entries.len());
-        let mut kept: EcoVec<(Str, Value)> = EcoVec::with_capacity(entries.len());
-        for (key, value) in entries {
-            match first.get(&key) {
-                Some(&at) => {
-                    duplicate(&key);
-                    let place: &mut (Str, Value) = &mut kept.make_mut()[at];
-                    place.1 = value;
-                }
-                None => {
-                    first.insert(key.clone(), kept.len());
-                    kept.push((key, value));
-                }
-            }
+    }
+
+    /// Sets [`Map::mark`], unless the map is kept as text.
+    #[inline]
+    pub fn set_mark(&self, number: u32) {
+        if let Content::Entries { mark, .. } = &self.0 {
+            mark.store(number, Ordering::Relaxed);
         }
-        let mut map = Map(kept);
-        if map.len() > ORDERED_MAX {
-            map.sort();
-        }
-        map
     }
 
     /// The number of entries.
+    #[inline]
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.entries().len()
     }
 
     /// Whether the map is empty.
+    #[inline]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        matches!(&self.0, Content::Entries { entries, .. } if entries.is_empty())
     }
 
     /// The value of `key`.
     pub fn get(&self, key: &str) -> Option<&Value> {
-        let at = self.find(key).ok()?;
-        Some(&self.0[at].1)
+        let entries = self.entries();
+        if entries.len() > ORDERED_MAX {
+            return search(entries, key).ok().map(|at| &entries[at].1);
+        }
+        entries.iter().find(|(have, _)| same_text(have, key)).map(|(_, value)| value)
     }
 
     /// The value of `key` for editing. Copies the map first when it is shared.
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Value> {
         let at = self.find(key).ok()?;
-        Some(&mut self.0.make_mut()[at].1)
+        Some(&mut self.edit().make_mut()[at].1)
     }
 
     /// Whether `key` has a value.
+    #[inline]
     pub fn contains_key(&self, key: &str) -> bool {
-        self.find(key).is_ok()
+        self.get(key).is_some()
     }
 
     /// The value of `key`, which is inserted as null when it is absent.
     pub fn entry(&mut self, key: &str) -> &mut Value {
         let at = match self.find(key) {
             Ok(at) => at,
-            Err(at) => self.put(at, Str::from(key), Value::Null),
+            Err(_) => self.put(Str::from(key), Value::Null),
         };
-        &mut self.0.make_mut()[at].1
+        &mut self.edit().make_mut()[at].1
     }
 
     /// Sets `key` and returns its old value. In a small map, a new key is the last one.
     pub fn insert(&mut self, key: impl Into<Str>, value: impl Into<Value>) -> Option<Value> {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
         match self.find(&key) {
-            Ok(at) => Some(std::mem::replace(&mut self.0.make_mut()[at].1, value)),
-            Err(at) => {
-                self.put(at, key, value);
+            Ok(at) => Some(std::mem::replace(&mut self.edit().make_mut()[at].1, value.into())),
+            Err(_) => {
+                self.put(key, value.into());
                 None
             }
         }
     }
 
     /// Appends a key that must be absent, for code that inserts the fields of a type in order.
+    #[inline]
     pub fn push(&mut self, key: Str, value: Value) {
         debug_assert!(!self.contains_key(&key), "{key} stands in the map already");
-        self.put(self.0.len(), key, value);
+        self.put(key, value);
     }
 
     /// Inserts an absent key before the entry at `index`, which may be at most `len`. A sorted map remains sorted.
     pub fn insert_at(&mut self, index: usize, key: Str, value: Value) {
-        if self.0.len() < ORDERED_MAX {
-            self.0.insert(index, (key, value));
+        if self.len() < ORDERED_MAX {
+            self.edit().insert(index, (key, value));
         } else {
-            self.put(index, key, value);
+            self.put_sorted(key, value);
         }
+    }
+
+    /// Makes room for `additional` entries. Copies the map when it is shared.
+    pub fn reserve(&mut self, additional: usize) {
+        self.edit().reserve(additional);
     }
 
     /// Removes `key` and returns its value.
     pub fn remove(&mut self, key: &str) -> Option<Value> {
         let at = self.find(key).ok()?;
-        Some(self.0.remove(at).1)
+        // Unlike the removal, this keeps the capacity of a shared map: the key often comes back.
+        self.reserve(0);
+        Some(self.edit().remove(at).1)
     }
 
     /// Removes many keys in a time that is linear in the size of the map. Removing one by one would take that time for
@@ -140,7 +206,7 @@ impl Map {
         removed.sort_unstable();
         removed.dedup();
         let (mut removed, mut at) = (removed.into_iter().peekable(), 0);
-        self.0.retain(|_| {
+        self.edit().retain(|_| {
             at += 1;
             removed.next_if_eq(&(at - 1)).is_none()
         });
@@ -159,45 +225,55 @@ impl Map {
 
     /// Keeps only the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&str, &mut Value) -> bool) {
-        self.0.retain(|(key, value)| keep(key, value));
+        self.edit().retain(|(key, value)| keep(key, value));
     }
 
     /// The entries in order.
+    #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Str, &Value)> + DoubleEndedIterator {
-        self.0.iter().map(|(key, value)| (key, value))
+        self.entries().iter().map(|(key, value)| (key, value))
     }
 
     /// The entries in order, values for editing.
     pub fn iter_mut(&mut self) -> impl ExactSizeIterator<Item = (&Str, &mut Value)> {
-        self.0.make_mut().iter_mut().map(|(key, value)| (&*key, value))
+        self.edit().make_mut().iter_mut().map(|(key, value)| (&*key, value))
     }
 
     /// The keys in order.
+    #[inline]
     pub fn keys(&self) -> impl ExactSizeIterator<Item = &Str> {
-        self.0.iter().map(|(key, _)| key)
+        self.entries().iter().map(|(key, _)| key)
     }
 
     /// The values in order.
+    #[inline]
     pub fn values(&self) -> impl ExactSizeIterator<Item = &Value> {
-        self.0.iter().map(|(_, value)| value)
+        self.entries().iter().map(|(_, value)| value)
     }
 
     /// Removes all entries and returns them.
     pub fn take(&mut self) -> impl ExactSizeIterator<Item = (Str, Value)> + use<> {
-        std::mem::take(&mut self.0).into_iter()
+        std::mem::take(self.edit()).into_iter()
     }
 
     /// Whether both are the same map in memory: clones of each other that have not been changed.
+    #[inline]
     pub fn shares(&self, other: &Map) -> bool {
-        self.0.as_ptr() == other.0.as_ptr() && self.0.len() == other.0.len()
+        match (&self.0, &other.0) {
+            (Content::Entries { entries, .. }, Content::Entries { entries: others, .. }) => {
+                std::ptr::eq(entries.as_slice(), others.as_slice())
+            }
+            (Content::Json(tree), Content::Json(other)) => Arc::ptr_eq(tree, other),
+            _ => false,
+        }
     }
 
     /// A copy in which `other` replaces values, or `None` when it replaces none.
     pub fn replaced(&self, mut other: impl FnMut(&str, &Value) -> Option<Value>) -> Option<Map> {
         let mut made: Option<Map> = None;
-        for (at, (key, value)) in self.0.iter().enumerate() {
+        for (at, (key, value)) in self.iter().enumerate() {
             if let Some(value) = other(key, value) {
-                made.get_or_insert_with(|| self.clone()).0.make_mut()[at].1 = value;
+                made.get_or_insert_with(|| self.clone()).edit().make_mut()[at].1 = value;
             }
         }
         made
@@ -205,37 +281,175 @@ impl Map {
 
     /// Sorts the entries by key, as Go prints a map.
     pub fn sort(&mut self) {
-        if !self.0.is_sorted_by(|a, b| a.0 <= b.0) {
-            self.0.make_mut().sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        if !self.keys().is_sorted() {
+            self.edit().make_mut().sort_unstable_by(|a, b| a.0.cmp(&b.0));
         }
+    }
+
+    /// See [`Value::nests_within`].
+    pub(super) fn nests_within(&self, levels: usize) -> bool {
+        match self.key_tree() {
+            Some(tree) => tree.levels() <= levels,
+            None => levels > 0 && self.values().all(|value| value.nests_within(levels - 1)),
+        }
+    }
+
+    pub(super) fn detach_containers(&mut self, pending: &mut Vec<Value>) {
+        if let Content::Entries { entries, .. } = &mut self.0 {
+            detach_values(entries, pending);
+        }
+    }
+
+    #[inline]
+    fn of(entries: EcoVec<Entry>) -> Map {
+        Map(Content::Entries { entries, mark: AtomicU32::new(0) })
+    }
+
+    fn sorted_if_large(entries: EcoVec<Entry>) -> Map {
+        let mut map = Map::of(entries);
+        if map.len() > ORDERED_MAX {
+            map.sort();
+        }
+        map
+    }
+
+    #[inline]
+    fn key_tree(&self) -> Option<&KeyTree> {
+        match &self.0 {
+            Content::Entries { .. } => None,
+            Content::Json(tree) => Some(tree),
+        }
+    }
+
+    #[inline]
+    fn entries(&self) -> &[Entry] {
+        let mut map = self;
+        loop {
+            match &map.0 {
+                Content::Entries { entries, .. } => return entries,
+                Content::Json(tree) => map = tree.parsed(),
+            }
+        }
+    }
+
+    /// The entries for a change. All changes begin here, because they must clear the mark.
+    #[inline]
+    fn edit(&mut self) -> &mut EcoVec<Entry> {
+        if let Some(tree) = self.key_tree() {
+            *self = tree.parsed().clone();
+        }
+
+        let Content::Entries { entries, mark } = &mut self.0 else {
+            unreachable!("a parsed map has entries")
+        };
+        *mark.get_mut() = 0;
+        entries
     }
 
     /// `Ok(index)` of `key`, or `Err(index)` where it would be inserted.
     fn find(&self, key: &str) -> Result<usize, usize> {
-        if self.0.len() > ORDERED_MAX {
-            return self.0.binary_search_by(|(have, _)| have.as_str().cmp(key));
+        let entries = self.entries();
+        if entries.len() > ORDERED_MAX {
+            return search(entries, key);
         }
-        self.0.iter().position(|(have, _)| have.as_str() == key).ok_or(self.0.len())
+        entries.iter().position(|(have, _)| same_text(have, key)).ok_or(entries.len())
     }
 
     /// Inserts a key that must be absent and returns its index.
-    fn put(&mut self, at: usize, key: Str, value: Value) -> usize {
-        if self.0.len() < ORDERED_MAX {
-            self.0.push((key, value));
-            return at;
+    #[inline]
+    fn put(&mut self, key: Str, value: Value) -> usize {
+        let entries = self.edit();
+        if entries.len() >= ORDERED_MAX {
+            return self.put_sorted(key, value);
         }
-        if self.0.len() == ORDERED_MAX {
-            self.sort();
-        }
-        let at = self.0.binary_search_by(|(have, _)| have.cmp(&key)).unwrap_or_else(|place| place);
-        self.0.insert(at, (key, value));
-        at
+
+        entries.push((key, value));
+        entries.len() - 1
     }
 
-    pub(super) fn detach_containers(&mut self, pending: &mut Vec<Value>) {
-        if self.0.is_unique() {
-            detach_containers(self.0.make_mut().iter_mut().map(|(_, value)| value), pending);
+    /// [`Map::put`] for a map that is large, or becomes so.
+    fn put_sorted(&mut self, key: Str, value: Value) -> usize {
+        if self.len() == ORDERED_MAX {
+            self.sort();
         }
+
+        let at = search(self.entries(), &key).unwrap_or_else(|place| place);
+        self.edit().insert(at, (key, value));
+        at
+    }
+}
+
+/// Binary search in the entries of a large map.
+#[inline(never)]
+fn search(entries: &[Entry], key: &str) -> Result<usize, usize> {
+    entries.binary_search_by(|(have, _)| have.as_str().cmp(key))
+}
+
+/// Whether no key occurs twice.
+pub(super) fn has_unique_keys(entries: &[Entry]) -> bool {
+    if entries.len() <= COMPARED_MAX {
+        let is_repeated = |index: usize| {
+            let key = entries[index].0.as_str();
+            entries[..index].iter().any(|(earlier, _)| same_text(earlier, key))
+        };
+        return !(1..entries.len()).any(is_repeated);
+    }
+    if entries.is_sorted_by(|a, b| a.0 < b.0) {
+        return true;
+    }
+
+    let mut keys = HashSet::with_capacity(entries.len());
+    entries.iter().all(|(key, _)| keys.insert(key))
+}
+
+/// The entries with each key once: at its first position, with its last value.
+fn merged(entries: Vec<Entry>, duplicate: &mut dyn FnMut(&str)) -> Vec<Entry> {
+    let mut positions: HashMap<Str, usize> = HashMap::with_capacity(entries.len());
+    let mut kept: Vec<Entry> = Vec::with_capacity(entries.len());
+    for (key, value) in entries {
+        match positions.get(&key) {
+            Some(&at) => {
+                duplicate(&key);
+                kept[at].1 = value;
+            }
+            None => {
+                positions.insert(key.clone(), kept.len());
+                kept.push((key, value));
+            }
+        }
+    }
+    kept
+}
+
+/// For entries with other owners, dropping only decrements a counter.
+fn detach_values(entries: &mut EcoVec<Entry>, pending: &mut Vec<Value>) {
+    if entries.is_unique() {
+        detach_containers(entries.make_mut().iter_mut().map(|(_, value)| value), pending);
+    }
+}
+
+impl Clone for Map {
+    #[inline]
+    fn clone(&self) -> Map {
+        Map(match &self.0 {
+            Content::Entries { entries, .. } => {
+                Content::Entries { entries: entries.clone(), mark: AtomicU32::new(self.mark()) }
+            }
+            Content::Json(tree) => Content::Json(Arc::clone(tree)),
+        })
+    }
+}
+
+impl Default for Map {
+    #[inline]
+    fn default() -> Map {
+        Map::new()
+    }
+}
+
+impl fmt::Debug for Map {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Map").field(&self.entries()).finish()
     }
 }
 
@@ -246,12 +460,15 @@ impl PartialEq for Map {
         if self.shares(other) {
             return true;
         }
+        if let (Some(tree), Some(other)) = (self.key_tree(), other.key_tree())
+            && let Some(is_equal) = tree.equals(other)
+        {
+            return is_equal;
+        }
+
         self.len() == other.len()
-            && self.0.iter().zip(other.0.iter()).all(|((key, value), (other_key, other_value))| {
-                if key == other_key {
-                    return value == other_value;
-                }
-                other.get(key) == Some(value) && self.contains_key(other_key)
+            && self.iter().zip(other.iter()).all(|((key, value), (other_key, other_value))| {
+                if same_text(key, other_key) { value == other_value } else { other.get(key) == Some(value) }
             })
     }
 }
@@ -264,9 +481,11 @@ impl FromIterator<(Str, Value)> for Map {
 
 impl Drop for Map {
     fn drop(&mut self) {
-        let mut pending = Vec::new();
-        self.detach_containers(&mut pending);
-        drain(pending);
+        if let Content::Entries { entries, .. } = &mut self.0
+            && entries.is_unique()
+        {
+            release(std::mem::take(entries), detach_values);
+        }
     }
 }
 
@@ -293,7 +512,7 @@ mod tests {
 
     #[test]
     fn the_last_of_equal_keys_counts_at_the_position_of_the_first() {
-        for extra in [0, 20] {
+        for extra in [0, 20, 40] {
             let mut entries =
                 vec![("a".into(), Value::Int(1)), ("b".into(), Value::Int(2)), ("a".into(), Value::Int(3))];
             entries.extend((0..extra).map(|n| (Str::from(format!("x{n}")), Value::Null)));
@@ -313,6 +532,33 @@ mod tests {
             map.extend(numbered([3, 5].into_iter()).take());
             map.extend(numbered(0..20).take());
             assert_eq!(map, numbered(0..size.max(20)));
+        }
+    }
+
+    #[test]
+    fn each_edit_clears_the_mark() {
+        let edits: [fn(&mut Map); 12] = [
+            |map| *map.get_mut("k1").unwrap() = Value::Null,
+            |map| *map.entry("k1") = Value::Null,
+            |map| drop(map.insert("k1", 0)),
+            |map| drop(map.insert("new", 0)),
+            |map| map.push("new".into(), Value::Null),
+            |map| map.insert_at(0, "new".into(), Value::Null),
+            |map| drop(map.remove("k1")),
+            |map| map.remove_all(["k1"]),
+            |map| map.retain(|_, _| false),
+            |map| drop(map.iter_mut()),
+            |map| *map = map.replaced(|_, _| Some(Value::Null)).unwrap(),
+            Map::sort,
+        ];
+        let original = numbered([2, 1].into_iter());
+        original.set_mark(7);
+
+        for edit in edits {
+            let mut map = original.clone();
+            assert_eq!(map.mark(), 7);
+            edit(&mut map);
+            assert_eq!(map.mark(), 0);
         }
     }
 

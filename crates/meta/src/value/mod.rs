@@ -1,25 +1,32 @@
 //! `Value`: the type of documents in all requests.
 //!
 //! Containers are shared and copied on write. A clone only increments a counter, and an edit copies only the containers
-//! that lead to it. Trees are dropped without recursion. Numbers are as in Go: integers that fit in an i64 are `Int`,
+//! that lead to it. Trees of any depth are dropped with a small stack. Numbers are as in Go: integers that fit in an i64 are `Int`,
 //! all others are `Float`.
 
 mod go_json;
 mod json;
+mod key_tree;
 mod list;
 mod map;
 mod print;
+mod reader;
+mod release;
 mod text;
+mod words;
 
 pub use ecow::EcoString as Str;
 pub use go_json::syntax_error;
-pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse};
+pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse, parse_regular};
 pub use list::List;
 pub use map::Map;
 pub use print::{
-    INDENTED_LEVELS_MAX, float_text, to_json, to_pretty_json, write_json, write_json_string, write_json_utf8,
+    INDENTED_LEVELS_MAX, float_text, to_json, to_pretty_json, write_json, write_json_string, write_json_text,
+    write_json_utf8,
 };
+pub use reader::JsonReader;
 pub use text::replace_invalid_text;
+pub use words::same_text;
 
 /// A JSON document, or a part of one.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,6 +62,7 @@ impl Value {
     }
 
     /// The text, if this is a string.
+    #[inline]
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Value::String(text) => Some(text),
@@ -111,11 +119,13 @@ impl Value {
     }
 
     /// The entry `key`, if this is a map that contains it.
+    #[inline]
     pub fn get(&self, key: &str) -> Option<&Value> {
         self.as_map()?.get(key)
     }
 
     /// The value at the path `keys`.
+    #[inline]
     pub fn at(&self, keys: &[&str]) -> Option<&Value> {
         keys.iter().try_fold(self, |value, key| value.get(key))
     }
@@ -149,6 +159,9 @@ impl Value {
     /// Removes the value at the path `keys` and returns it.
     pub fn take_at(&mut self, keys: &[&str]) -> Option<Value> {
         let (last, path) = keys.split_last()?;
+        // Maps stay shared if there is nothing to remove.
+        self.at(keys)?;
+
         let mut value = self;
         for key in path {
             value = value.as_map_mut()?.get_mut(key)?;
@@ -158,6 +171,7 @@ impl Value {
 
     /// Whether Go's `omitempty` would omit this value: false, 0, "", nil or an empty container. Go never omits a
     /// struct, so this must not be called for a struct.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         match self {
             Value::Null => true,
@@ -171,11 +185,21 @@ impl Value {
         }
     }
 
+    /// Whether `other` can replace this value without any effect. Containers are only compared by their addresses.
+    pub fn is_identical(&self, other: &Value) -> bool {
+        match (self, other) {
+            (Value::Map(map), Value::Map(other)) => map.shares(other),
+            (Value::List(list), Value::List(other)) => list.shares(other),
+            (Value::Float(number), Value::Float(other)) => number.to_bits() == other.to_bits(),
+            _ => self == other,
+        }
+    }
+
     /// Whether the value has at most `levels` nested containers. The recursion is no deeper than that.
     pub fn nests_within(&self, levels: usize) -> bool {
         match self {
             Value::List(list) => levels > 0 && list.iter().all(|item| item.nests_within(levels - 1)),
-            Value::Map(map) => levels > 0 && map.values().all(|value| value.nests_within(levels - 1)),
+            Value::Map(map) => map.nests_within(levels),
             _ => true,
         }
     }
@@ -219,6 +243,7 @@ impl From<i64> for Value {
 }
 
 impl From<&str> for Value {
+    #[inline]
     fn from(text: &str) -> Value {
         Value::String(Str::from(text))
     }
@@ -257,32 +282,6 @@ impl<const N: usize> From<[(&str, Value); N]> for Value {
 impl FromIterator<Value> for Value {
     fn from_iter<I: IntoIterator<Item = Value>>(items: I) -> Value {
         Value::List(items.into_iter().collect())
-    }
-}
-
-/// Moves the containers in `children` to `pending`, which a loop drops, so that dropping does not recurse. For a
-/// container with other owners, dropping only decrements a counter.
-fn detach_containers<'a>(children: impl Iterator<Item = &'a mut Value>, pending: &mut Vec<Value>) {
-    for child in children {
-        let deep = match child {
-            Value::List(list) => !list.is_empty(),
-            Value::Map(map) => !map.is_empty(),
-            _ => false,
-        };
-        if deep {
-            pending.push(std::mem::take(child));
-        }
-    }
-}
-
-/// Drops `pending` and everything below it with a constant stack size.
-fn drain(mut pending: Vec<Value>) {
-    while let Some(mut value) = pending.pop() {
-        match &mut value {
-            Value::List(list) => list.detach_containers(&mut pending),
-            Value::Map(map) => map.detach_containers(&mut pending),
-            _ => {}
-        }
     }
 }
 

@@ -2,28 +2,62 @@
 //! format.
 
 use super::Value;
+use super::words::plain_len;
+use std::cell::Cell;
 use std::io::Write;
 
 /// Levels of a document that are indented. Deeper values are printed on one line: their indentation would
 /// make the text thousands of times as large as the document.
 pub const INDENTED_LEVELS_MAX: usize = 100;
 
-/// Prints `value` as compact JSON.
+/// Largest buffer that a thread keeps between documents, in bytes.
+const BUFFER_MAX: usize = 32 * 1024;
+
+thread_local! {
+    /// Buffer in which documents are printed, so that the result is allocated once and in its final size.
+    static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
+/// Prints `value` as compact JSON. The result usually has room for a line end.
 pub fn to_json(value: &Value) -> Vec<u8> {
-    let mut out = Vec::with_capacity(256);
-    write_json(value, &mut out);
-    out
+    let mut buffer = BUFFER.take();
+    write_json(value, &mut buffer);
+    if buffer.capacity() > BUFFER_MAX {
+        return buffer;
+    }
+
+    let mut json = Vec::with_capacity(buffer.len() + 1);
+    json.append(&mut buffer);
+    BUFFER.set(buffer);
+    json
 }
 
 /// Appends `value` as compact JSON.
 pub fn write_json(value: &Value, out: &mut Vec<u8>) {
-    print(value, None, out);
+    match value {
+        Value::Null => out.extend_from_slice(b"null"),
+        Value::Bool(true) => out.extend_from_slice(b"true"),
+        Value::Bool(false) => out.extend_from_slice(b"false"),
+        Value::Int(number) => write_integer(*number, out),
+        Value::Float(number) if number.is_finite() => out.extend_from_slice(float_text(*number).as_bytes()),
+        // JSON has no infinity and no NaN.
+        Value::Float(_) => out.extend_from_slice(b"null"),
+        Value::Number(text) => out.extend_from_slice(text.as_bytes()),
+        Value::String(text) => write_json_string(text, out),
+        Value::List(items) => enclosed(b"[]", items.iter(), None, out, write_json),
+        Value::Map(members) if let Some(json) = members.as_json() => out.extend_from_slice(json),
+        Value::Map(members) => enclosed(b"{}", members.iter(), None, out, |(key, value), out| {
+            write_json_string(key, out);
+            out.push(b':');
+            write_json(value, out);
+        }),
+    }
 }
 
 /// Prints `value` as JSON with an indentation of two spaces, down to [`INDENTED_LEVELS_MAX`].
 pub fn to_pretty_json(value: &Value) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
-    print(value, Some(0), &mut out);
+    write_indented(value, 0, &mut out);
     out
 }
 
@@ -43,22 +77,24 @@ pub fn float_text(number: f64) -> String {
 /// Appends `text` as a JSON string.
 pub fn write_json_string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
-    let mut rest = text;
-    while let Some(at) = rest.bytes().position(|byte| MAYBE_ESCAPED[usize::from(byte)]) {
-        let (before, after) = rest.split_at(at);
-        out.extend_from_slice(before.as_bytes());
-        let mut characters = after.chars();
-        characters.next().into_iter().for_each(|character| write_escaped(character, out));
-        rest = characters.as_str();
-    }
-    out.extend_from_slice(rest.as_bytes());
+    write_json_text(text, out);
     out.push(b'"');
+}
+
+/// Appends `text` as a part of a JSON string: escaped, but without quotes.
+#[inline]
+pub fn write_json_text(text: &str, out: &mut Vec<u8>) {
+    if plain_len(text.as_bytes()) == text.len() {
+        out.extend_from_slice(text.as_bytes());
+    } else {
+        write_with_escapes(text, out);
+    }
 }
 
 /// Appends UTF-8 as a JSON string. Returns `None` and appends nothing when `text` is not UTF-8.
 pub fn write_json_utf8(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
     // Plain ASCII needs no check of each character.
-    if text.iter().any(|byte| *byte >= 0x80 || MAYBE_ESCAPED[usize::from(*byte)]) {
+    if plain_len(text) < text.len() {
         write_json_string(std::str::from_utf8(text).ok()?, out);
         return Some(());
     }
@@ -69,22 +105,25 @@ pub fn write_json_utf8(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-/// The first bytes of all characters that must be escaped, and of some others.
-const MAYBE_ESCAPED: [bool; 256] = {
-    let mut table = [false; 256];
-    let mut control = 0;
-    while control < 0x20 {
-        table[control] = true;
-        control += 1;
+fn write_with_escapes(text: &str, out: &mut Vec<u8>) {
+    /// First byte of U+2028 and U+2029, the only characters outside of ASCII that are escaped.
+    const SEPARATOR_START: u8 = 0xE2;
+
+    let mut rest = text;
+    loop {
+        let mut length = plain_len(rest.as_bytes());
+        let is_copied = |byte: &&u8| !byte.is_ascii() && **byte != SEPARATOR_START;
+        length += rest.as_bytes()[length..].iter().take_while(is_copied).count();
+
+        let (copied, after) = rest.split_at(length);
+        out.extend_from_slice(copied.as_bytes());
+
+        let mut characters = after.chars();
+        let Some(character) = characters.next() else { return };
+        write_escaped(character, out);
+        rest = characters.as_str();
     }
-    table[b'"' as usize] = true;
-    table[b'\\' as usize] = true;
-    table[b'<' as usize] = true;
-    table[b'>' as usize] = true;
-    table[b'&' as usize] = true;
-    table[0xE2] = true;
-    table
-};
+}
 
 fn write_escaped(character: char, out: &mut Vec<u8>) {
     let short: &[u8] = match character {
@@ -103,44 +142,64 @@ fn write_escaped(character: char, out: &mut Vec<u8>) {
     out.extend_from_slice(short);
 }
 
-/// `indent` is the indentation of the value, or `None` to print a single line.
-fn print(value: &Value, indent: Option<usize>, out: &mut Vec<u8>) {
-    match value {
-        Value::Null => out.extend_from_slice(b"null"),
-        Value::Bool(flag) => out.extend_from_slice(if *flag { b"true" } else { b"false" }),
-        Value::Int(number) => write_all(format_args!("{number}"), out),
-        Value::Float(number) if number.is_finite() => out.extend_from_slice(float_text(*number).as_bytes()),
-        // JSON has no infinity and no NaN.
-        Value::Float(_) => out.extend_from_slice(b"null"),
-        Value::Number(text) => out.extend_from_slice(text.as_bytes()),
-        Value::String(text) => write_json_string(text, out),
-        Value::List(items) => {
-            enclosed(b"[]", items.iter(), indent, out, print);
+fn write_integer(number: i64, out: &mut Vec<u8>) {
+    if number < 0 {
+        out.push(b'-');
+    }
+
+    let mut digits = [b'0'; 20];
+    let mut start = digits.len();
+    let mut rest = number.unsigned_abs();
+    loop {
+        start -= 1;
+        digits[start] += (rest % 10) as u8;
+        rest /= 10;
+        if rest == 0 {
+            return out.extend_from_slice(&digits[start..]);
         }
-        Value::Map(members) => enclosed(b"{}", members.iter(), indent, out, |(key, value), indent, out| {
-            write_json_string(key, out);
-            out.extend_from_slice(if indent.is_some() { b": " } else { b":" });
-            print(value, indent, out);
-        }),
     }
 }
 
+/// `indent` is the indentation of the value.
+fn write_indented(value: &Value, indent: usize, out: &mut Vec<u8>) {
+    if indent >= 2 * INDENTED_LEVELS_MAX {
+        return write_json(value, out);
+    }
+
+    match value {
+        Value::List(items) => {
+            enclosed(b"[]", items.iter(), Some(indent), out, |item, out| {
+                write_indented(item, indent + 2, out)
+            });
+        }
+        Value::Map(members) => enclosed(b"{}", members.iter(), Some(indent), out, |(key, value), out| {
+            write_json_string(key, out);
+            out.extend_from_slice(b": ");
+            write_indented(value, indent + 2, out);
+        }),
+        _ => write_json(value, out),
+    }
+}
+
+/// `indent` is the indentation of the container, or `None` to print a single line.
+#[inline(always)]
 fn enclosed<T>(
     brackets: &[u8; 2],
     items: impl ExactSizeIterator<Item = T>,
     indent: Option<usize>,
     out: &mut Vec<u8>,
-    mut print: impl FnMut(T, Option<usize>, &mut Vec<u8>),
+    mut print: impl FnMut(T, &mut Vec<u8>),
 ) {
+    let inner = indent.map(|indent| indent + 2);
+    let is_empty = items.len() == 0;
+
     out.push(brackets[0]);
-    let indent = indent.filter(|indent| *indent < 2 * INDENTED_LEVELS_MAX);
-    let (inner, is_empty) = (indent.map(|indent| indent + 2), items.len() == 0);
     for (at, item) in items.enumerate() {
         if at > 0 {
             out.push(b',');
         }
         new_line(inner, out);
-        print(item, inner, out);
+        print(item, out);
     }
     if !is_empty {
         new_line(indent, out);
@@ -148,6 +207,7 @@ fn enclosed<T>(
     out.push(brackets[1]);
 }
 
+#[inline]
 fn new_line(indent: Option<usize>, out: &mut Vec<u8>) {
     if let Some(indent) = indent {
         out.push(b'\n');
@@ -178,6 +238,8 @@ mod tests {
                 "111666666666666666666666666666666666666666666666666666666666666666666666666666666661",
                 "1.1166666666666667e+83",
             ),
+            ("[-9223372036854775808,0,-10]", "[-9223372036854775808,0,-10]"),
+            (r#""日本語 \u2029€é\"""#, r#""日本語 \u2029€é\"""#),
             ("1.0", "1"),
             ("1e21", "1e+21"),
             ("1e20", "100000000000000000000"),
