@@ -2,9 +2,10 @@
 //! `Strategy::set_defaults`.
 
 use crate::decode::set_field;
-use crate::types::{Field, Struct, Type};
+use crate::types::{Checks, Field, Struct, Type};
 use pintle_meta::quantity::{Quantity, Scale};
 use pintle_meta::{Map, Value};
+use smallvec::SmallVec;
 
 /// Sets the defaults of all fields below `document` that are not set, or have Go's zero value and are not pointers.
 /// Values without missing defaults stay shared in memory.
@@ -18,16 +19,32 @@ pub fn apply(ty: &Struct, document: &mut Value) {
 
 /// Struct with its defaults; `None` if none is missing.
 fn structure(ty: &Struct, map: &Map) -> Option<Map> {
-    let mut made: Option<Map> = None;
+    if ty.has_passed(map, Checks::DEFAULTED) {
+        return None;
+    }
+
+    let mut changes: SmallVec<[(&Field, Value); 8]> = SmallVec::new();
     for field in ty.defaulted() {
         if let Some(value) = member(field, map.get(&field.name)) {
-            set_field(ty, made.get_or_insert_with(|| map.clone()), &field.name, value);
+            changes.push((field, value));
         }
     }
-    made
+    if changes.is_empty() {
+        ty.note_passed(map, Checks::DEFAULTED);
+        return None;
+    }
+
+    let mut made = map.clone();
+    made.reserve(changes.len());
+    for (field, value) in changes {
+        set_field(ty, &mut made, &field.name, value);
+    }
+    ty.note_passed(&made, Checks::DEFAULTED);
+    Some(made)
 }
 
 /// Value of the field with its defaults; `None` if none is missing.
+#[inline]
 pub(crate) fn member(field: &Field, given: Option<&Value>) -> Option<Value> {
     let mut made = missing_default(field, given).cloned();
     if field.thousandths

@@ -9,7 +9,7 @@ use crate::defaults;
 use crate::protobuf::wire::ReverseWriter;
 use crate::protobuf::{self, Envelope, EnvelopeError, MAGIC, ProtobufError, TooDeep};
 use crate::resource::{RemovedVersion, Resource, Storage, Version};
-use crate::types::{Field, Omit, Struct, Type};
+use crate::types::{Checks, Field, Omit, Struct, Type};
 use bytes::Bytes;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersionKind, Map, Object, ObjectMut, Str, Value};
@@ -180,8 +180,16 @@ impl<'a> StoredVersion<'a> {
 }
 
 fn is_kind(known: &GroupVersionKind, api_version: &str, kind: &str) -> bool {
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let (group, version) = split_api_version(api_version);
     known.kind == kind && known.version == version && known.group == group
+}
+
+/// Group and version in an `apiVersion`.
+pub(crate) fn split_api_version(api_version: &str) -> (&str, &str) {
+    match api_version.bytes().position(|byte| byte == b'/') {
+        Some(slash) => (&api_version[..slash], &api_version[slash + 1..]),
+        None => ("", api_version),
+    }
 }
 
 /// Sets the defaults of a removed version, and converts the object to the storage version.
@@ -297,8 +305,7 @@ pub fn default(resource: &Resource, version: &Version, object: &mut Value) {
 pub fn stamp(version: &Version, object: &mut Value, revision: u64) {
     let Value::Map(map) = object else { return };
     set_field(&version.schema, map, "kind", Value::String(version.kind.kind.clone()));
-    let group_version = Str::from(version.group_version().to_string());
-    set_field(&version.schema, map, "apiVersion", Value::String(group_version));
+    set_field(&version.schema, map, "apiVersion", Value::String(version.kind.api_version()));
     set_revision(&version.schema, object, revision);
 }
 
@@ -350,8 +357,7 @@ pub fn to_stored(resource: &Resource, storage: &Storage, version: &Version, mut 
     set_revision(&storage.schema, &mut object, 0);
     if let Value::Map(map) = &mut object {
         set_field(&storage.schema, map, "kind", Value::String(storage.kind.kind.clone()));
-        let group_version = Str::from(storage.kind.group_version().to_string());
-        set_field(&storage.schema, map, "apiVersion", Value::String(group_version));
+        set_field(&storage.schema, map, "apiVersion", Value::String(storage.kind.api_version()));
     }
     if let Value::Map(map) = &object
         && !storage.keeps_empty
@@ -415,6 +421,10 @@ fn restore(schema: &Struct, object: Value) -> Value {
 /// Object as protobuf would return it: protobuf has no difference between empty and nil lists and maps, nor between nil
 /// and empty bytes in a map. `None` if nothing changes.
 pub(crate) fn without_empty(ty: &Struct, object: &Map) -> Option<Map> {
+    if ty.has_passed(object, Checks::WITHOUT_EMPTY) {
+        return None;
+    }
+
     let mut has_unprinted = false;
     let kept = object.replaced(|name, value| {
         let (_, field) = ty.field(name)?;
@@ -426,11 +436,20 @@ pub(crate) fn without_empty(ty: &Struct, object: &Map) -> Option<Map> {
         }
     });
     if !has_unprinted {
+        if kept.is_none() {
+            ty.note_passed(object, Checks::WITHOUT_EMPTY);
+        }
         return kept;
     }
     let mut kept = kept.unwrap_or_else(|| object.clone());
     kept.retain(|name, value| ty.field(name).is_none_or(|(_, field)| !is_unprinted(field, value)));
     Some(kept)
+}
+
+/// Whether [`without_empty`] changes the field because it is empty.
+#[inline]
+pub(crate) fn is_lost_in_storage(field: &Field, value: &Value) -> bool {
+    is_unprinted(field, value) || is_empty_collection(field, value)
 }
 
 /// Whether Go omits the field. It is only kept because the server distinguishes empty and missing values.

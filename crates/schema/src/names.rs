@@ -1,5 +1,7 @@
 //! Hash table of field names, which decoding uses for each field of a document.
 
+use pintle_meta::value::same_text;
+
 /// No field.
 const NONE: u16 = u16::MAX;
 
@@ -21,17 +23,19 @@ impl Names {
     }
 
     /// Index of the field with this name. `name_of` must be that of [`Names::of`].
+    #[inline]
     pub(crate) fn find<'a>(&self, name: &str, name_of: impl Fn(usize) -> &'a str) -> Option<usize> {
         self.place(name, name_of).ok()
     }
 
     /// Index of the field, or its free slot in the table.
+    #[inline]
     fn place<'a>(&self, name: &str, name_of: impl Fn(usize) -> &'a str) -> Result<usize, usize> {
         let mut place = hash(name) & (self.0.len() - 1);
         loop {
             match usize::from(self.0[place]) {
                 at if at == usize::from(NONE) => return Err(place),
-                at if name_of(at) == name => return Ok(at),
+                at if same_text(name_of(at), name) => return Ok(at),
                 _ => place = (place + 1) & (self.0.len() - 1),
             }
         }
@@ -39,13 +43,21 @@ impl Names {
 }
 
 /// Good enough for the names of schemas. Keys of a request that collide cost a comparison with each field at most.
+#[inline]
 fn hash(name: &str) -> usize {
-    let mut hash = name.len() as u64;
-    for chunk in name.as_bytes().chunks(8) {
-        let mut word = [0; 8];
-        word[..chunk.len()].copy_from_slice(chunk);
-        hash = (hash ^ u64::from_le_bytes(word)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        hash ^= hash >> 32;
-    }
-    hash as usize
+    let mix = |hash: u64, word: u64| (hash.rotate_left(32) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let bytes = name.as_bytes();
+
+    let end = match (bytes.last_chunk::<8>(), bytes.first_chunk::<4>().zip(bytes.last_chunk::<4>())) {
+        (Some(last), _) => u64::from_le_bytes(*last),
+        (None, Some((first, last))) => {
+            u64::from(u32::from_le_bytes(*first)) ^ u64::from(u32::from_le_bytes(*last)) << 24
+        }
+        (None, None) => bytes.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+    };
+
+    let words = bytes.as_chunks::<8>().0.iter().map(|word| u64::from_le_bytes(*word));
+    let hash = words.fold(mix(bytes.len() as u64, end), mix);
+    // Only the high bits of a product depend on all bits of its factors.
+    hash.swap_bytes() as usize
 }

@@ -14,6 +14,7 @@ mod object;
 mod patches;
 mod reverse;
 mod schemas;
+mod shortcuts;
 
 use proptest::prelude::ProptestConfig;
 

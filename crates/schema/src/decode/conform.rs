@@ -4,10 +4,10 @@
 //! Shared parts are compared by their pointers, so an apply without changes is cheap.
 
 use super::Nulls;
-use super::normal::{Slots, assemble, nil_item, printed};
+use super::normal::{Slots, always_printed, assemble, is_always_printed, is_printed, nil_item, printed};
 use super::special;
-use crate::types::{Field, ListType, Struct, Type};
-use pintle_meta::{List, Map, Str, Value};
+use crate::types::{Checks, Field, ListType, Struct, Type};
+use pintle_meta::{List, Map, Value};
 use smallvec::SmallVec;
 
 /// Canonical form of a value.
@@ -31,6 +31,7 @@ pub(super) fn conform(ty: &Struct, document: &Value, nulls: Nulls) -> Option<Val
 fn value(ty: &Type, value: &Value, nulls: Nulls) -> Option<Canonical> {
     match (ty, value) {
         (Type::Special(special), Value::Null) if nulls.is_value_of(*special) => Some(Canonical::Same),
+        (Type::Special(special), value) if special::is_canonical(*special, value) => Some(Canonical::Same),
         (Type::Special(special), value) => match special::unmarshal(*special, value.clone()).ok()? {
             Some(made) if made == *value => Some(Canonical::Same),
             Some(made) => Some(Canonical::Other(made)),
@@ -54,24 +55,45 @@ fn value(ty: &Type, value: &Value, nulls: Nulls) -> Option<Canonical> {
 }
 
 fn structure(ty: &Struct, map: &Map, nulls: Nulls) -> Option<Canonical> {
-    let fields = ty.fields();
-    let mut found: SmallVec<[(usize, Canonical); 16]> = SmallVec::with_capacity(map.len());
-    let (mut is_same, mut next) = (true, 0);
-    for (name, given) in map.iter() {
-        let at = position(ty, next, name)?;
-        is_same &= at >= next && !fields[next..at].iter().any(is_printed);
-        next = at + 1;
-        let made = if special::is_given_zero_time(&fields[at], given) {
-            Canonical::Same
-        } else {
-            value(&fields[at].ty, given, nulls)?
-        };
-        is_same &= stays(&fields[at], given, &made);
-        found.push((at, made));
-    }
-    if is_same && !fields[next..].iter().any(is_printed) {
+    let checks = match nulls {
+        Nulls::Nil => Checks::CANONICAL,
+        Nulls::ZeroTime => Checks::CANONICAL_WITH_ZERO_TIMES,
+    };
+    if ty.has_passed(map, checks) {
         return Some(Canonical::Same);
     }
+
+    let canonical = members(ty, map, nulls)?;
+    if matches!(canonical, Canonical::Same) {
+        ty.note_passed(map, checks);
+    }
+    Some(canonical)
+}
+
+fn members(ty: &Struct, map: &Map, nulls: Nulls) -> Option<Canonical> {
+    let mut found: SmallVec<[(usize, Canonical); 16]> = SmallVec::with_capacity(map.len());
+    let mut is_same = true;
+    let mut next = 0;
+    let mut always_printed_count = 0;
+
+    for (name, given) in map.iter() {
+        let (at, field) = ty.field(name)?;
+        is_same &= at >= next;
+        next = at + 1;
+        always_printed_count += usize::from(is_always_printed(field));
+
+        let made = if special::is_given_zero_time(field, given) {
+            Canonical::Same
+        } else {
+            value(&field.ty, given, nulls)?
+        };
+        is_same &= stays(field, given, &made);
+        found.push((at, made));
+    }
+    if is_same && always_printed_count == always_printed(ty).len() {
+        return Some(Canonical::Same);
+    }
+
     let given = map.iter().zip(found);
     let slots: Slots = given
         .filter_map(|((_, given), (at, made))| Some((u16::try_from(at).ok()?, made.or(given)?)))
@@ -79,21 +101,10 @@ fn structure(ty: &Struct, map: &Map, nulls: Nulls) -> Option<Canonical> {
     Some(Canonical::Other(assemble(ty, slots)))
 }
 
-/// Index of the field with this name. The search starts after the previous field.
-fn position(ty: &Struct, next: usize, name: &Str) -> Option<usize> {
-    let later = ty.fields()[next..].iter().position(|field| field.name == *name);
-    later.map(|distance| next + distance).or_else(|| ty.field(name).map(|(at, _)| at))
-}
-
-/// Whether Go prints the field if it is not set.
-fn is_printed(unset: &Field) -> bool {
-    printed(unset, None).is_some()
-}
-
 /// Whether Go prints the member as it is.
 fn stays(field: &Field, given: &Value, made: &Canonical) -> bool {
     match made {
-        Canonical::Same => printed(field, Some(given.clone())).is_some(),
+        Canonical::Same => is_printed(field, given),
         Canonical::Other(_) => false,
         Canonical::Nothing => printed(field, None).is_some_and(|printed| printed.is_null()),
     }

@@ -4,15 +4,18 @@
 //! Unknown and duplicate fields are collected. After a type error decoding continues, as in Go, so that the first error
 //! is the one that kube-apiserver reports.
 
+mod builder;
 mod conform;
 mod errors;
 mod normal;
 mod open;
 pub(crate) mod raw;
+mod regular;
 mod source;
 pub(crate) mod special;
 mod walk;
 
+pub(crate) use builder::StructBuilder;
 pub(crate) use normal::zero_of;
 pub(crate) use normal::{Slots, assemble, assemble_set, printed};
 pub use normal::{set_field, zero};
@@ -69,6 +72,12 @@ impl Nulls {
 /// # Errors
 /// [`DecodeError`] with the text of kube-apiserver's decoder.
 pub fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
+    if !ty.is_open()
+        && let Some(value) = regular::decode(bytes, ty)
+    {
+        return Ok(Decoded { value, strict: Vec::new() });
+    }
+
     check_depth(bytes).map_err(|error: ParseError| DecodeError::Syntax(error.to_string()))?;
     if ty.is_open() {
         return open::json(bytes, ty);

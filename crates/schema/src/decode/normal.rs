@@ -4,6 +4,9 @@ use crate::types::{Field, Omit, Special, Struct, Type};
 use pintle_meta::{Map, Value};
 use smallvec::SmallVec;
 
+/// Entries that can be added to a struct without moving it, such as `kind` and `apiVersion`.
+const SPARE_ENTRIES: usize = 2;
+
 /// Decoded fields of a struct: index and value.
 pub(crate) type Slots = SmallVec<[(u16, Value); 16]>;
 
@@ -15,8 +18,13 @@ pub fn zero(ty: &Struct) -> Value {
 /// Sets a field at its position in Go's JSON. Fields that `ty` does not have are appended; members of custom objects are
 /// sorted by name.
 pub fn set_field(ty: &Struct, map: &mut Map, name: &str, value: Value) {
-    if let Some(place) = map.get_mut(name) {
-        *place = value;
+    if let Some(current) = map.get(name) {
+        // An unchanged map stays shared.
+        if !current.is_identical(&value)
+            && let Some(place) = map.get_mut(name)
+        {
+            *place = value;
+        }
         return;
     }
     if ty.is_open() {
@@ -35,15 +43,46 @@ pub fn set_field(ty: &Struct, map: &mut Map, name: &str, value: Value) {
 /// Canonical struct of `slots`, which can be in any order.
 pub(crate) fn assemble(ty: &Struct, mut slots: Slots) -> Value {
     slots.sort_by_key(|(at, _)| *at);
-    let mut given = slots.into_iter().peekable();
-    let mut map = Map::with_capacity(given.len() + 2);
-    for (at, field) in ty.fields().iter().enumerate() {
-        let slot = given.next_if(|(given_at, _)| usize::from(*given_at) == at).map(|(_, value)| value);
-        if let Some(value) = printed(field, slot) {
+    Value::Map(assemble_sorted(ty, slots.into_iter()))
+}
+
+/// [`assemble`] for slots in the order of their indexes.
+pub(super) fn assemble_sorted(ty: &Struct, slots: impl ExactSizeIterator<Item = (u16, Value)>) -> Map {
+    let fields = ty.fields();
+    let mut unset = always_printed(ty);
+    if slots.len() == 0 && unset.is_empty() {
+        return Map::new();
+    }
+
+    let mut map = Map::with_capacity(slots.len() + unset.len().max(SPARE_ENTRIES));
+    for (index, value) in slots {
+        while let [(earlier, zero), later @ ..] = unset
+            && *earlier <= index
+        {
+            if *earlier < index {
+                map.push(fields[usize::from(*earlier)].name.clone(), zero.clone());
+            }
+            unset = later;
+        }
+
+        let field = &fields[usize::from(index)];
+        if is_printed(field, &value) {
             map.push(field.name.clone(), value);
         }
     }
-    Value::Map(map)
+
+    for (index, zero) in unset {
+        map.push(fields[usize::from(*index)].name.clone(), zero.clone());
+    }
+    map
+}
+
+/// Index and JSON of the fields that Go prints even if they are not set.
+pub(super) fn always_printed(ty: &Struct) -> &[(u16, Value)] {
+    ty.always_printed_with(|| {
+        let fields = (0..u16::MAX).zip(ty.fields());
+        fields.filter_map(|(index, field)| Some((index, printed(field, None)?))).collect()
+    })
 }
 
 /// [`assemble`] without fields that are not set.
@@ -80,14 +119,30 @@ pub(super) fn nil_item(pointer: bool, ty: &Type) -> Value {
 
 /// Value that Go prints for a field; `None` if it omits the field.
 pub(crate) fn printed(field: &Field, slot: Option<Value>) -> Option<Value> {
-    match (slot, field.pointer, field.omit) {
-        (Some(value), true, _) | (Some(value), false, Omit::Never | Omit::Nil) => Some(value),
-        (Some(value), false, Omit::Empty) => (is_struct(&field.ty) || !value.is_empty()).then_some(value),
-        (Some(value), false, Omit::Zero) => (value != zero_of(&field.ty)).then_some(value),
-        (None, true, Omit::Never) => Some(Value::Null),
-        (None, true, _) | (None, false, Omit::Zero | Omit::Nil) => None,
-        (None, false, Omit::Empty) => is_struct(&field.ty).then(|| zero_of(&field.ty)),
-        (None, false, Omit::Never) => Some(zero_of(&field.ty)),
+    match slot {
+        Some(value) if is_printed(field, &value) => Some(value),
+        None if is_always_printed(field) => Some(nil_item(field.pointer, &field.ty)),
+        _ => None,
+    }
+}
+
+/// Whether Go prints a field that is set to `value`.
+#[inline]
+pub(super) fn is_printed(field: &Field, value: &Value) -> bool {
+    match (field.pointer, field.omit) {
+        (true, _) | (false, Omit::Never | Omit::Nil) => true,
+        (false, Omit::Empty) => is_struct(&field.ty) || !value.is_empty(),
+        (false, Omit::Zero) => *value != zero_of(&field.ty),
+    }
+}
+
+/// Whether Go prints a field that is not set.
+#[inline]
+pub(super) fn is_always_printed(field: &Field) -> bool {
+    match field.omit {
+        Omit::Never => true,
+        Omit::Empty => !field.pointer && is_struct(&field.ty),
+        Omit::Zero | Omit::Nil => false,
     }
 }
 

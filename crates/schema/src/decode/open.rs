@@ -5,13 +5,18 @@ use super::{DecodeError, Decoded, ErrorStyle, Nulls, raw, type_meta_of, walk_val
 use crate::object_meta::set_meta;
 use crate::patch::strict::{Shape, findings};
 use crate::structural::{MalformedMetadata, coerce_embedded_metadata, prune};
-use crate::types::{ListType, MapType, Struct, Type};
-use pintle_meta::value::{parse, replace_invalid_text, syntax_error};
+use crate::types::{ListType, MapType, Struct, Type, is_known_sorted, note_sorted};
+use pintle_meta::value::{parse, parse_regular, replace_invalid_text, syntax_error};
 use pintle_meta::{Map, Object, Str, Value};
 use std::sync::Arc;
 
 /// JSON of a request. Duplicate fields are strict errors, too.
 pub(super) fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
+    // A regular document has no duplicate fields.
+    if let Some(document) = parse_regular(bytes) {
+        return value(document, ty);
+    }
+
     let decoded = value(document(bytes)?, ty)?;
     let mut strict = findings(bytes, Shape::Members);
     strict.extend(decoded.strict);
@@ -138,17 +143,19 @@ pub(super) fn object(document: Value, ty: &Struct, nulls: Nulls) -> Result<Decod
 pub(crate) fn sorted(value: &Value) -> Option<Value> {
     match value {
         Value::List(items) => items.replaced(sorted).map(Value::List),
-        Value::Map(map) => {
-            let made: Option<Map> = map.replaced(|_, value| sorted(value));
-            if map.keys().is_sorted() {
-                return made.map(Value::Map);
-            }
-            let mut made = made.unwrap_or_else(|| map.clone());
-            made.sort();
-            Some(Value::Map(made))
-        }
+        Value::Map(map) if !is_known_sorted(map) => sorted_map(map).map(Value::Map),
         _ => None,
     }
+}
+
+fn sorted_map(map: &Map) -> Option<Map> {
+    let mut made = map.replaced(|_, value| sorted(value));
+    if !map.keys().is_sorted() {
+        made.get_or_insert_with(|| map.clone()).sort();
+    }
+
+    note_sorted(made.as_ref().unwrap_or(map));
+    made
 }
 
 /// Type with the fields of `ty` in the order of their names, also in the types below it. Go prints typed metadata in its

@@ -32,8 +32,39 @@ pub(super) fn unmarshal(special: Special, value: Value) -> Result<Option<Value>,
     }
 }
 
+/// Whether `value` is not null, and is its own canonical form.
+pub(crate) fn is_canonical(special: Special, value: &Value) -> bool {
+    /// Lengths of times in UTC. The other spellings that Go accepts have other lengths.
+    const TIME_LENGTH: usize = "2006-01-02T15:04:05Z".len();
+    const MICRO_TIME_LENGTH: usize = "2006-01-02T15:04:05.000000Z".len();
+
+    match (special, value) {
+        (_, Value::Null) => false,
+        (Special::Time, Value::String(text)) => {
+            text.len() == TIME_LENGTH && Time::parse(text).is_ok_and(|time| !time.is_zero())
+        }
+        (Special::MicroTime, Value::String(text)) => {
+            // The fraction may also begin with a comma, or have a sign.
+            text.len() == MICRO_TIME_LENGTH
+                && matches!(text.as_bytes()[TIME_LENGTH - 1..], [b'.', b'0'..=b'9', ..])
+                && MicroTime::parse(text).is_ok_and(|time| !time.is_zero())
+        }
+        (Special::Quantity, Value::String(text)) if is_plain_quantity(text.as_bytes()) => true,
+        _ => matches!(unmarshal(special, value.clone()), Ok(Some(made)) if made.is_identical(value)),
+    }
+}
+
+/// Whether `text` is a number from 1 to 999 with a common suffix. Most quantities are, and those are canonical.
+pub(crate) fn is_plain_quantity(text: &[u8]) -> bool {
+    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let has_common_suffix =
+        matches!(text[digits..], [] | [b'm' | b'k' | b'M' | b'G' | b'T'] | [b'K' | b'M' | b'G' | b'T', b'i']);
+    (1..=3).contains(&digits) && text[0] != b'0' && has_common_suffix
+}
+
 /// Whether `value` spells Go's zero time in a MicroTime that is no pointer. It keeps its text until the object is stored:
 /// the parsed time has a zone, so the validation of events, which compares it with `time.Time{}`, finds it set.
+#[inline]
 pub(crate) fn is_given_zero_time(field: &Field, value: &Value) -> bool {
     matches!(field.ty, Type::Special(Special::MicroTime))
         && !field.pointer
@@ -96,4 +127,30 @@ fn int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
         other => other.json_kind().to_owned(),
     };
     Err(UnmarshalError::Type { found, wanted: "int32" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn canonical_texts_are_those_that_unmarshal_to_themselves() {
+        let times =
+            ["2026-01-02T03:04:05", "2026-01-02T3:04:05", "0001-01-01T00:00:00", "2026-02-30T03:04:05"];
+        let ends = ["Z", "+01:00", ".5Z", ".000000Z", ".123456Z", ",123456Z", ".+23456Z", ".1234567Z"];
+        let mut texts: Vec<String> =
+            times.iter().flat_map(|time| ends.map(|end| format!("{time}{end}"))).collect();
+        for number in 0..1100 {
+            let suffixes = ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti", "mi", "K"];
+            texts.extend(suffixes.map(|suffix| format!("{number}{suffix}")));
+        }
+        texts.extend(["", "m", "01", "1.5", " 1"].map(String::from));
+
+        for special in [Special::Time, Special::MicroTime, Special::Quantity] {
+            for value in texts.iter().map(|text| Value::from(text.as_str())) {
+                let is_kept = matches!(unmarshal(special, value.clone()), Ok(Some(made)) if made == value);
+                assert_eq!(is_canonical(special, &value), is_kept, "{special:?} {value:?}");
+            }
+        }
+    }
 }

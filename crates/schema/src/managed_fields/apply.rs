@@ -76,13 +76,13 @@ pub fn apply(
         .map_err(|why| ApplyError::Config { about: about(config), why })?;
     let is_reconciled = reconcile_all(write, &mut managers);
     let live = Live::new(write, &bare, &managers)?;
-    let applied = match merged(write, &live, config, managers.clone(), force) {
+    let applied = match merged(write, &live, config, &managers, force) {
         Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::MANAGER => {
             let conflicts = conflicts.without(&last_applied::allowed(write, &bare));
             if !conflicts.is_empty() {
                 return Err(ApplyError::Conflict(conflicts));
             }
-            merged(write, &live, config, managers.clone(), true)
+            merged(write, &live, config, &managers, true)
         }
         other => other,
     };
@@ -98,7 +98,7 @@ fn merged(
     write: &Write<'_>,
     live: &Live<'_>,
     config: &Value,
-    mut managers: ManagedFields,
+    before: &ManagedFields,
     force: bool,
 ) -> Result<Applied, ApplyError> {
     let writer = write.writer(true);
@@ -106,10 +106,14 @@ fn merged(
         .map_err(|error| ManagedFieldsError(format!("failed to merge config: {error}")))?
         .unwrap_or_else(|| live.document.clone());
     let fields = fields_of(write.schema, config).without_below(write.ignored);
-    let last = managers.0.remove(&writer);
-    let time = last.as_ref().map(|last| last.time.clone()).unwrap_or_default();
+    let last = before.0.get(&writer);
+    let others = before.0.iter().filter(|(manager, _)| **manager != writer);
+    let mut managers = ManagedFields::default();
+    managers.0.extend(others.map(|(manager, owned)| (manager.clone(), owned.clone())));
+
+    let time = last.map(|last| last.time.clone()).unwrap_or_default();
     managers.0.insert(writer.clone(), ManagedSet { fields, api_version: write.api_version.into(), time });
-    let document = match &last {
+    let document = match last {
         Some(last) if !last.fields.is_empty() => {
             prune(write, document, &managers, last).map_err(|error| error.within("failed to prune fields"))?
         }

@@ -12,12 +12,13 @@ const ANCIENT: &str = "ancient-changes";
 /// capManagersManager.
 pub(super) fn cap(managers: &mut ManagedFields) {
     let updaters = managers.0.iter().filter(|(manager, _)| !manager.applies);
+    if updaters.clone().count() <= UPDATERS_MAX {
+        return;
+    }
+
     let mut updaters: Vec<(Str, String, Manager)> = updaters
         .map(|(manager, owned)| (owned.time.clone(), manager.identifier(), manager.clone()))
         .collect();
-    if updaters.len() <= UPDATERS_MAX {
-        return;
-    }
     updaters.sort();
     let mut left = updaters.len();
     let mut first_of: Vec<(Str, Manager)> = Vec::new();

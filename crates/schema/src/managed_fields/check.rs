@@ -24,7 +24,7 @@ pub(super) enum Duplicates {
 /// # Errors
 /// kube-apiserver's text: one error alone, several on separate lines.
 pub(super) fn check(ty: &Struct, document: &Value, repeated: Duplicates) -> Result<(), String> {
-    let mut mistakes = TypeErrors { repeated, ..TypeErrors::default() };
+    let mut mistakes = TypeErrors { repeated, path: Vec::with_capacity(16), found: Vec::new() };
     match document {
         Value::Map(map) => mistakes.members(Shape::Struct(ty), map),
         Value::Null => {}
@@ -37,7 +37,16 @@ pub(super) fn check(ty: &Struct, document: &Value, repeated: Duplicates) -> Resu
     }
 }
 
-#[derive(Default)]
+/// Whether `value` is a scalar of this type.
+fn accepts(scalar: Scalar, value: &Value) -> bool {
+    matches!(
+        (scalar, value),
+        (Scalar::Number | Scalar::Untyped, Value::Int(_) | Value::Float(_) | Value::Number(_))
+            | (Scalar::Text | Scalar::Untyped, Value::String(_))
+            | (Scalar::Flag | Scalar::Untyped, Value::Bool(_))
+    )
+}
+
 struct TypeErrors {
     repeated: Duplicates,
     path: Vec<PathElement>,
@@ -72,12 +81,8 @@ impl TypeErrors {
 
     fn scalar(&mut self, scalar: Scalar, value: &Value) {
         let text = match (scalar, value) {
-            (Scalar::Number | Scalar::Untyped, Value::Number(_))
-            | (Scalar::Number, Value::Int(_) | Value::Float(_))
-            | (Scalar::Text, Value::String(_))
-            | (Scalar::Flag, Value::Bool(_))
-            | (Scalar::Untyped, Value::Int(_) | Value::Float(_) | Value::String(_) | Value::Bool(_))
-            | (Scalar::Anything, _) => return,
+            _ if accepts(scalar, value) => return,
+            (Scalar::Anything, _) => return,
             (Scalar::Number, other) => {
                 format!("expected numeric (int or float), got {}", other.go_type())
             }
@@ -91,6 +96,9 @@ impl TypeErrors {
     fn members(&mut self, shape: Shape<'_>, map: &Map) {
         for (name, value) in map.iter() {
             match shape.member(name) {
+                // Most members are valid scalars, which need no path.
+                Some(field_type) if matches!(field_type.shape(), Shape::Scalar(scalar) if accepts(scalar, value)) =>
+                    {}
                 Some(field_type) => self.step(PathElement::field(name), field_type, value),
                 None => {
                     self.path.push(PathElement::field(name));
@@ -111,7 +119,11 @@ impl TypeErrors {
                 Some(Ok(element)) => element,
                 Some(Err(error)) => return self.add(format!("element {index}: {error}")),
             };
-            if is_associative && !seen.insert(element.clone()) && self.repeated == Duplicates::Rejected {
+            if is_associative
+                && list.len() > 1
+                && !seen.insert(element.clone())
+                && self.repeated == Duplicates::Rejected
+            {
                 self.add(format!("duplicate entries for key {element}"));
             }
             self.step(element, FieldType::of(&ty.item), item);

@@ -1,7 +1,7 @@
 //! Fields that a write added, modified and removed. Like structured-merge-diff's typed.Compare.
 
 use super::set::Node;
-use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items};
+use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items, unique_items};
 use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Str, Value};
@@ -115,7 +115,7 @@ impl Level {
             ChangeKind::Modified => &mut self.modified,
             ChangeKind::Added => &mut self.added,
         };
-        nodes.push(Node::member(element));
+        push(nodes, Node::member(element));
     }
 
     /// Compares the values at `element`.
@@ -125,22 +125,42 @@ impl Level {
         field_type: FieldType<'_>,
         pair: Pair<'_>,
     ) -> Result<(), Unkeyed> {
-        let mut below = Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
-        let is_leaf = field_type.is_atomic() || !below.inside(field_type.shape(), pair)?;
-        match (is_leaf, pair) {
-            (_, (None, _)) => self.mark(element.clone(), ChangeKind::Added),
-            (_, (_, None)) => self.mark(element.clone(), ChangeKind::Removed),
-            (true, (Some(before), Some(after))) if !same(before, after) => {
-                self.mark(element.clone(), ChangeKind::Modified);
+        match pair {
+            (Some(before), Some(after)) => return self.both(element, field_type, before, after),
+            (None, Some(added)) => {
+                let below = fields_below(field_type, added, self.new_document == NewDocument::Merged)?;
+                push(&mut self.added, Node { element, member: true, below });
             }
-            _ => {}
+            (Some(removed), None) => {
+                let below = fields_below(field_type, removed, false)?;
+                push(&mut self.removed, Node { element, member: true, below });
+            }
+            (None, None) => {}
         }
+        Ok(())
+    }
+
+    /// Compares values that both documents have.
+    fn both(
+        &mut self,
+        element: PathElement,
+        field_type: FieldType<'_>,
+        before: &Value,
+        after: &Value,
+    ) -> Result<(), Unkeyed> {
+        let mut below = Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
+        let is_leaf =
+            field_type.is_atomic() || !below.inside(field_type.shape(), (Some(before), Some(after)))?;
+        if is_leaf && !same(before, after) {
+            self.mark(element.clone(), ChangeKind::Modified);
+        }
+
         let Comparison { removed, modified, added } = below.done();
         for (found, nodes) in
             [(removed, &mut self.removed), (modified, &mut self.modified), (added, &mut self.added)]
         {
             if !found.is_empty() {
-                nodes.push(Node { element: element.clone(), member: false, below: found });
+                push(nodes, Node { element: element.clone(), member: false, below: found });
             }
         }
         Ok(())
@@ -175,21 +195,37 @@ impl Level {
         before: Option<&Map>,
         after: Option<&Map>,
     ) -> Result<(), Unkeyed> {
-        for name in names(before, after) {
-            let mut pair = (shape.printed(name, before), shape.printed(name, after));
-            if self.new_document == NewDocument::Merged && pair.1.is_none() {
-                // An omitted value that the live document has, too, was not applied.
-                let live = before.and_then(|map| map.get(name));
-                pair.1 = after.and_then(|map| map.get(name)).filter(|merged| live != Some(*merged));
-            }
-            if pair == (None, None) || self.is_unchanged(pair) {
-                continue;
-            }
-            if let Some(field_type) = shape.member(name) {
-                self.step(PathElement::field(name), field_type, pair)?;
+        let mut in_both = 0;
+        for (name, old) in before.into_iter().flat_map(Map::iter) {
+            let new = after.and_then(|map| map.get(name));
+            in_both += usize::from(new.is_some());
+            self.member(shape, name, (Some(old), new))?;
+        }
+
+        let Some(after) = after.filter(|after| after.len() > in_both) else { return Ok(()) };
+        for (name, new) in after.iter() {
+            if before.is_none_or(|map| !map.contains_key(name)) {
+                self.member(shape, name, (None, Some(new)))?;
             }
         }
         Ok(())
+    }
+
+    fn member(&mut self, shape: Shape<'_>, name: &Str, (old, new): Pair<'_>) -> Result<(), Unkeyed> {
+        // An omitted value that the live document has, too, was not applied.
+        let is_applied = || self.new_document == NewDocument::Merged && old != new;
+        let pair = (
+            old.filter(|old| shape.prints(name, old)),
+            new.filter(|new| shape.prints(name, new) || is_applied()),
+        );
+        if matches!(pair, (None, None)) || self.is_unchanged(pair) {
+            return Ok(());
+        }
+
+        match shape.member(name) {
+            Some(field_type) => self.step(PathElement::field(name), field_type, pair),
+            None => Ok(()),
+        }
     }
 
     fn list(&mut self, ty: &ListType, before: &[Value], after: &[Value]) -> Result<(), Unkeyed> {
@@ -198,7 +234,7 @@ impl Level {
         while let Some(element) = first_of(before, after) {
             let old = take_while_known_by(element, &mut before);
             let new = take_while_known_by(element, &mut after);
-            self.item(ty, element.clone(), old, new)?;
+            self.item(ty, element, old, new)?;
         }
         Ok(())
     }
@@ -207,7 +243,7 @@ impl Level {
     fn item(
         &mut self,
         ty: &ListType,
-        element: PathElement,
+        element: &PathElement,
         before: &[Keyed<'_>],
         after: &[Keyed<'_>],
     ) -> Result<(), Unkeyed> {
@@ -216,29 +252,75 @@ impl Level {
         match (before, after) {
             ([] | [_], [] | [_]) => {
                 if !self.is_unchanged((old, new)) {
-                    self.step(element, field_type, (old, new))?;
+                    self.step(element.clone(), field_type, (old, new))?;
                 }
             }
             ([_, _, ..], [_, _, ..]) => {
                 if !before.iter().map(|(_, item)| item).eq(after.iter().map(|(_, item)| item)) {
-                    self.mark(element, ChangeKind::Modified);
+                    self.mark(element.clone(), ChangeKind::Modified);
                 }
             }
             ([_, _, ..], _) => {
                 if let Some(item) = new {
                     self.step(element.clone(), field_type, (None, Some(item)))?;
                 }
-                self.mark(element, ChangeKind::Removed);
+                self.mark(element.clone(), ChangeKind::Removed);
             }
             (_, _) => {
                 if let Some(item) = old {
                     self.step(element.clone(), field_type, (Some(item), None))?;
                 }
-                self.mark(element, ChangeKind::Added);
+                self.mark(element.clone(), ChangeKind::Added);
             }
         }
         Ok(())
     }
+}
+
+/// Adds a node to those of a level. Room for a small struct is cheaper than growing.
+fn push(nodes: &mut Vec<Node>, node: Node) {
+    if nodes.is_empty() {
+        nodes.reserve(16);
+    }
+    nodes.push(node);
+}
+
+/// Fields below a value that only one of the documents has. With `keeps_unprinted`, those that Go omits count too.
+fn fields_below(
+    field_type: FieldType<'_>,
+    value: &Value,
+    keeps_unprinted: bool,
+) -> Result<FieldSet, Unkeyed> {
+    if !matches!(value, Value::Map(_) | Value::List(_)) || field_type.is_atomic() {
+        return Ok(FieldSet::new());
+    }
+
+    let mut nodes = Vec::new();
+    match (field_type.shape(), value) {
+        (Shape::List(ty), Value::List(items)) => {
+            nodes.reserve_exact(items.len());
+            for (element, item) in unique_items(sorted(ty, items)?) {
+                let below = match item {
+                    Some(item) => fields_below(FieldType::of(&ty.item), item, keeps_unprinted)?,
+                    None => FieldSet::new(),
+                };
+                nodes.push(Node { element, member: true, below });
+            }
+        }
+        (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(members)) => {
+            nodes.reserve_exact(members.len());
+            for (name, member) in members.iter() {
+                if (keeps_unprinted || shape.prints(name, member))
+                    && let Some(field_type) = shape.member(name)
+                {
+                    let below = fields_below(field_type, member, keeps_unprinted)?;
+                    nodes.push(Node { element: PathElement::field(name), member: true, below });
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(FieldSet::of_nodes(nodes))
 }
 
 /// Item and its key.
@@ -246,8 +328,10 @@ type Keyed<'a> = (PathElement, &'a Value);
 
 /// Items sorted by key; duplicates keep their order.
 fn sorted<'a>(ty: &ListType, items: &'a [Value]) -> Result<Vec<Keyed<'a>>, Unkeyed> {
-    let known = items.iter().map(|item| Ok((item_element(ty, item)?, item)));
-    let mut known = known.collect::<Result<Vec<_>, Unkeyed>>()?;
+    let mut known = Vec::with_capacity(items.len());
+    for item in items {
+        known.push((item_element(ty, item)?, item));
+    }
     known.sort_by(|(a, _), (b, _)| a.cmp(b));
     Ok(known)
 }
@@ -264,13 +348,6 @@ fn take_while_known_by<'a, 'v>(element: &PathElement, known: &mut &'a [Keyed<'v>
     let (taken, rest) = known.split_at(count);
     *known = rest;
     taken
-}
-
-/// Names in either value without duplicates: those of `before`, then the new ones.
-fn names<'a>(before: Option<&'a Map>, after: Option<&'a Map>) -> impl Iterator<Item = &'a Str> {
-    let new = move |name: &&Str| before.is_none_or(|map| !map.contains_key(name));
-    let old = before.into_iter().flat_map(Map::keys);
-    old.chain(after.into_iter().flat_map(Map::keys).filter(new))
 }
 
 /// Whether two values are equal; 1 equals 1.0.

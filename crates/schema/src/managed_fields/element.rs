@@ -2,7 +2,7 @@
 
 use crate::yaml::general;
 use pintle_meta::field::go_quote;
-use pintle_meta::value::{float_text, parse, to_json, write_json, write_json_string};
+use pintle_meta::value::{float_text, parse, same_text, to_json, write_json, write_json_string};
 use pintle_meta::{Str, Value};
 use std::cmp::Ordering;
 use std::fmt;
@@ -21,47 +21,48 @@ pub enum PathElement {
 }
 
 impl PathElement {
-    /// Text in FieldsV1.
-    pub fn to_text(&self) -> Str {
-        let mut text = match self {
-            PathElement::Field(name) => {
-                let mut text = Str::with_capacity(2 + name.len());
-                text.push_str("f:");
-                text.push_str(name);
-                return text;
-            }
-            PathElement::Key(_) => b"k:".to_vec(),
-            PathElement::Value(_) => b"v:".to_vec(),
-            PathElement::Index(index) => return format!("i:{index}").into(),
-        };
+    /// Appends the text in FieldsV1.
+    pub(super) fn write_text(&self, out: &mut Vec<u8>) {
         match self {
-            PathElement::Key(fields) => {
-                for (at, (name, value)) in fields.iter().enumerate() {
-                    text.push(if at == 0 { b'{' } else { b',' });
-                    write_json_string(name, &mut text);
-                    text.push(b':');
-                    write_json(value, &mut text);
-                }
-                text.extend_from_slice(if fields.is_empty() { b"{}" } else { b"}" });
+            PathElement::Field(name) => {
+                out.extend_from_slice(b"f:");
+                out.extend_from_slice(name.as_bytes());
             }
-            PathElement::Value(value) => write_json(value, &mut text),
-            PathElement::Field(_) | PathElement::Index(_) => {}
+            PathElement::Key(fields) => {
+                out.extend_from_slice(b"k:{");
+                for (at, (name, value)) in fields.iter().enumerate() {
+                    if at > 0 {
+                        out.push(b',');
+                    }
+                    write_json_string(name, out);
+                    out.push(b':');
+                    write_json(value, out);
+                }
+                out.push(b'}');
+            }
+            PathElement::Value(value) => {
+                out.extend_from_slice(b"v:");
+                write_json(value, out);
+            }
+            PathElement::Index(index) => {
+                out.extend_from_slice(b"i:");
+                write_json(&Value::Int(*index), out);
+            }
         }
-        String::from_utf8_lossy(&text).as_ref().into()
     }
 
     /// Parses the text in FieldsV1; `None` if it is invalid.
     pub fn parse(text: &str) -> Option<PathElement> {
-        let (kind, rest) = text.split_once(':')?;
+        let (kind, rest) = text.split_at_checked(2)?;
         match kind {
-            "f" => Some(PathElement::Field(rest.into())),
-            "v" => Some(PathElement::of_value(&parse(rest.as_bytes()).ok()?)),
-            "k" => {
+            "f:" => Some(PathElement::Field(rest.into())),
+            "v:" => Some(PathElement::of_value(&parse(rest.as_bytes()).ok()?)),
+            "k:" => {
                 let Value::Map(mut map) = parse(rest.as_bytes()).ok()? else { return None };
                 map.sort();
                 Some(PathElement::Key(map.take().map(|(name, value)| (name, canonical(value))).collect()))
             }
-            "i" => Some(PathElement::Index(rest.parse().ok()?)),
+            "i:" => Some(PathElement::Index(rest.parse().ok()?)),
             _ => None,
         }
     }
@@ -126,22 +127,27 @@ pub(super) fn canonical(value: Value) -> Value {
 
 impl PartialEq for PathElement {
     fn eq(&self, other: &PathElement) -> bool {
-        self.cmp(other).is_eq()
+        match (self, other) {
+            (PathElement::Field(a), PathElement::Field(b)) => same_text(a, b),
+            _ => self.cmp(other).is_eq(),
+        }
     }
 }
 
 impl Eq for PathElement {}
 
 impl PartialOrd for PathElement {
+    #[inline]
     fn partial_cmp(&self, other: &PathElement) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
 impl Ord for PathElement {
+    #[inline]
     fn cmp(&self, other: &PathElement) -> Ordering {
         match (self, other) {
-            (PathElement::Field(a), PathElement::Field(b)) => a.cmp(b),
+            (PathElement::Field(a), PathElement::Field(b)) => compare_names(a, b),
             (PathElement::Key(a), PathElement::Key(b)) => compare_keys(a, b),
             (PathElement::Value(a), PathElement::Value(b)) => compare_values(a, b),
             (PathElement::Index(a), PathElement::Index(b)) => a.cmp(b),
@@ -150,6 +156,13 @@ impl Ord for PathElement {
     }
 }
 
+/// The order of `str`. Most names differ in their first byte, which saves a call.
+#[inline]
+fn compare_names(a: &str, b: &str) -> Ordering {
+    a.as_bytes().first().cmp(&b.as_bytes().first()).then_with(|| a.cmp(b))
+}
+
+#[inline(never)]
 fn compare_keys(a: &[(Str, Value)], b: &[(Str, Value)]) -> Ordering {
     let pairs = a.iter().zip(b).map(|((name, value), (other_name, other_value))| {
         name.cmp(other_name).then_with(|| compare_values(value, other_value))

@@ -1,7 +1,7 @@
 //! Fields that a document sets. Like structured-merge-diff's typed.ToFieldSet.
 
 use super::set::Node;
-use super::shape::{FieldType, Shape, item_element, items};
+use super::shape::{FieldType, Shape, item_element, items, unique_items};
 use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
@@ -27,27 +27,27 @@ fn value(field_type: FieldType<'_>, value: &Value) -> (bool, FieldSet) {
 }
 
 fn members(shape: Shape<'_>, map: &Map) -> FieldSet {
-    let nodes = map.iter().filter_map(|(name, found)| {
-        let (is_field, below) = value(shape.member(name)?, found);
+    let mut nodes = Vec::with_capacity(map.len());
+    for (name, found) in map.iter() {
+        let Some(field_type) = shape.member(name) else { continue };
+        let (is_field, below) = value(field_type, found);
         let is_bare = found.is_null() || found.as_map().is_some_and(Map::is_empty);
         let member = is_field || is_bare || !shape.names(name);
-        Some(Node { element: PathElement::field(name), member, below })
-    });
-    FieldSet::of_nodes(nodes.collect())
+        nodes.push(Node { element: PathElement::field(name), member, below });
+    }
+    FieldSet::of_nodes(nodes)
 }
 
 /// Items with equal keys are one atomic field.
 fn list(ty: &ListType, items: &[Value]) -> FieldSet {
-    let mut found: Vec<(PathElement, &Value)> =
-        items.iter().filter_map(|item| Some((item_element(ty, item).ok()?, item))).collect();
+    let mut found: Vec<(PathElement, &Value)> = Vec::with_capacity(items.len());
+    found.extend(items.iter().filter_map(|item| Some((item_element(ty, item).ok()?, item))));
     found.sort_by(|(a, _), (b, _)| a.cmp(b));
+
     let mut nodes = Vec::with_capacity(found.len());
-    let mut rest = &found[..];
-    while let Some(((element, item), _)) = rest.split_first() {
-        let same = rest.iter().take_while(|(other, _)| other == element).count();
-        let below = if same == 1 { value(FieldType::of(&ty.item), item).1 } else { FieldSet::new() };
-        nodes.push(Node { element: element.clone(), member: true, below });
-        rest = &rest[same..];
+    for (element, item) in unique_items(found) {
+        let below = item.map(|item| value(FieldType::of(&ty.item), item).1).unwrap_or_default();
+        nodes.push(Node { element, member: true, below });
     }
     FieldSet::of_nodes(nodes)
 }

@@ -3,69 +3,126 @@
 
 use super::set::Node;
 use super::{FieldSet, PathElement};
-use pintle_meta::value::STORED_DEPTH_MAX;
-use pintle_meta::{Map, Str, Value};
+use pintle_meta::value::{JsonReader, STORED_DEPTH_MAX, to_json, write_json_text, write_json_utf8};
+use pintle_meta::{Map, Value};
 
-/// JSON of a set.
+/// Bytes for which the JSON of a set has room at first: enough for most Pods.
+const JSON_CAPACITY: usize = 2048;
+
+/// Nodes for which a reader has room at first.
+const NODES_CAPACITY: usize = 32;
+
+/// JSON of a set. It stays text unless somebody looks inside.
 pub fn to_document(set: &FieldSet) -> Value {
-    Value::Map(members(set, false))
+    if set.is_empty() {
+        return Value::map();
+    }
+
+    let mut writer = Writer { json: Vec::with_capacity(JSON_CAPACITY), element: Vec::new() };
+    writer.set(set, false);
+    Value::Map(Map::from_printed(&writer.json))
 }
 
-fn members(set: &FieldSet, with_itself: bool) -> Map {
-    let mut entries = Vec::with_capacity(set.nodes().len() + usize::from(with_itself));
-    if with_itself {
-        entries.push((Str::from("."), Value::map()));
+struct Writer {
+    json: Vec<u8>,
+    /// Buffer for the text of an element that has JSON itself.
+    element: Vec<u8>,
+}
+
+impl Writer {
+    /// Writes a set that is not empty.
+    fn set(&mut self, set: &FieldSet, with_itself: bool) {
+        self.json.push(b'{');
+        if with_itself {
+            self.json.extend_from_slice(br#"".":{},"#);
+        }
+
+        for node in set.nodes() {
+            self.key(&node.element);
+            if node.below.is_empty() {
+                self.json.extend_from_slice(b":{},");
+            } else {
+                self.json.push(b':');
+                self.set(&node.below, node.member);
+                self.json.push(b',');
+            }
+        }
+
+        // In place of the last comma.
+        self.json.pop();
+        self.json.push(b'}');
     }
-    for node in set.nodes() {
-        let below = members(&node.below, node.member && !node.below.is_empty());
-        entries.push((node.element.to_text(), Value::Map(below)));
+
+    fn key(&mut self, element: &PathElement) {
+        if let PathElement::Field(name) = element {
+            self.json.extend_from_slice(b"\"f:");
+            write_json_text(name, &mut self.json);
+            self.json.push(b'"');
+            return;
+        }
+
+        self.element.clear();
+        self.element.reserve(64);
+        element.write_text(&mut self.element);
+        write_json_utf8(&self.element, &mut self.json).expect("JSON is UTF-8");
     }
-    Map::from_entries(entries, |_| {})
 }
 
 /// Set in the JSON; `None` if it is invalid.
 pub fn from_document(document: &Value) -> Option<FieldSet> {
-    read(document, STORED_DEPTH_MAX).map(|(_, set)| set)
+    match document.as_map().and_then(Map::as_json) {
+        Some(json) => from_json(json),
+        None => from_json(&to_json(document)),
+    }
 }
 
-/// Whether the document has the field itself, and the fields below it.
-fn read(document: &Value, depth: usize) -> Option<(bool, FieldSet)> {
-    let map = match document {
-        Value::Map(map) => map,
-        Value::Null => return Some((true, FieldSet::new())),
-        _ => return None,
-    };
-    let depth = depth.checked_sub(1)?;
-    let (mut member, mut nodes) = (false, Vec::with_capacity(map.len()));
-    for (key, value) in map.iter() {
-        if key == "." {
-            member = true;
-            continue;
-        }
-        // Kinds of steps that a later release may add are passed over.
-        if key.as_bytes().get(1) == Some(&b':') && !key.starts_with(['f', 'k', 'v', 'i']) {
-            continue;
-        }
-        let (is_member, below) = read(value, depth)?;
-        nodes.push(Node { element: PathElement::parse(key)?, member: is_member, below });
+fn from_json(json: &[u8]) -> Option<FieldSet> {
+    let mut reader = JsonReader::with_levels(json, STORED_DEPTH_MAX)?;
+    let (_, set) = read(&mut reader, &mut Vec::with_capacity(NODES_CAPACITY))?;
+    Some(set)
+}
+
+/// Whether the next value has the field itself, and the fields below it. `pending` has the nodes of the sets
+/// around it.
+fn read(reader: &mut JsonReader<'_>, pending: &mut Vec<Node>) -> Option<(bool, FieldSet)> {
+    if reader.skip("{}") || reader.skip("null") {
+        return Some((true, FieldSet::new()));
     }
-    let set = FieldSet::of_nodes(nodes);
-    Some((member || set.is_empty(), set))
+
+    let first = pending.len();
+    let mut has_itself = false;
+    reader.object(|reader, key| {
+        // Kinds of steps that a later release may add are passed over.
+        let is_unknown = matches!(key.as_bytes(), [kind, b':', ..] if !b"fkvi".contains(kind));
+        if key == "." || is_unknown {
+            has_itself |= key == ".";
+            return reader.value().map(drop);
+        }
+
+        let (member, below) = read(reader, pending)?;
+        pending.push(Node { element: PathElement::parse(key)?, member, below });
+        Some(())
+    })?;
+
+    let set = FieldSet::of_nodes(pending.drain(first..).collect());
+    Some((has_itself || set.is_empty(), set))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_meta::value::{parse, to_json};
+    use pintle_meta::value::parse;
 
     #[test]
     fn parses_and_prints_sets() {
         for text in [
             r#"{"f:data":{".":{},"f:k":{}},"f:metadata":{"f:labels":{".":{},"f:x":{}}}}"#,
             r#"{"f:spec":{"f:containers":{"k:{\"name\":\"c\"}":{".":{},"f:image":{},"f:ports":{"k:{\"containerPort\":80,\"protocol\":\"TCP\"}":{".":{}}}}}}}"#,
+            r#"{"f:a\u003cb\\é":{},"f:ports":{"k:{\"port\":80}":{},"k:{\"port\":443}":{}}}"#,
             r#"{"f:metadata":{"f:finalizers":{".":{},"v:\"a/b\"":{}}},"i:3":{}}"#,
         ] {
             let set = from_document(&parse(text.as_bytes()).unwrap()).unwrap();
+            assert_eq!(from_document(&to_document(&set)).as_ref(), Some(&set));
             let printed = String::from_utf8(to_json(&to_document(&set))).unwrap();
             // A single "." is equal to an empty set.
             assert_eq!(printed, text.replace(r#"{".":{}}"#, "{}"));

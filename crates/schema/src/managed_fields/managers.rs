@@ -79,12 +79,7 @@ impl ManagedFields {
         match &entries[..] {
             [] => RequestedFields::Reset,
             [one] if one.as_map().is_some_and(Map::is_empty) => RequestedFields::Reset,
-            // Go's entries always have their two names, if only as empty texts that it does not print. Of several
-            // entries of one manager the last one counts.
-            _ => match entries.iter().map(read).collect::<Option<BTreeMap<_, _>>>() {
-                Some(managers) if !managers.is_empty() => RequestedFields::These(ManagedFields(managers)),
-                _ => RequestedFields::Nothing,
-            },
+            _ => read_all(entries).map_or(RequestedFields::Nothing, RequestedFields::These),
         }
     }
 
@@ -120,27 +115,41 @@ impl ManagedFields {
 }
 
 fn entry(manager: &Manager, owned: &ManagedSet) -> Value {
-    let mut map = Map::new();
-    let mut text = |key: &str, text: &str| {
+    let mut map = Map::with_capacity(7);
+    let mut push_text = |key: &str, text: &Str| {
         if !text.is_empty() {
-            map.insert(key, text);
+            map.push(key.into(), Value::String(text.clone()));
         }
     };
-    text("manager", &manager.name);
-    text("operation", if manager.applies { "Apply" } else { "Update" });
-    text("apiVersion", &owned.api_version);
-    text("time", &owned.time);
-    text("fieldsType", "FieldsV1");
-    map.insert("fieldsV1", fields_v1::to_document(&owned.fields));
+    push_text("manager", &manager.name);
+    push_text("operation", &Str::from(if manager.applies { "Apply" } else { "Update" }));
+    push_text("apiVersion", &owned.api_version);
+    push_text("time", &owned.time);
+    push_text("fieldsType", &Str::from("FieldsV1"));
+
+    map.push("fieldsV1".into(), fields_v1::to_document(&owned.fields));
     if !manager.subresource.is_empty() {
-        map.insert("subresource", manager.subresource.clone());
+        map.push("subresource".into(), Value::String(manager.subresource.clone()));
     }
     Value::Map(map)
 }
 
+/// Parses all entries; `None` if kube-apiserver rejects one. Of several entries of a manager the last one counts.
+fn read_all(entries: &[Value]) -> Option<ManagedFields> {
+    let mut managers = ManagedFields::default();
+    for entry in entries {
+        let (manager, owned) = read(entry)?;
+        managers.0.insert(manager, owned);
+    }
+    Some(managers)
+}
+
 /// Parses an entry; `None` if kube-apiserver rejects it.
 fn read(entry: &Value) -> Option<(Manager, ManagedSet)> {
-    let text = |key: &str| Str::from(entry.text_at(&[key]));
+    let text = |key: &str| match entry.get(key) {
+        Some(Value::String(text)) => text.clone(),
+        _ => Str::new(),
+    };
     let applies = match entry.text_at(&["operation"]) {
         "Apply" => true,
         "Update" => false,

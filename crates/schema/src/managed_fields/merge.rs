@@ -157,7 +157,11 @@ fn pairs(field_type: FieldType<'_>, live: &[Value], config: &[Value]) -> Result<
 }
 
 fn elements(ty: &ListType, items: &[Value]) -> Result<Vec<PathElement>, Unkeyed> {
-    items.iter().map(|item| item_element(ty, item)).collect()
+    let mut elements = Vec::with_capacity(items.len());
+    for item in items {
+        elements.push(item_element(ty, item)?);
+    }
+    Ok(elements)
 }
 
 struct ListMerge<'a> {

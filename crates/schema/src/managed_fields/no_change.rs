@@ -8,7 +8,7 @@ use pintle_meta::{List, Map, Object, ObjectMut, Value};
 /// lists and maps equal missing ones.
 pub fn only_times_differ(ty: &Struct, object: &Value, old: &Value) -> bool {
     let (Some(now), Some(before)) = (entries(object), entries(old)) else { return false };
-    let is_same = |(now, before): (&Value, &Value)| without_time(now) == without_time(before);
+    let is_same = |(now, before): (&Value, &Value)| is_same_but_time(now, before);
     if now == before || now.len() != before.len() || !now.iter().zip(before.iter()).all(is_same) {
         return false;
     }
@@ -19,10 +19,12 @@ fn entries(object: &Value) -> Option<&List> {
     object.metadata()?.get("managedFields")?.as_list()
 }
 
-fn without_time(entry: &Value) -> Value {
-    let mut entry = entry.clone();
-    entry.take_at(&["time"]);
-    entry
+fn is_same_but_time(entry: &Value, old: &Value) -> bool {
+    let (Some(entry), Some(old)) = (entry.as_map(), old.as_map()) else { return entry == old };
+    let covers = |one: &Map, other: &Map| {
+        one.iter().all(|(key, value)| key == "time" || other.get(key) == Some(value))
+    };
+    covers(entry, old) && covers(old, entry)
 }
 
 fn unmanaged(ty: &Struct, object: &Value) -> Option<Map> {

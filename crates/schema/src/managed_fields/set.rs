@@ -75,7 +75,7 @@ impl FieldSet {
         if self.is_empty() || other.is_empty() {
             return if self.is_empty() { other } else { self };
         }
-        let mut nodes = Vec::with_capacity(self.nodes.len().max(other.nodes.len()));
+        let mut nodes = Vec::with_capacity(self.nodes.len() + other.nodes.len());
         let (mut ours, mut theirs) = (self.nodes.into_iter().peekable(), other.nodes.into_iter().peekable());
         while let (Some(a), Some(b)) = (ours.peek(), theirs.peek()) {
             match a.element.cmp(&b.element) {
@@ -129,10 +129,11 @@ impl FieldSet {
 
     /// Whether all fields are in `other`.
     pub fn is_within(&self, other: &FieldSet) -> bool {
-        self.nodes.iter().all(|node| {
-            other
-                .node(&node.element)
-                .is_some_and(|theirs| (theirs.member || !node.member) && node.below.is_within(&theirs.below))
+        self.nodes.iter().enumerate().all(|(at, node)| {
+            // The sets are often equal.
+            let opposite = other.nodes.get(at).filter(|theirs| theirs.element == node.element);
+            let Some(theirs) = opposite.or_else(|| other.node(&node.element)) else { return false };
+            (theirs.member || !node.member) && node.below.is_within(&theirs.below)
         })
     }
 
@@ -155,18 +156,15 @@ impl FieldSet {
     }
 
     /// Set of `nodes` in any order; equal ones are merged.
+    #[inline]
     pub(super) fn of_nodes(mut nodes: Vec<Node>) -> FieldSet {
+        if nodes.is_empty() {
+            return FieldSet::new();
+        }
+
         nodes.retain(|node| node.member || !node.below.is_empty());
         if !nodes.is_sorted_by(|a, b| a.element < b.element) {
-            nodes.sort_by(|a, b| a.element.cmp(&b.element));
-            nodes.dedup_by(|later, kept| {
-                let same = later.element == kept.element;
-                if same {
-                    kept.member |= later.member;
-                    kept.below = std::mem::take(&mut kept.below).union(std::mem::take(&mut later.below));
-                }
-                same
-            });
+            sort_and_merge(&mut nodes);
         }
         FieldSet { nodes }
     }
@@ -213,6 +211,18 @@ impl FieldSet {
         });
         self
     }
+}
+
+fn sort_and_merge(nodes: &mut Vec<Node>) {
+    nodes.sort_by(|a, b| a.element.cmp(&b.element));
+    nodes.dedup_by(|later, kept| {
+        let same = later.element == kept.element;
+        if same {
+            kept.member |= later.member;
+            kept.below = std::mem::take(&mut kept.below).union(std::mem::take(&mut later.below));
+        }
+        same
+    });
 }
 
 impl Node {

@@ -102,13 +102,13 @@ impl<'a> Shape<'a> {
         }
     }
 
-    /// The member `name` of `map`, if Go would print it.
-    pub(super) fn printed<'v>(self, name: &str, map: Option<&'v Map>) -> Option<&'v Value> {
-        let value = map?.get(name)?;
+    /// Whether Go would print the member `name` with this value.
+    #[inline]
+    pub(super) fn prints(self, name: &str, value: &Value) -> bool {
         // Most values are not empty and need no look at the type.
         let is_unprinted = value.is_empty()
             && matches!(self, Shape::Struct(ty) if ty.field(name).is_some_and(|(_, field)| is_unprinted(field, value)));
-        (!is_unprinted).then_some(value)
+        !is_unprinted
     }
 
     /// Whether `name` is a field of the struct.
@@ -180,6 +180,21 @@ pub(super) fn item_element(ty: &ListType, item: &Value) -> Result<PathElement, U
         fields.sort_by(|(a, _), (b, _)| a.cmp(b));
     }
     Ok(PathElement::Key(fields))
+}
+
+/// Each key of `sorted` once, with its item unless there are several.
+pub(super) fn unique_items(
+    sorted: Vec<(PathElement, &Value)>,
+) -> impl Iterator<Item = (PathElement, Option<&Value>)> {
+    let mut items = sorted.into_iter().peekable();
+    std::iter::from_fn(move || {
+        let (element, item) = items.next()?;
+        let mut only = Some(item);
+        while items.next_if(|(next, _)| *next == element).is_some() {
+            only = None;
+        }
+        Some((element, only))
+    })
 }
 
 fn key_default(item: &Type, key: &str) -> Option<Value> {

@@ -3,7 +3,7 @@
 use crate::resource::Resource;
 use crate::types::Struct;
 use crate::{decode, form};
-use pintle_meta::{GroupVersion, Str, Value};
+use pintle_meta::{Str, Value};
 use std::sync::Arc;
 
 /// Versions of a resource. Like structured-merge-diff's merge.Converter.
@@ -53,8 +53,8 @@ impl Versions for Resource {
 impl Resource {
     /// Version with this group and version.
     pub fn version_of(&self, api_version: &str) -> Option<&crate::resource::Version> {
-        let group_version = GroupVersion::parse(api_version).ok()?;
-        self.versions.iter().find(|version| version.group_version() == group_version)
+        let (group, name) = form::split_api_version(api_version);
+        self.versions.iter().find(|version| version.kind.version == name && version.kind.group == group)
     }
 }
 

@@ -3,10 +3,11 @@
 
 use super::layout::wire;
 use super::wire::{BYTES, FieldContent, Fields, NESTING_MAX, varint};
-use super::{ProtobufError, special};
+use super::{ProtobufError, regular, special};
 use crate::decode::{Slots, assemble, assemble_set, zero, zero_of};
 use crate::field_mask::FieldMask;
 use crate::types::{Content, Field, IntType, ListType, MapType, MessageLayout, Special, Struct, Type};
+use pintle_meta::value::same_text;
 use pintle_meta::{List, Map, Str, Value, base64};
 use smallvec::SmallVec;
 use std::borrow::Cow;
@@ -16,7 +17,10 @@ use std::borrow::Cow;
 /// # Errors
 /// [`ProtobufError`]
 pub fn decode(ty: &Struct, message: &[u8]) -> Result<Value, ProtobufError> {
-    Reader::new(ty).structure(ty, message)
+    match regular::decode(ty, message, View::Whole) {
+        Some(document) => Ok(document),
+        None => Reader::new(ty).structure(ty, message),
+    }
 }
 
 /// Canonical form with the fields in `look` only; others are missing.
@@ -24,7 +28,11 @@ pub fn decode(ty: &Struct, message: &[u8]) -> Result<Value, ProtobufError> {
 /// # Errors
 /// [`ProtobufError`]
 pub fn decode_part(ty: &Struct, message: &[u8], look: &FieldMask) -> Result<Value, ProtobufError> {
-    Reader { view: View::Part(look), ..Reader::new(ty) }.structure(ty, message)
+    let view = View::Part(look);
+    match regular::decode(ty, message, view) {
+        Some(document) => Ok(document),
+        None => Reader { view, ..Reader::new(ty) }.structure(ty, message),
+    }
 }
 
 /// Decoder of fields in a message of type `home`.
@@ -37,21 +45,32 @@ pub(super) struct Reader<'a> {
 
 /// Fields to decode.
 #[derive(Clone, Copy)]
-enum View<'a> {
+pub(super) enum View<'a> {
     Whole,
     /// These.
     Part(&'a FieldMask),
 }
 
 impl<'a> View<'a> {
+    /// Whether all fields of a struct are decoded.
+    pub(super) fn is_whole(self) -> bool {
+        matches!(self, View::Whole | View::Part(FieldMask::Whole))
+    }
+
+    /// Whether the value does not matter.
+    pub(super) fn is_presence(self) -> bool {
+        matches!(self, View::Part(FieldMask::At([])))
+    }
+
     /// View of a field; `None` if it is not needed.
-    fn of(self, field: &Field) -> Option<View<'a>> {
+    #[inline]
+    pub(super) fn of(self, field: &Field) -> Option<View<'a>> {
         let (members, others) = match self {
             View::Whole | View::Part(FieldMask::Whole) => return Some(View::Whole),
             View::Part(FieldMask::At(members)) => (members, false),
             View::Part(FieldMask::Among(members)) => (members, true),
         };
-        match members.iter().find(|(name, _)| *name == field.name) {
+        match members.iter().find(|(name, _)| same_text(name, &field.name)) {
             Some((_, look)) => Some(View::Part(look)),
             None => others.then_some(View::Part(&FieldMask::PRESENCE)),
         }
@@ -81,10 +100,7 @@ impl<'t> Reader<'t> {
         }
         let mut slots = Slots::new();
         self.within(ty)?.members(&ty.go_name, ty.message_layout(), message, &mut slots)?;
-        Ok(match self.view {
-            View::Part(FieldMask::At(_) | FieldMask::Among(_)) => assemble_set(ty, slots),
-            View::Whole | View::Part(FieldMask::Whole) => assemble(ty, slots),
-        })
+        Ok(if self.view.is_whole() { assemble(ty, slots) } else { assemble_set(ty, slots) })
     }
 
     fn deeper(self) -> Result<Reader<'t>, ProtobufError> {
@@ -178,7 +194,7 @@ impl<'t> Reader<'t> {
     }
 
     fn special(self, ty: Special, bytes: &[u8]) -> Result<Value, ProtobufError> {
-        if matches!(self.view, View::Part(FieldMask::At([]))) {
+        if self.view.is_presence() {
             return Ok(zero_of(&Type::Special(ty)));
         }
         special::decode(self.deeper()?, ty, bytes)
@@ -261,6 +277,7 @@ pub(super) fn fields<'m>(
 }
 
 /// Text with replacement characters for invalid UTF-8, as in Go's JSON.
+#[inline]
 pub(super) fn text(bytes: &[u8]) -> Str {
     match std::str::from_utf8(bytes) {
         Ok(text) => Str::from(text),

@@ -2,11 +2,12 @@
 //! if they are set, fields in the order of their numbers, maps sorted by key. Messages are written from the end to the
 //! start.
 
+use super::layout::can_be_nil;
 use super::special;
 use super::wire::{ReverseWriter, TooDeep};
-use crate::types::{Content, Field, MapType, MessageLayout, Omit, Special, Struct, Type};
+use crate::types::{Content, Field, MapType, MessageLayout, Omit, Special, Struct, Type, Unset};
 use bytes::Bytes;
-use pintle_meta::{Map, Str, Value, base64};
+use pintle_meta::{Str, Value, base64};
 use smallvec::SmallVec;
 
 /// Message of a document in canonical form.
@@ -14,40 +15,41 @@ use smallvec::SmallVec;
 /// # Errors
 /// [`TooDeep`]
 pub fn encode(ty: &Struct, document: &Value) -> Result<Bytes, TooDeep> {
-    let mut out = ReverseWriter::with_capacity(1024);
+    let mut out = ReverseWriter::reused();
     put(ty, document, &mut out);
     out.finish()
 }
 
 /// Writes the fields of a document.
 pub fn put(ty: &Struct, document: &Value, out: &mut ReverseWriter) {
-    members(ty, ty.message_layout(), &values(ty, document), out);
-}
-
-/// Members of a struct by field index.
-type Values<'v> = SmallVec<[Option<&'v Value>; 24]>;
-
-/// In canonical form the members have the order of the fields, so each search starts after the previous one.
-fn values<'v>(ty: &Struct, document: &'v Value) -> Values<'v> {
-    let fields = ty.fields();
-    let mut values = Values::from_elem(None, fields.len());
-    let mut next = 0;
-    for (name, value) in document.as_map().into_iter().flat_map(Map::iter) {
-        let ahead = fields[next..].iter().position(|field| field.name == *name).map(|ahead| next + ahead);
-        let Some(at) = ahead.or_else(|| ty.field(name).map(|(at, _)| at)) else { continue };
-        values[at] = Some(value);
-        next = at + 1;
-    }
-    values
-}
-
-fn members(home: &Struct, layout: &MessageLayout, values: &Values<'_>, out: &mut ReverseWriter) {
-    for entry in layout.entries().iter().rev() {
-        match &entry.content {
-            Content::Inline { layout, .. } => {
-                out.message(entry.number, |out| members(home, layout, values, out))
+    let mut values = Values::from_elem(None, ty.fields().len());
+    if let Value::Map(map) = document {
+        for (name, value) in map.iter() {
+            if let Some((index, _)) = ty.field(name) {
+                values[index] = Some(value);
             }
-            Content::Field(at) => field(home, &home.fields()[*at], values[*at], entry.number, out),
+        }
+    }
+    members(ty, ty.message_layout(), &values, out);
+}
+
+/// Members of a struct by field index, with room for those of a PodSpec.
+type Values<'v> = SmallVec<[Option<&'v Value>; 64]>;
+
+fn members(home: &Struct, layout: &MessageLayout, values: &[Option<&Value>], out: &mut ReverseWriter) {
+    for (tag, entry) in layout.tags().iter().zip(layout.entries()).rev() {
+        let value = values.get(usize::from(tag.index)).copied().flatten();
+        match (tag.unset, value) {
+            (Unset::Omitted, None) => {}
+            (Unset::Zero, None) => out.number(tag.number, 0),
+            (Unset::Empty, None) => out.begin(tag.number, 0),
+            (Unset::Empty, Some(Value::String(text))) => out.text(tag.number, text.as_bytes()),
+            _ => match &entry.content {
+                Content::Inline { layout, .. } => {
+                    out.message(tag.number, |out| members(home, layout, values, out));
+                }
+                Content::Field(at) => field(home, &home.fields()[*at], value, tag.number, out),
+            },
         }
     }
 }
@@ -55,8 +57,7 @@ fn members(home: &Struct, layout: &MessageLayout, values: &Values<'_>, out: &mut
 fn field(home: &Struct, field: &Field, value: Option<&Value>, number: u32, out: &mut ReverseWriter) {
     let is_zero_time = value.is_some_and(Value::is_null) && is_optional_time(field);
     let value = value.unwrap_or(&Value::Null);
-    let can_be_nil = field.pointer || matches!(field.ty, Type::List(_) | Type::Map(_) | Type::Bytes);
-    if can_be_nil && value.is_null() && !is_zero_time {
+    if value.is_null() && can_be_nil(field) && !is_zero_time {
         return;
     }
     match &field.ty {
@@ -78,8 +79,8 @@ fn is_optional_time(field: &Field) -> bool {
 
 /// Map: a message for each entry, with the key in field 1 and the value in field 2.
 fn entries(home: &Struct, map: &MapType, value: &Value, number: u32, out: &mut ReverseWriter) {
-    let members = value.as_map().into_iter().flat_map(Map::iter);
-    let mut members: SmallVec<[(&Str, &Value); 8]> = members.collect();
+    let Some(members) = value.as_map() else { return };
+    let mut members: SmallVec<[(&Str, &Value); 8]> = members.iter().collect();
     if !members.is_sorted_by_key(|(key, _)| *key) {
         members.sort_by_key(|(key, _)| *key);
     }

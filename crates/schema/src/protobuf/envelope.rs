@@ -117,7 +117,7 @@ impl<'a> Envelope<'a> {
 /// [`TooDeep`]
 pub fn enveloped(ty: &Struct, document: &Value) -> Result<Bytes, TooDeep> {
     let says = |key: &str| document.get(key).and_then(Value::as_str).unwrap_or_default();
-    let out = ReverseWriter::with_capacity(1024);
+    let out = ReverseWriter::reused();
     seal(says("apiVersion"), says("kind"), out, |out| put(ty, document, out))
 }
 

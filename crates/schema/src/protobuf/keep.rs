@@ -9,7 +9,7 @@ use super::decode::decode;
 use super::encode::encode;
 use super::wire::{FieldContent, Fields, NESTING_MAX, ReverseWriter};
 use super::{ProtobufError, TooDeep};
-use crate::types::{Content, ListMarker, ListType, MessageLayout, Struct, Type};
+use crate::types::{Content, ListMarker, ListType, MessageLayout, Struct, Type, Unset};
 use pintle_meta::Str;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -61,9 +61,12 @@ impl<'t> Shape<'t> {
         let mut guess = 0;
         for field in Fields::new(message) {
             let (number, read) = field.map_err(ProtobufError::Wire)?;
-            let Some((at, content)) = self.content(number, guess) else { return Ok(true) };
+            let Some(at) = self.layout.find(number, guess) else { return Ok(true) };
             guess = at;
-            if let (FieldContent::Bytes(bytes), Some(inner)) = (read, self.inside(content))
+
+            if let FieldContent::Bytes(bytes @ [_, ..]) = read
+                && self.layout.tags()[at].unset != Unset::Empty
+                && let Some(inner) = self.inside(&self.layout.entries()[at].content)
                 && inner.any_unknown(bytes, nesting)?
             {
                 return Ok(true);

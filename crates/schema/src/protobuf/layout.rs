@@ -1,7 +1,7 @@
 //! Fields of a struct's message by number. Embedded structs are separate messages, whose fields are inline in JSON.
 
 use super::wire::{BYTES, FIXED64, VARINT};
-use crate::types::{Content, Entry, Field, MessageLayout, Struct, Type};
+use crate::types::{Content, Entry, Field, MessageLayout, Omit, Struct, Tag, Type, Unset};
 use pintle_meta::Str;
 
 /// Fields that are searched after the previous one before the binary search.
@@ -9,6 +9,7 @@ const AHEAD: usize = 4;
 
 impl Struct {
     /// Protobuf message of the struct; computed once.
+    #[inline]
     pub(super) fn message_layout(&self) -> &MessageLayout {
         self.message_layout.get_or_init(|| MessageLayout::of(self))
     }
@@ -35,16 +36,21 @@ impl MessageLayout {
         });
         let mut entries: Vec<Entry> = fields.chain(inlines).collect();
         entries.sort_by_key(|entry| entry.number);
-        MessageLayout(entries)
+        let tags = entries.iter().map(|entry| entry.tag(home)).collect();
+        MessageLayout { entries, tags }
     }
 
     pub(super) fn entries(&self) -> &[Entry] {
-        &self.0
+        &self.entries
+    }
+
+    pub(super) fn tags(&self) -> &[Tag] {
+        &self.tags
     }
 
     /// Field numbers that lead to the field at this index of the struct, through embedded structs.
     fn path_to(&self, position: usize) -> Option<Vec<u32>> {
-        self.0.iter().find_map(|entry| match &entry.content {
+        self.entries.iter().find_map(|entry| match &entry.content {
             Content::Field(at) => (*at == position).then(|| vec![entry.number]),
             Content::Inline { layout, .. } => {
                 let rest = layout.path_to(position)?;
@@ -56,10 +62,10 @@ impl MessageLayout {
     /// Index of the field with this number. The search starts at `guess`, because fields are mostly sorted.
     #[inline]
     pub(super) fn find(&self, number: u32, guess: usize) -> Option<usize> {
-        let next = self.0.iter().skip(guess).take(AHEAD).position(|entry| entry.number == number);
+        let next = self.tags.iter().skip(guess).take(AHEAD).position(|tag| tag.number == number);
         match next {
             Some(ahead) => Some(guess + ahead),
-            None => self.0.binary_search_by_key(&number, |entry| entry.number).ok(),
+            None => self.tags.binary_search_by_key(&number, |tag| tag.number).ok(),
         }
     }
 }
@@ -73,6 +79,31 @@ pub fn numbers(ty: &Struct, path: &[Str]) -> Option<Vec<u32>> {
         numbers.extend(self::numbers(field.ty.as_struct()?, rest)?);
     }
     Some(numbers)
+}
+
+impl Entry {
+    fn tag(&self, home: &Struct) -> Tag {
+        let number = self.number;
+        let Content::Field(at) = self.content else {
+            return Tag { number, index: u16::MAX, unset: Unset::Other };
+        };
+
+        let field = &home.fields()[at];
+        let unset = match field.ty {
+            _ if can_be_nil(field) => Unset::Omitted,
+            // Its zero value differs from a missing one.
+            _ if field.omit == Omit::Nil => Unset::Other,
+            Type::Bool | Type::Int(_) => Unset::Zero,
+            Type::String => Unset::Empty,
+            _ => Unset::Other,
+        };
+        Tag { number, index: u16::try_from(at).expect("a Go struct has few fields"), unset }
+    }
+}
+
+/// Whether the Go type of the field has nil, which a message omits.
+pub(super) fn can_be_nil(field: &Field) -> bool {
+    field.pointer || matches!(field.ty, Type::List(_) | Type::Map(_) | Type::Bytes)
 }
 
 impl Content {

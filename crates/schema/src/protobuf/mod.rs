@@ -15,6 +15,7 @@ mod error;
 mod keep;
 mod layout;
 mod print;
+mod regular;
 mod revise;
 mod special;
 pub mod wire;

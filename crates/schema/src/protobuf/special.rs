@@ -1,15 +1,17 @@
 //! Types with their own message format.
 
 use super::ProtobufError;
-use super::decode::{Reader, fields, text};
+use super::decode::{Reader, text};
 use super::encode;
-use super::wire::{FieldContent, ReverseWriter};
+use super::wire::{FieldContent, Fields, ReverseWriter};
 use crate::decode::raw;
+use crate::decode::special::is_plain_quantity;
 use crate::types::{Special, Struct};
 use pintle_meta::quantity::Quantity;
 use pintle_meta::time::{Duration, MicroTime, Time};
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{List, Value};
+use pintle_meta::{List, Map, Value};
+use smallvec::SmallVec;
 
 /// Type of an IntOrString with text.
 const TEXT: i64 = 1;
@@ -32,6 +34,7 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
         Special::Duration => Ok(Value::from(Duration::from_nanos(fields.number(1)).to_string())),
         Special::Quantity => match fields.bytes(1) {
             None => Ok(Quantity::default().to_value()),
+            Some(bytes) if is_plain_quantity(bytes) => Ok(Value::String(text(bytes))),
             Some(bytes) => Quantity::parse(&text(bytes))
                 .map(|quantity| quantity.to_value())
                 .map_err(|error| ProtobufError::Value(error.to_string())),
@@ -46,6 +49,7 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
             Some(json) if ty == Special::RawExtension => {
                 raw::parse(json).map_err(|error| ProtobufError::Value(error.to_string()))
             }
+            Some(json) if let Some(map) = Map::from_key_tree(json) => Ok(Value::Map(map)),
             Some(json) => parse(json).map_err(|error| ProtobufError::Value(error.to_string())),
         },
         Special::SchemaOrArray => match fields.all(2) {
@@ -90,6 +94,7 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
             out.number(1, u64::from(value.as_str().is_some()));
         }
         (Special::RawExtension | Special::FieldsV1 | Special::Json, Value::Null) => {}
+        (Special::FieldsV1, Value::Map(map)) if let Some(json) = map.as_json() => out.text(1, json),
         (Special::RawExtension | Special::FieldsV1 | Special::Json, value) => out.text(1, &to_json(value)),
         (Special::SchemaOrArray, Value::List(schemas)) => {
             schemas.iter().rev().for_each(|schema| put_schema(home, 2, schema, out));
@@ -119,13 +124,15 @@ fn put_schema(home: &Struct, number: u32, schema: &Value, out: &mut ReverseWrite
 /// Fields of a small message.
 struct Message<'m> {
     numbers: [i64; 3],
-    texts: [Vec<&'m [u8]>; 3],
+    texts: [SmallVec<[&'m [u8]; 1]>; 3],
 }
 
 impl<'m> Message<'m> {
     fn read(ty: Special, message: &'m [u8]) -> Result<Message<'m>, ProtobufError> {
-        let mut found = Message { numbers: [0; 3], texts: [Vec::new(), Vec::new(), Vec::new()] };
-        for (number, read) in fields(message_name(ty), message)? {
+        let mut found = Message { numbers: [0; 3], texts: Default::default() };
+        let mut wrong_wire = None;
+        for read in Fields::new(message) {
+            let (number, read) = read.map_err(|error| ProtobufError::within(message_name(ty), error))?;
             let place = number as usize - 1;
             match (read, field(ty, number)) {
                 (_, None) => {}
@@ -134,11 +141,15 @@ impl<'m> Message<'m> {
                 }
                 (FieldContent::Bytes(bytes), Some((_, true))) => found.texts[place].push(bytes),
                 (read, Some((field, _))) => {
-                    return Err(ProtobufError::WrongWire { wire: read.wire(), field: field.to_owned() });
+                    wrong_wire.get_or_insert((read.wire(), field));
                 }
             }
         }
-        Ok(found)
+
+        match wrong_wire {
+            Some((wire, field)) => Err(ProtobufError::WrongWire { wire, field: field.to_owned() }),
+            None => Ok(found),
+        }
     }
 
     fn number(&self, field: usize) -> i64 {

@@ -2,7 +2,11 @@
 
 /// Fields of a message in the order of their numbers.
 #[derive(Debug)]
-pub(crate) struct MessageLayout(pub(crate) Vec<Entry>);
+pub(crate) struct MessageLayout {
+    pub(crate) entries: Vec<Entry>,
+    /// One for each entry.
+    pub(crate) tags: Box<[super::Tag]>,
+}
 
 /// Field of a message.
 #[derive(Debug)]

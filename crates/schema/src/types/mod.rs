@@ -2,12 +2,16 @@
 //!
 //! Decoding, defaults, patches, managed fields and encodings are driven by these types.
 
+mod marks;
 mod message;
 mod open;
 mod open_api;
+mod tag;
 
+pub(crate) use marks::{Checks, is_known_sorted, note_sorted};
 pub(crate) use message::{Content, Entry, JsonNames, MessageLayout, RequiredFields};
 pub use open::OpenSchema;
+pub(crate) use tag::{Tag, Unset};
 
 use crate::names::Names;
 use pintle_meta::{Str, Value};
@@ -98,7 +102,10 @@ pub struct Struct {
     /// Type of the members that are not fields, for server-side apply; `None` if it rejects them.
     pub(crate) additional: Option<Type>,
     layout: OnceLock<Layout>,
+    /// Identifier in the marks of maps.
+    id: OnceLock<u32>,
     zero: OnceLock<Value>,
+    always_printed: OnceLock<Box<[(u16, Value)]>>,
     has_defaults: OnceLock<bool>,
     defaulted: OnceLock<Box<[usize]>>,
     pub(crate) message_layout: OnceLock<MessageLayout>,
@@ -115,19 +122,23 @@ struct Layout {
 
 /// Field of a struct.
 #[derive(Clone, Debug)]
+// The members that each pass over a document reads come first, so that they are close in memory.
+#[repr(C)]
 pub struct Field {
     /// JSON name.
     pub name: Str,
     /// Type.
     pub ty: Type,
-    /// Go type as reflect prints it without the pointer: `[]v1.Container`, `v1.RestartPolicy`, `int32`.
-    pub go_type: Str,
-    /// Go field name; dotted when it is promoted from an inlined struct: `VolumeSource.HostPath`.
-    pub go_name: Str,
     /// When its JSON form is omitted.
     pub omit: Omit,
     /// A Go pointer: nil and zero differ.
     pub pointer: bool,
+    /// `mapType` or `structType` of the field. Lists have theirs in [`ListType`].
+    pub map_marker: MapMarker,
+    /// Go type as reflect prints it without the pointer: `[]v1.Container`, `v1.RestartPolicy`, `int32`.
+    pub go_type: Str,
+    /// Go field name; dotted when it is promoted from an inlined struct: `VolumeSource.HostPath`.
+    pub go_name: Str,
     /// Listed in OpenAPI's `required`.
     pub required: bool,
     /// Default that OpenAPI publishes, apart from Go's zero value.
@@ -139,8 +150,6 @@ pub struct Field {
     pub thousandths: bool,
     /// Enum values in OpenAPI; empty if there is no enum.
     pub allowed: Vec<Str>,
-    /// `mapType` or `structType` of the field. Lists have theirs in [`ListType`].
-    pub map_marker: MapMarker,
     /// Strategy and key of strategic merge patches.
     pub patch: Patch,
     /// Protobuf field number; 0 if there is none.
@@ -248,7 +257,9 @@ impl Struct {
             open: None,
             additional: None,
             layout: OnceLock::new(),
+            id: OnceLock::new(),
             zero: OnceLock::new(),
+            always_printed: OnceLock::new(),
             has_defaults: OnceLock::new(),
             defaulted: OnceLock::new(),
             message_layout: OnceLock::new(),
@@ -278,6 +289,7 @@ impl Struct {
     }
 
     /// Fields in the order of Go's JSON.
+    #[inline]
     pub fn fields(&self) -> &[Field] {
         &self.layout().fields
     }
@@ -309,6 +321,11 @@ impl Struct {
         self.zero.get_or_init(make).clone()
     }
 
+    /// Index and JSON of the fields that Go prints even if they are not set; computed once.
+    pub(crate) fn always_printed_with(&self, make: impl FnOnce() -> Box<[(u16, Value)]>) -> &[(u16, Value)] {
+        self.always_printed.get_or_init(make)
+    }
+
     /// Whether the struct or a type below it has defaults.
     pub(crate) fn has_defaults(&self) -> bool {
         *self.has_defaults.get_or_init(|| self.finds_default(&mut Vec::new()))
@@ -333,6 +350,7 @@ impl Struct {
         found
     }
 
+    #[inline]
     fn layout(&self) -> &Layout {
         self.layout.get().expect("fields are set before a struct is shared")
     }

@@ -57,8 +57,15 @@ impl OpenSchema {
 
     /// The compiled schema; `None` if the CRD has none, or one that only old servers accepted.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
-        self.is_used.store(true, Ordering::Relaxed);
+        self.note_use();
         self.structural.get_or_init(|| self.compile()).as_ref()
+    }
+
+    /// All threads read the schema, so it is only written if that changes something.
+    fn note_use(&self) {
+        if !self.is_used.load(Ordering::Relaxed) {
+            self.is_used.store(true, Ordering::Relaxed);
+        }
     }
 
     fn compile(&self) -> Option<Arc<Structural>> {
@@ -93,7 +100,7 @@ impl OpenSchema {
 
     /// Type with the members of `ty` and those of the schema.
     fn whole(&self, ty: &Struct) -> &Struct {
-        self.is_used.store(true, Ordering::Relaxed);
+        self.note_use();
         self.whole.get_or_init(|| {
             let metadata = ty.field("metadata").map(|(_, field)| field.ty.clone());
             let unknown = if self.keeps_unknown { Unknown::Accepted } else { Unknown::Rejected };

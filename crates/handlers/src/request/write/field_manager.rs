@@ -72,7 +72,7 @@ fn manager_name(ctx: &WriteContext) -> String {
     let agent = String::from_utf8_lossy(agent.unwrap_or_default());
     let name = agent.split('/').next().unwrap_or_default();
 
-    let mut manager = String::new();
+    let mut manager = String::with_capacity(name.len().min(FIELD_MANAGER_MAX));
     for letter in name.chars().filter(|letter| is_printable(*letter)) {
         if manager.len() + letter.len_utf8() > FIELD_MANAGER_MAX {
             break;
@@ -86,7 +86,7 @@ fn manager_name(ctx: &WriteContext) -> String {
 pub(super) struct FieldManager<'a> {
     versions: DocumentVersions<'a>,
     schema: &'a Struct,
-    api_version: String,
+    api_version: Str,
     manager: String,
     subresource: &'a str,
     ignored: FieldSet,
@@ -106,7 +106,7 @@ struct CustomVersions<'a> {
     resource: &'a Resource,
     table: &'a ConversionTable,
     /// Group and version of the request. All conversions go through it, as in kube-apiserver.
-    hub: String,
+    hub: Str,
 }
 
 impl Versions for CustomVersions<'_> {
@@ -141,14 +141,11 @@ pub(super) fn invalid_version(api_version: &str) -> String {
 impl<'a> FieldManager<'a> {
     pub(super) fn new(ctx: &'a WriteContext) -> FieldManager<'a> {
         let endpoint = &ctx.endpoint;
-        let api_version = endpoint.document_kind().group_version().to_string();
+        let api_version = endpoint.document_kind().api_version();
         let schema = endpoint.document_schema();
         let resource = &*endpoint.resource;
         let versions = if *endpoint.view() != View::Whole {
-            DocumentVersions::View(OneVersion {
-                api_version: api_version.as_str().into(),
-                schema: schema.clone(),
-            })
+            DocumentVersions::View(OneVersion { api_version: api_version.clone(), schema: schema.clone() })
         } else if resource.is_custom() {
             DocumentVersions::Custom(CustomVersions {
                 resource,

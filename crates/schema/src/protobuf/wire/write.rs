@@ -3,6 +3,15 @@
 
 use super::{BYTES, FIXED64, NESTING_MAX, VARINT};
 use bytes::Bytes;
+use std::cell::Cell;
+
+/// Largest buffer that a thread keeps between messages, in bytes.
+const BUFFER_MAX: usize = 32 * 1024;
+
+thread_local! {
+    /// Buffer of [`ReverseWriter::reused`].
+    static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
 
 /// Buffer that grows at the front. Fields are written in reverse order.
 #[derive(Debug, Default)]
@@ -12,6 +21,8 @@ pub struct ReverseWriter {
     start: usize,
     nesting: usize,
     too_deep: bool,
+    /// Whether the buffer goes back to the thread.
+    is_reused: bool,
 }
 
 /// The document is nested more deeply than can be encoded.
@@ -25,7 +36,14 @@ impl ReverseWriter {
         ReverseWriter { buffer: vec![0; capacity], start: capacity, ..ReverseWriter::default() }
     }
 
+    /// Empty buffer for a message of unknown size. It has the capacity that earlier messages of this thread needed.
+    pub fn reused() -> ReverseWriter {
+        let buffer = BUFFER.take();
+        ReverseWriter { start: buffer.len(), buffer, is_reused: true, ..ReverseWriter::default() }
+    }
+
     /// Written bytes.
+    #[inline]
     pub fn len(&self) -> usize {
         self.buffer.len() - self.start
     }
@@ -36,25 +54,21 @@ impl ReverseWriter {
     }
 
     /// Writes bytes.
+    #[inline]
     pub fn bytes(&mut self, bytes: &[u8]) {
-        if self.start < bytes.len() {
-            self.grow(bytes.len());
-        }
-        let end = self.start;
-        self.start -= bytes.len();
-        self.buffer[self.start..end].copy_from_slice(bytes);
+        self.prepend(bytes.len()).copy_from_slice(bytes);
     }
 
     /// Writes a varint field.
+    #[inline]
     pub fn number(&mut self, field: u32, number: u64) {
-        self.varint(number);
-        self.tag(field, VARINT);
+        self.header(tag(field, VARINT), number);
     }
 
     /// Writes a float field.
     pub fn double(&mut self, field: u32, number: f64) {
         self.bytes(&number.to_le_bytes());
-        self.tag(field, FIXED64);
+        self.varint(tag(field, FIXED64));
     }
 
     /// Writes a field with text or bytes.
@@ -76,9 +90,9 @@ impl ReverseWriter {
     }
 
     /// Writes the header of a field with content of this length, which follows or is written already.
+    #[inline]
     pub fn begin(&mut self, field: u32, length: usize) {
-        self.varint(length as u64);
-        self.tag(field, BYTES);
+        self.header(tag(field, BYTES), length as u64);
     }
 
     /// The written bytes.
@@ -89,6 +103,12 @@ impl ReverseWriter {
         if self.too_deep {
             return Err(TooDeep);
         }
+        if self.is_reused && self.buffer.len() <= BUFFER_MAX {
+            let message = Bytes::copy_from_slice(&self.buffer[self.start..]);
+            BUFFER.set(self.buffer);
+            return Ok(message);
+        }
+
         // Cached and stored messages should not keep unused capacity.
         if self.start > self.len() / 8 {
             return Ok(Bytes::copy_from_slice(&self.buffer[self.start..]));
@@ -96,16 +116,39 @@ impl ReverseWriter {
         Ok(Bytes::from(self.buffer).slice(self.start..))
     }
 
-    fn tag(&mut self, field: u32, wire: u8) {
-        self.varint(u64::from(field) << 3 | u64::from(wire));
+    /// Writes a tag and the varint after it.
+    #[inline]
+    fn header(&mut self, tag: u64, number: u64) {
+        // Most have one byte each.
+        if (tag | number) < 0x80 {
+            return self.bytes(&[tag as u8, number as u8]);
+        }
+
+        self.varint(number);
+        self.varint(tag);
     }
 
-    fn varint(&mut self, number: u64) {
-        let (digits, length) = varint(number);
-        self.bytes(&digits[..length]);
+    fn varint(&mut self, mut number: u64) {
+        let bits = u64::BITS - (number | 1).leading_zeros();
+        for digit in self.prepend(bits.div_ceil(7) as usize) {
+            *digit = if number < 0x80 { number as u8 } else { number as u8 | 0x80 };
+            number >>= 7;
+        }
+    }
+
+    /// Adds `length` bytes at the start, which the caller must overwrite.
+    #[inline]
+    fn prepend(&mut self, length: usize) -> &mut [u8] {
+        if self.start < length {
+            self.grow(length);
+        }
+
+        self.start -= length;
+        &mut self.buffer[self.start..][..length]
     }
 
     /// Reserves `more` bytes, and at least doubles the buffer.
+    #[cold]
     fn grow(&mut self, more: usize) {
         let written = self.len();
         let capacity = (written + more).max(self.buffer.len() * 2).max(256);
@@ -114,6 +157,10 @@ impl ReverseWriter {
         self.start = capacity - written;
         self.buffer = buffer;
     }
+}
+
+fn tag(field: u32, wire: u8) -> u64 {
+    u64::from(field) << 3 | u64::from(wire)
 }
 
 fn varint(mut number: u64) -> ([u8; 10], usize) {
@@ -131,7 +178,7 @@ fn varint(mut number: u64) -> ([u8; 10], usize) {
 
 /// Appends a field with text, bytes or a message.
 pub fn put_text(field: u32, text: &[u8], out: &mut Vec<u8>) {
-    for number in [u64::from(field) << 3 | u64::from(BYTES), text.len() as u64] {
+    for number in [tag(field, BYTES), text.len() as u64] {
         let (digits, length) = varint(number);
         out.extend_from_slice(&digits[..length]);
     }
@@ -140,7 +187,7 @@ pub fn put_text(field: u32, text: &[u8], out: &mut Vec<u8>) {
 
 /// Number of bytes that [`put_text`] adds for a text of this length.
 pub fn text_len(field: u32, length: usize) -> usize {
-    varint(u64::from(field) << 3 | u64::from(BYTES)).1 + varint(length as u64).1 + length
+    varint(tag(field, BYTES)).1 + varint(length as u64).1 + length
 }
 
 #[cfg(test)]

@@ -1,0 +1,111 @@
+//! Decoder for the JSON that clients nearly always send: valid, without unknown or duplicate fields, and of common
+//! types. It gives up on anything else, which [`super::walk`] decodes or explains.
+
+use super::StructBuilder;
+use super::special;
+use crate::types::{Special, Struct, Type};
+use pintle_meta::value::JsonReader;
+use pintle_meta::{List, Map, Str, Value};
+use std::borrow::Cow;
+
+/// Items of a list and members of a map for which there is room at first.
+const CAPACITY: usize = 8;
+
+/// Canonical form of a regular document.
+pub(super) fn decode(json: &[u8], ty: &Struct) -> Option<Value> {
+    let mut reader = JsonReader::new(json)?;
+    let document = Decoder { builder: StructBuilder::new() }.structure(&mut reader, ty)?;
+    reader.end()?;
+    Some(document)
+}
+
+struct Decoder {
+    builder: StructBuilder,
+}
+
+impl Decoder {
+    fn structure(&mut self, reader: &mut JsonReader<'_>, ty: &Struct) -> Option<Value> {
+        let begun = self.builder.begin();
+        let mut seen = 0u64;
+
+        reader.object(|reader, name| {
+            let (index, field) = ty.field(name)?;
+            let bit = 1u64.checked_shl(u32::try_from(index).ok()?)?;
+            if seen & bit != 0 {
+                return None;
+            }
+            seen |= bit;
+
+            if reader.skip("null") {
+                return Some(());
+            }
+            let value = self.value(reader, &field.ty)?;
+            self.builder.set(index, field, value)
+        })?;
+        Some(self.builder.finish(ty, begun))
+    }
+
+    /// Reads a value that is not null.
+    fn value(&mut self, reader: &mut JsonReader<'_>, ty: &Type) -> Option<Value> {
+        match ty {
+            Type::String => Some(Value::from(&*reader.string()?)),
+            Type::Bool => reader.value()?.as_bool().map(Value::Bool),
+            Type::Int(int) => reader.value()?.as_int().filter(|number| int.fits(*number)).map(Value::Int),
+            Type::Bytes => special::bytes(&reader.string()?).ok(),
+            Type::Special(special) => special_value(reader, *special),
+            Type::Struct(ty) => self.structure(reader, ty),
+            Type::List(list) => self.list(reader, &list.item),
+            Type::Map(map) => self.map(reader, &map.value),
+            Type::Float => None,
+        }
+    }
+
+    fn list(&mut self, reader: &mut JsonReader<'_>, item: &Type) -> Option<Value> {
+        let mut items = Vec::with_capacity(CAPACITY);
+        reader.array(|reader| {
+            items.push(self.value(reader, item)?);
+            Some(())
+        })?;
+        Some(Value::List(List::from_iter(items)))
+    }
+
+    fn map(&mut self, reader: &mut JsonReader<'_>, member: &Type) -> Option<Value> {
+        let mut entries = Vec::with_capacity(CAPACITY);
+        reader.object(|reader, key| {
+            entries.push((Str::from(key), self.value(reader, member)?));
+            Some(())
+        })?;
+
+        let mut has_duplicates = false;
+        let mut map = Map::from_entries(entries, |_| has_duplicates = true);
+        map.sort();
+        if has_duplicates { None } else { Some(Value::Map(map)) }
+    }
+}
+
+fn special_value(reader: &mut JsonReader<'_>, ty: Special) -> Option<Value> {
+    let given = match ty {
+        Special::FieldsV1 => reader.key_tree()?,
+        // Go reads a quantity without resolving escapes.
+        Special::Quantity if reader.peek()? == b'"' => match reader.string()? {
+            Cow::Borrowed(text) => Value::from(text),
+            Cow::Owned(_) => return None,
+        },
+        // The spelling of other numbers than integers matters.
+        Special::Quantity | Special::IntOrString | Special::Time | Special::MicroTime | Special::Duration => {
+            reader.value().filter(|value| matches!(value, Value::String(_) | Value::Int(_)))?
+        }
+        Special::RawExtension
+        | Special::Json
+        | Special::SchemaOrArray
+        | Special::SchemaOrBool
+        | Special::SchemaOrStrings => return None,
+    };
+    if special::is_canonical(ty, &given) {
+        return Some(given);
+    }
+
+    // A zero time becomes null, and a few quantities change again when they are read a second time.
+    let made = special::unmarshal(ty, given).ok()??;
+    if special::is_canonical(ty, &made) { Some(made) } else { None }
+}
