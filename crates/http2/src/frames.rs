@@ -1,25 +1,10 @@
 //! Frames (RFC 9113, section 4), parsed as far as necessary to find header blocks. All other data passes unchanged.
 
 use crate::Malformed;
-
-/// First bytes of a client.
-pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Maximum frame payload, in bytes: the default of SETTINGS_MAX_FRAME_SIZE.
-pub const PAYLOAD_MAX: usize = 16 * 1024;
-/// Maximum number of frames of one header block.
-pub const FRAMES_MAX: usize = 1024;
-/// Type of the first frame of a header block.
-pub const HEADERS: u8 = 1;
-/// Type of the other frames of a header block.
-pub const CONTINUATION: u8 = 9;
-/// Flag of the last frame of a header block.
-pub const END_HEADERS: u8 = 0x4;
-const PADDED: u8 = 0x8;
-const PRIORITY: u8 = 0x20;
-/// Length of a frame header, in bytes.
-const HEAD: usize = 9;
-/// Length of the priority fields, in bytes.
-const PRIORITY_LENGTH: usize = 5;
+use crate::head::{
+    CONTINUATION, END_HEADERS, FRAMES_MAX, HAS_PRIORITY, HEAD, HEADERS, Head, PADDED, PAYLOAD_MAX, PREFACE,
+    PRIORITY_LENGTH, take,
+};
 
 /// Finds the header blocks in the data of a client, which may arrive in pieces of any size.
 #[derive(Debug)]
@@ -102,12 +87,9 @@ impl Frames {
     fn finish_block(&mut self) -> Result<Block, Malformed> {
         let mut frames = self.held.as_slice();
         let first = Head::of(frames).ok_or(Malformed)?;
-        let mut payload = &take(&mut frames, HEAD + first.length)[HEAD..];
-        if first.flags & PADDED != 0 {
-            let padding = usize::from(*payload.split_off_first().ok_or(Malformed)?);
-            payload = &payload[..payload.len().checked_sub(padding).ok_or(Malformed)?];
-        }
-        let priority_length = if first.flags & PRIORITY == 0 { 0 } else { PRIORITY_LENGTH };
+        let padded = &take(&mut frames, HEAD + first.length)[HEAD..];
+        let mut payload = first.unpadded(padded).ok_or(Malformed)?;
+        let priority_length = if first.has(HAS_PRIORITY) { PRIORITY_LENGTH } else { 0 };
         let priority = payload.split_off(..priority_length).ok_or(Malformed)?.to_vec();
 
         let mut fields = payload.to_vec();
@@ -156,38 +138,4 @@ impl Block {
             head = Head { kind: CONTINUATION, flags: end, ..head };
         }
     }
-}
-
-/// Encodes one frame.
-pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    [&Head { length: payload.len(), kind, flags, stream }.bytes(), payload].concat()
-}
-
-/// Frame header.
-struct Head {
-    length: usize,
-    kind: u8,
-    flags: u8,
-    stream: u32,
-}
-
-impl Head {
-    fn of(frame: &[u8]) -> Option<Head> {
-        let [a, b, c, kind, flags, stream @ ..] = *frame.first_chunk::<HEAD>()?;
-        let length = u32::from_be_bytes([0, a, b, c]) as usize;
-        Some(Head { length, kind, flags, stream: u32::from_be_bytes(stream) })
-    }
-
-    fn bytes(&self) -> [u8; HEAD] {
-        let [_, a, b, c] = (self.length as u32).to_be_bytes();
-        let [d, e, f, g] = self.stream.to_be_bytes();
-        [a, b, c, self.kind, self.flags, d, e, f, g]
-    }
-}
-
-/// Removes at most `length` bytes from the start of `bytes`, and returns them.
-fn take<'a>(bytes: &mut &'a [u8], length: usize) -> &'a [u8] {
-    let (taken, rest) = bytes.split_at(length.min(bytes.len()));
-    *bytes = rest;
-    taken
 }

@@ -54,8 +54,8 @@ static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
 });
 
 /// Lookup table from the next [`SHORT_MAX`] bits to a symbol and its code length; the length is 0 for longer codes.
-static SHORT: LazyLock<Vec<(u8, u8)>> = LazyLock::new(|| {
-    let mut short = vec![(0, 0); 1 << SHORT_MAX];
+static SHORT: LazyLock<[(u8, u8); 1 << SHORT_MAX]> = LazyLock::new(|| {
+    let mut short = [(0, 0); 1 << SHORT_MAX];
     for row in ROWS.iter().filter(|row| row.length <= SHORT_MAX) {
         let width = 1 << (SHORT_MAX - row.length);
         let first = (row.first >> (32 - SHORT_MAX)) as usize;
@@ -67,6 +67,8 @@ static SHORT: LazyLock<Vec<(u8, u8)>> = LazyLock::new(|| {
 });
 /// Longest code in the lookup table, in bits. It covers letters, digits and most other characters of a URL.
 const SHORT_MAX: u8 = 8;
+/// Number of short codes that are decoded from one load of eight bytes, which has at least 57 new bits.
+const RUN: usize = 7;
 
 /// Decodes a string.
 ///
@@ -75,43 +77,102 @@ const SHORT_MAX: u8 = 8;
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<u8>, Malformed> {
     // The shortest code has five bits.
     let mut text = Vec::with_capacity(bytes.len() * 8 / 5);
-    let (rows, short) = (&*ROWS, &*SHORT);
-    let (mut bits, mut count, mut bytes) = (0_u64, 0_u8, bytes.iter());
+    let short = &*SHORT;
+    let end = 8 * bytes.len();
+    let mut position = 0;
+
     loop {
-        while count <= 32
-            && let Some(byte) = bytes.next()
-        {
-            bits |= u64::from(*byte) << (56 - count);
-            count += 8;
-        }
-        let (symbol, length) = short[(bits >> (64 - SHORT_MAX)) as usize];
-        if length > 0 && length <= count {
-            text.push(symbol);
+        let mut bits = bits_at(bytes, position);
+        let mut run = [0; RUN];
+        let mut count = 0;
+        while count < RUN {
+            let (symbol, length) = short[(bits >> (64 - SHORT_MAX)) as usize];
+            if length == 0 {
+                break;
+            }
+            run[count] = symbol;
+            count += 1;
             bits <<= length;
-            count -= length;
-            continue;
+            position += usize::from(length);
         }
-        let code = bits >> 32;
-        let Some(row) = rows.iter().find(|row| code < row.above) else { break };
-        if row.length > count {
-            break;
-        }
-        let symbol = row.symbols[((code - row.first) >> (32 - row.length)) as usize];
-        if symbol == END {
+
+        if position > end {
             return Err(Malformed);
         }
-        text.push(symbol as u8);
-        bits <<= row.length;
-        count -= row.length;
+        if count == RUN {
+            text.extend_from_slice(&run);
+            continue;
+        }
+        text.extend_from_slice(&run[..count]);
+
+        // Valid padding is shorter than a byte and all ones.
+        let bits = bits_at(bytes, position);
+        if end - position < 8 {
+            return if bits >> 56 == 0xff { Ok(text) } else { Err(Malformed) };
+        }
+
+        let (symbol, length) = long_code(bits >> 32)?;
+        text.push(symbol);
+        position += usize::from(length);
     }
-    // Valid padding is shorter than a byte and all ones.
-    let is_padding = count < 8 && bits == !(u64::MAX >> count);
-    if is_padding { Ok(text) } else { Err(Malformed) }
+}
+
+/// Returns at least 57 bits from the bit at `position`, left-aligned. Ones follow the end, as in padding.
+fn bits_at(bytes: &[u8], position: usize) -> u64 {
+    let rest = bytes.get(position / 8..).unwrap_or_default();
+    let word = rest.first_chunk().copied().unwrap_or_else(|| {
+        let mut padded = [0xff; 8];
+        padded[..rest.len()].copy_from_slice(rest);
+        padded
+    });
+    u64::from_be_bytes(word) << (position % 8)
+}
+
+/// Returns the symbol and the length of the code that is left-aligned in 32 bits.
+fn long_code(code: u64) -> Result<(u8, u8), Malformed> {
+    let row = ROWS.iter().find(|row| code < row.above).ok_or(Malformed)?;
+    let symbol = row.symbols[((code - row.first) >> (32 - row.length)) as usize];
+    if symbol == END {
+        return Err(Malformed);
+    }
+    Ok((symbol as u8, row.length))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rand::rngs::StdRng;
+    use rand::{Rng, SeedableRng};
+
+    /// Decodes bit by bit.
+    fn decode_slowly(bytes: &[u8]) -> Result<Vec<u8>, Malformed> {
+        let mut text = Vec::new();
+        let mut code = 0_u64;
+        let mut length = 0;
+        for at in 0..8 * bytes.len() {
+            code = code << 1 | u64::from(bytes[at / 8] >> (7 - at % 8) & 1);
+            length += 1;
+
+            let aligned = code << (32 - length);
+            if ROWS.iter().any(|row| row.length == length && (row.first..row.above).contains(&aligned)) {
+                text.push(long_code(aligned)?.0);
+                code = 0;
+                length = 0;
+            }
+        }
+        if length < 8 && code + 1 == 1 << length { Ok(text) } else { Err(Malformed) }
+    }
+
+    #[test]
+    fn random_strings_decode_as_bit_by_bit() {
+        let mut random = StdRng::seed_from_u64(1);
+        for _ in 0..10_000 {
+            let length = random.random_range(0..24);
+            let byte = |_| if random.random_ratio(1, 6) { 0xff } else { random.random() };
+            let bytes: Vec<u8> = (0..length).map(byte).collect();
+            assert_eq!(decode(&bytes), decode_slowly(&bytes), "{bytes:x?}");
+        }
+    }
 
     /// Examples of RFC 7541, appendix C.
     #[test]

@@ -1,21 +1,28 @@
-//! Header blocks of HTTP/2, for filters that correct a field before the h2 crate rejects it: `:path` in the API server,
-//! `:authority` in a storage node. h2 keeps its own HPACK private.
+//! HTTP/2 without I/O: the server side of a connection, for the API server, and the header blocks of a
+//! client, for the filter of `:authority` in a storage node.
 //!
 //! ```text
-//! bytes > frames (finds header blocks) > hpack (fields), huffman > table (resolves indexes)
+//! server (streams, flow control, requests) -+-> head (frame headers)
+//! frames (finds header blocks) -------------+-> hpack (fields) > huffman
 //! ```
-//! The crate does no I/O, and knows nothing of streams or flow control.
+//! The crate knows no tasks, clocks or sockets.
 
 mod frames;
+mod head;
 mod hpack;
 mod huffman;
-mod table;
+mod server;
 
-pub use frames::{
-    Block, CONTINUATION, END_HEADERS, FRAMES_MAX, Frames, HEADERS, PAYLOAD_MAX, PREFACE, frame,
+pub use frames::{Block, Frames};
+pub use head::{
+    ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, FRAMES_MAX, GOAWAY, HEADERS, PAYLOAD_MAX, PING,
+    PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame,
 };
 pub use hpack::{Field, Indexing, Name, Text};
-pub use table::Table;
+pub use server::{
+    ConnectionError, HeadTooLarge, RequestHead, ResponseHead, Sender, ServerConnection, Settings,
+    StreamHandler,
+};
 
 /// Invalid frames or header fields.
 #[derive(Debug, PartialEq)]

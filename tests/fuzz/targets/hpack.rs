@@ -3,14 +3,13 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use pintle_http2::{Field, Frames, Malformed, Table};
+use pintle_http2::{Field, Frames, Malformed};
 
 const BLOCK_MAX: usize = 2048;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((piece @ 1.., sent)) = bytes.split_first() else { return };
     let mut frames = Frames::new(BLOCK_MAX);
-    let mut table = Table::default();
     let mut passed = Vec::new();
 
     for mut piece in sent.chunks(usize::from(*piece)) {
@@ -22,7 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
             };
             passed.extend_from_slice(&block.sent);
 
-            if read_fields(&block.fields, &mut table).is_err() {
+            if read_fields(&block.fields).is_err() {
                 return;
             }
         }
@@ -32,7 +31,7 @@ fuzz_target!(|bytes: &[u8]| {
     assert_eq!(passed, sent);
 });
 
-fn read_fields(mut block: &[u8], table: &mut Table) -> Result<(), Malformed> {
+fn read_fields(mut block: &[u8]) -> Result<(), Malformed> {
     while !block.is_empty() {
         let (field, _) = Field::read(&mut block)?;
 
@@ -40,10 +39,9 @@ fn read_fields(mut block: &[u8], table: &mut Table) -> Result<(), Malformed> {
         field.write(&mut written);
         assert_eq!(Field::read(&mut written.as_slice()), Ok((field, written.as_slice())));
 
-        if let Some(Field::Literal(_, value, _)) = table.resolve(field)? {
+        if let Field::Literal(_, value, _) = field {
             value.decode()?;
         }
-        table.update(field)?;
     }
     Ok(())
 }

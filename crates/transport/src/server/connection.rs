@@ -1,39 +1,24 @@
 //! One connection after its TLS handshake: HTTP/1.1 or HTTP/2, until either side ends it.
 
-use super::charged_body::charged;
 use super::connection_drain::ConnectionDrain;
-use super::in_flight::InFlightRequests;
-use super::request_body::discardable;
-use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TargetRewriter, TooLarge};
-use super::timeouts::TimeoutStream;
-use super::write_coalescer::batched;
-use super::{Incoming, Response, ServeOptions, ShutdownPhases, response};
-use futures_util::future::BoxFuture;
-use http::{HeaderValue, StatusCode, Version, header};
-use hyper::body::Body;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use hyper_util::server::conn::auto::Builder;
+use super::request_body::{Source, discardable};
+use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TooLarge};
+use super::{Incoming, Response, ServeOptions, http1, http2, response};
+use http::{HeaderValue, header};
+use http_body::Body;
 use pintle_config::{ClientCertificate, UnsentChanges};
-use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
-use std::convert::Infallible;
+use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
-/// Maximum size of request headers in hyper, in bytes: those that [`request_target`] passes, and a header that it may
-/// add.
-const HYPER_HEAD_MAX: usize = HEAD_MAX + 2 * HEAD_SLACK;
-/// Maximum number of headers of an HTTP/1.1 request. hyper allocates memory for all of them in each request.
-const HEADERS_MAX: usize = 1024;
-/// Maximum unsent data of one HTTP/2 stream, in bytes. Thousands of watches share a connection.
-const SEND_BUFFER_MAX: usize = 64 * 1024;
-/// Initial flow-control window of an HTTP/2 stream, in bytes; as in kube-apiserver.
-const STREAM_WINDOW: u32 = 256 * 1024;
-/// Number of full stream windows that fit in the connection window. This bounds the unread data of a connection: 25
-/// MiB, as in kube-apiserver.
-const UNREAD_WINDOWS_MAX: u32 = 100;
+/// Maximum size of request headers while they are parsed, in bytes: those that [`request_target`] accepts, and
+/// the header that carries a long target.
+pub(super) const HEAD_LIST_MAX: usize = HEAD_MAX + 2 * HEAD_SLACK;
+/// Bytes of a body that a client may send before the handler reads any: the initial flow-control window of an
+/// HTTP/2 stream, as in kube-apiserver.
+pub(super) const STREAM_WINDOW: u32 = 256 * 1024;
 
 /// What a handler knows of the connection on which a request has arrived.
 #[derive(Clone, Debug)]
@@ -63,6 +48,21 @@ pub trait Handler: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = Response> + Send + 'static;
 }
 
+/// Reason why a request gets no handler.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Rejection {
+    TooLarge,
+    /// There is not even memory to find out who has sent it.
+    NoMemory,
+}
+
+/// Outcome of a handler.
+pub(super) struct Handled {
+    pub(super) response: Response,
+    /// Whether the body of the request was read or discarded to its end.
+    pub(super) is_body_read: bool,
+}
+
 /// Serves the requests of one client, over HTTP/2 if `h2`.
 pub async fn serve_connection(
     options: &ServeOptions,
@@ -76,144 +76,76 @@ pub async fn serve_connection(
         tracing::debug!(%address, "connection closed: the memory budget is used up");
         return;
     };
-    let memory = Arc::clone(connection.memory());
+    let memory = connection.memory();
 
-    let draining = ConnectionDrain::new(&options.phases.drain);
+    let drain = ConnectionDrain::new(&options.phases.drain);
     let client = ClientConnection {
         address,
         certificate,
         cpu: Default::default(),
-        draining: draining.streams(),
-        goaway: draining.goaway(),
+        draining: drain.streams(),
+        goaway: drain.goaway(),
         unsent_changes: Arc::default(),
     };
 
-    let requests = InFlightRequests::new();
-    let stream = TimeoutStream::new(stream, h2, requests.clone());
-    let (stream, batch) = batched(stream, Arc::clone(&client.unsent_changes));
-    let reader = TargetRewriter::new(stream.reader(), h2, requests.clone(), Arc::clone(&memory));
-    let stream = tokio::io::join(reader, stream);
-
-    let ServeOptions { connections: settings, sources, phases, .. } = options.clone();
-    let drain = draining.clone();
-    let open = requests.clone();
-    let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
-        drain.begin();
-        // As in kube-apiserver, GOAWAY at random applies only to HTTP/2: HTTP/1.1 clients open new connections often
-        // enough.
-        if h2 {
-            drain.goaway_by_chance(sources, settings.goaway_chance);
+    if h2 {
+        if let Err(error) = http2::serve(options, handler, stream, client, memory, drain).await {
+            tracing::debug!(%address, %error, "connection ended");
         }
-        serve_request(handler.clone(), request, client.clone(), open.clone(), &memory, &phases)
-    });
+        return;
+    }
 
-    let builder = if h2 { http2(settings.streams_max) } else { http1() };
-    let served = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
-
-    // `TimeoutStream` closes idle HTTP/1.1 connections.
-    let requests = if h2 { Some(&requests) } else { None };
-    let ended = tokio::select! {
-        biased;
-        () = connection.memory().closing() => Err(NoMemory.into()),
-        ended = draining.serve(served, batch, sources, &settings, requests) => ended,
-    };
-    if let Err(error) = ended {
+    // Boxed, so that HTTP/2 connections don't have its memory.
+    if let Err(error) = Box::pin(http1::serve(options, handler, stream, client, memory, drain)).await {
         tracing::debug!(%address, %error, "connection ended");
     }
 }
 
-/// Handles one request. The future is boxed: a watch lives much longer than the work for its response, and must not
-/// keep the memory of that work.
-fn serve_request<H: Handler>(
-    handler: H,
-    mut request: http::Request<hyper::body::Incoming>,
-    client: ClientConnection,
-    requests: InFlightRequests,
+/// Checks the size of a new request, and charges it to its connection.
+pub(super) fn begin_request(
     connection: &Arc<ConnectionMemory>,
-    phases: &ShutdownPhases,
-) -> BoxFuture<'static, Result<Response, Infallible>> {
-    let has_body = !request.body().is_end_stream();
-    let open = requests.begin(has_body, Some(phases.requests.token()));
-    if let Some(length @ 1..) = request.body().size_hint().exact() {
-        requests.set_body_length(length);
-    }
+    request: &http::Request<Option<Source>>,
+) -> Result<Arc<RequestMemory>, Rejection> {
+    let head = request_target::head_memory(request)?;
+    let length = request.body().as_ref().map_or(0, |body| body.size_hint().exact().unwrap_or(u64::MAX));
+    let window = length.min(STREAM_WINDOW.into()) as usize;
+    connection.begin_request(head, window).map_err(|_| Rejection::NoMemory)
+}
 
-    // Here and not in the future, so that a rejected request is dropped before the next one is read.
-    let version = request.version();
-    let head_memory = request_target::head_memory(&request);
-    let Ok(memory) = connection.begin_request(head_memory, initial_window(request.body())) else {
-        let response = open.track_response(out_of_memory(version));
-        return Box::pin(std::future::ready(Ok(response)));
+/// Runs the handler of a request, and discards what it has left of the body.
+pub(super) async fn respond(
+    handler: &impl Handler,
+    request: http::Request<Option<Source>>,
+    client: ClientConnection,
+    memory: &Arc<RequestMemory>,
+) -> Handled {
+    let (request, unread) = discardable(request, Arc::clone(memory));
+    // The future of the handler is large. In a box, it is not copied with those around it.
+    let response = Box::pin(handler.respond(request, client)).await;
+    memory.handler_returned();
+
+    let is_body_read = match unread {
+        Some(unread) => unread.discard().await,
+        None => true,
     };
+    Handled { response, is_body_read }
+}
 
-    let announced = phases.announced.clone();
-    Box::pin(async move {
-        let response = match request_target::restore(&mut request) {
-            Ok(()) => {
-                let (request, unread) = discardable(request, requests, Arc::clone(&memory));
-                let mut response = handler.respond(request, client).await;
-                memory.handler_returned();
-
-                // Over HTTP/2, only the stream ends.
-                let is_http1 =
-                    response.status() != StatusCode::SWITCHING_PROTOCOLS && version < Version::HTTP_2;
-                let is_body_read = unread.discard().await;
-                let is_last = !is_body_read || announced.is_cancelled();
-                if is_last && is_http1 {
-                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-                }
+impl Rejection {
+    pub(super) fn response(self) -> Response {
+        match self {
+            Rejection::TooLarge => TooLarge.response(),
+            Rejection::NoMemory => {
+                let mut response = response::text(429, "Too many requests, please try again later.\n");
+                response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
                 response
             }
-            Err(TooLarge) => response::text(
-                431,
-                format!("the URL and the headers must be no larger than {HEAD_MAX} bytes\n"),
-            ),
-        };
-
-        Ok(open.track_response(response.map(|body| charged(body, memory))))
-    })
-}
-
-/// Bytes of a body that the client may send before the handler reads any.
-fn initial_window(body: &hyper::body::Incoming) -> usize {
-    if body.is_end_stream() {
-        return 0;
+        }
     }
-
-    let length = body.size_hint().exact().unwrap_or(u64::MAX);
-    length.min(STREAM_WINDOW.into()) as usize
 }
 
-/// Response if there is not even memory to find out who has sent a request.
-fn out_of_memory(version: Version) -> Response {
-    let mut response = response::text(429, "Too many requests, please try again later.\n");
-    response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-    if version < Version::HTTP_2 {
-        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+impl From<TooLarge> for Rejection {
+    fn from(_: TooLarge) -> Rejection {
+        Rejection::TooLarge
     }
-    response
-}
-
-fn http1() -> Builder<TokioExecutor> {
-    let mut builder = Builder::new(TokioExecutor::new()).http1_only();
-    // The header read timeout of hyper is not set; see `TimeoutStream`.
-    builder.http1().max_buf_size(HYPER_HEAD_MAX).max_headers(HEADERS_MAX);
-    builder
-}
-
-/// HTTP/2 without keepalive pings: a suspended client (Ctrl-Z) does not respond to them, and TCP keepalive
-/// detects dead ones.
-fn http2(streams_max: u32) -> Builder<TokioExecutor> {
-    let mut builder = Builder::new(TokioExecutor::new()).http2_only();
-    builder
-        .http2()
-        .max_concurrent_streams(streams_max)
-        // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
-        // closes the connection with its watches and writes.
-        .max_pending_accept_reset_streams(streams_max as usize)
-        .max_header_list_size(HYPER_HEAD_MAX as u32)
-        .max_send_buf_size(SEND_BUFFER_MAX)
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(UNREAD_WINDOWS_MAX * STREAM_WINDOW);
-    builder
 }

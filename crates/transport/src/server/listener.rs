@@ -14,10 +14,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 /// Maximum duration of the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,24 +111,32 @@ where
     H: Handler + AsRef<CpuScheduler>,
 {
     let handshakes = Arc::new(Handshakes::new(handler.as_ref().clone()));
-    let connections = TaskTracker::new();
-    let phases = options.phases.clone();
-    let closed = CancellationToken::new();
+    let options = Arc::new(options);
+    let phases = &options.phases;
+    let mut connections = JoinSet::new();
     let mut first_requests_due = Instant::now();
-    let mut open = |(stream, address)| {
+    let mut open = |connections: &mut JoinSet<()>, (stream, address)| {
         first_requests_due = Instant::now() + FIRST_REQUEST_MAX;
         let handshakes = Arc::clone(&handshakes);
-        let served = connect(options.clone(), handler.clone(), tls.clone(), handshakes, stream, address);
-        connections.spawn(closed.clone().run_until_cancelled_owned(served));
+        connections.spawn(connect(
+            Arc::clone(&options),
+            handler.clone(),
+            tls.clone(),
+            handshakes,
+            stream,
+            address,
+        ));
     };
 
     loop {
         let accepted = tokio::select! {
             accepted = listener.tcp.accept() => accepted,
+            // The panic hook has logged an error.
+            Some(_ended) = connections.join_next() => continue,
             () = phases.close_port.cancelled() => break,
         };
         match accepted {
-            Ok(accepted) => open(accepted),
+            Ok(accepted) => open(&mut connections, accepted),
             Err(error) => {
                 // Probably out of file descriptors: give connections time to close.
                 tracing::warn!(%error, "accept failed; retrying in 100 ms");
@@ -139,21 +146,19 @@ where
     }
 
     // Otherwise the kernel would reset them.
-    if let Err(error) = accept_queued(listener.tcp, open) {
+    if let Err(error) = accept_queued(listener.tcp, |accepted| open(&mut connections, accepted)) {
         tracing::warn!(%error, "accept failed during the shutdown; the remaining new connections are reset");
     }
 
-    connections.close();
     let close = async {
         phases.close.cancelled().await;
         // On a busy server, the last connections may still be in their handshakes.
         sleep_until(first_requests_due).await;
         sleep(LINGER_MAX).await;
-        closed.cancel();
     };
     tokio::select! {
-        () = connections.wait() => {}
-        () = close => connections.wait().await,
+        () = async { while connections.join_next().await.is_some() {} } => {}
+        () = close => connections.shutdown().await,
     }
 }
 
@@ -176,7 +181,7 @@ fn accept_queued(listener: TcpListener, mut open: impl FnMut((TcpStream, SocketA
 }
 
 async fn connect<H: Handler>(
-    options: ServeOptions,
+    options: Arc<ServeOptions>,
     handler: H,
     tls: ServerTls,
     handshakes: Arc<Handshakes>,
@@ -185,6 +190,28 @@ async fn connect<H: Handler>(
 ) {
     // A socket for both IP families reports IPv4 addresses as `::ffff:192.0.2.1`.
     let address = SocketAddr::new(address.ip().to_canonical(), address.port());
+
+    // Boxed, so that the connection does not keep the memory of its handshake.
+    let Some(secured) = Box::pin(secure(&options, &tls, &handshakes, stream, address)).await else { return };
+    serve_connection(&options, handler, secured.stream, secured.h2, address, secured.certificate).await;
+}
+
+/// Connection after its TLS handshake.
+struct Secured {
+    /// Boxed, because each future that it passes would have room for it.
+    stream: Box<RecordSizedStream<TcpStream>>,
+    certificate: Arc<ClientCertificate>,
+    h2: bool,
+}
+
+/// Sets the options of a socket and performs the handshake. Logs the reason if that fails.
+async fn secure(
+    options: &ServeOptions,
+    tls: &ServerTls,
+    handshakes: &Handshakes,
+    stream: TcpStream,
+    address: SocketAddr,
+) -> Option<Secured> {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
     }
@@ -203,17 +230,17 @@ async fn connect<H: Handler>(
         Ok(Ok(Some(stream))) => stream,
         Ok(Ok(None)) => {
             tracing::debug!(%address, "client sent an HTTP request to an HTTPS server");
-            return;
+            return None;
         }
         Ok(Err(error)) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
             tracing::debug!(%address, %error, "TLS handshake failed");
-            return;
+            return None;
         }
         Err(_) => {
             metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
             tracing::debug!(%address, "TLS handshake timed out");
-            return;
+            return None;
         }
     };
 
@@ -222,12 +249,12 @@ async fn connect<H: Handler>(
         Ok(certificate) => Arc::new(certificate),
         Err(error) => {
             tracing::debug!(%address, %error, "connection closed: invalid certificate");
-            return;
+            return None;
         }
     };
     let h2 = session.alpn_protocol() == Some(b"h2");
 
-    serve_connection(&options, handler, RecordSizedStream::new(stream), h2, address, certificate).await;
+    Some(Secured { stream: Box::new(RecordSizedStream::new(stream)), certificate, h2 })
 }
 
 #[cfg(test)]

@@ -1,16 +1,15 @@
 //! Client connections: sockets, TLS, HTTP/1.1 and HTTP/2, timeouts, and the types of bodies and responses.
 //!
 //! ```text
-//! listener > plain_http > TLS > tls_records > timeouts > write_coalescer > request_target
-//!          > connection (hyper) > Handler
+//! listener > plain_http > TLS > tls_records > connection > http1 (hyper) or http2 > Handler
 //! ```
 //! This module does not depend on users or resources.
 
-mod charged_body;
 mod connection;
 mod connection_drain;
 mod handshakes;
-mod in_flight;
+mod http1;
+mod http2;
 mod listener;
 mod observed_body;
 mod plain_http;
@@ -25,15 +24,13 @@ mod timeouts;
 mod tls_records;
 mod upgraded_connections;
 pub(crate) mod websocket;
-mod write_coalescer;
 
 pub use connection::{ClientConnection, Handler, serve_connection};
-pub use in_flight::LongRunning;
 pub use listener::{Listener, ServeOptions, serve};
 pub use observed_body::{BodyObserver, observed};
 pub use request_body::{DISCARDED_MAX, Incoming};
 pub use request_target::LongTarget;
-pub use response::{Body, BodyError, ProxiedResponse, Response};
+pub use response::{Body, BodyError, LongRunning, ProxiedResponse, Response};
 pub use server_tls::{server_tls, watch_files};
 pub use shutdown_phases::ShutdownPhases;
 pub use upgraded_connections::{UpgradedConnection, UpgradedConnections};

@@ -1,6 +1,6 @@
 //! Request bodies, and discarding of what the handler did not read.
 
-use super::in_flight::InFlightRequests;
+use super::{BodyError, http1, http2};
 use bytes::Bytes;
 use http::header::EXPECT;
 use http_body::{Body, Frame, SizeHint};
@@ -21,46 +21,52 @@ const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Body of a request. When dropped, it passes its unread rest to [`Unread`], which can discard it.
 #[derive(Debug)]
 pub struct Incoming {
-    /// `None` after the last frame.
-    body: Option<hyper::body::Incoming>,
-    unread: Arc<Unread>,
+    /// `None` without a body, and after the last frame.
+    reading: Option<Reading>,
     memory: Option<Arc<RequestMemory>>,
 }
 
-/// Part of a request body that the handler did not read. A client that receives a response while it still sends may see
-/// only a broken connection, so a short rest is read first.
+#[derive(Debug)]
+struct Reading {
+    source: Source,
+    unread: Arc<Unread>,
+}
+
+/// Body as a connection delivers it.
+#[derive(Debug)]
+pub(super) enum Source {
+    Http1(http1::RequestBody),
+    Http2(http2::PipeReader),
+}
+
+/// Part of a request body that the handler did not read. A client that receives a response while it still sends
+/// may see only a broken connection, so a short rest is read first.
 #[derive(Debug)]
 pub(super) struct Unread {
-    rest: Mutex<Option<hyper::body::Incoming>>,
-    /// Requests of the connection, which count the unread bodies.
-    requests: InFlightRequests,
+    rest: Mutex<Option<Source>>,
     /// Whether the client sends no body before it receives 100 Continue.
     expects_continue: bool,
 }
 
 /// Wraps the body of a request, so that its rest can be discarded after the handler has returned.
 pub(super) fn discardable(
-    request: http::Request<hyper::body::Incoming>,
-    requests: InFlightRequests,
+    request: http::Request<Option<Source>>,
     memory: Arc<RequestMemory>,
-) -> (http::Request<Incoming>, Arc<Unread>) {
-    let expects_continue = request.headers().contains_key(EXPECT);
-    let unread = Arc::new(Unread { rest: Mutex::new(None), requests, expects_continue });
-
-    let request = request.map(|body| Incoming {
-        body: if body.is_end_stream() { None } else { Some(body) },
-        unread: Arc::clone(&unread),
-        memory: Some(memory),
+) -> (http::Request<Incoming>, Option<Arc<Unread>>) {
+    let (head, source) = request.into_parts();
+    let reading = source.map(|source| {
+        let unread = Unread { rest: Mutex::new(None), expects_continue: head.headers.contains_key(EXPECT) };
+        Reading { source, unread: Arc::new(unread) }
     });
-    (request, unread)
+
+    let unread = reading.as_ref().map(|reading| Arc::clone(&reading.unread));
+    (http::Request::from_parts(head, Incoming { reading, memory: Some(memory) }), unread)
 }
 
 impl Incoming {
     /// Body without data, for a request that no connection has received.
     pub fn empty() -> Incoming {
-        let unread =
-            Unread { rest: Mutex::new(None), requests: InFlightRequests::new(), expects_continue: false };
-        Incoming { body: None, unread: Arc::new(unread), memory: None }
+        Incoming { reading: None, memory: None }
     }
 
     /// Memory of the request; `None` if no connection has received it.
@@ -71,35 +77,64 @@ impl Incoming {
 
 impl Body for Incoming {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BodyError;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let Some(body) = &mut self.body else { return Poll::Ready(None) };
-        let frame = ready!(Pin::new(body).poll_frame(cx));
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        let Some(reading) = &mut self.reading else { return Poll::Ready(None) };
+        let frame = ready!(Pin::new(&mut reading.source).poll_frame(cx));
         if frame.is_none() {
-            self.body = None;
-            self.unread.requests.has_read_body();
+            self.reading = None;
         }
         Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.as_ref().is_none_or(Body::is_end_stream)
+        self.reading.as_ref().is_none_or(|reading| reading.source.is_end_stream())
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.as_ref().map_or(SizeHint::with_exact(0), Body::size_hint)
+        self.reading.as_ref().map_or(SizeHint::with_exact(0), |reading| reading.source.size_hint())
     }
 }
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        match self.body.take() {
-            Some(body) if body.is_end_stream() => self.unread.requests.has_read_body(),
-            rest => *self.unread.rest.lock() = rest,
+        if let Some(Reading { source, unread }) = self.reading.take()
+            && !source.is_end_stream()
+        {
+            *unread.rest.lock() = Some(source);
+        }
+    }
+}
+
+impl Body for Source {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        match self.get_mut() {
+            Source::Http1(body) => Pin::new(body).poll_frame(cx),
+            Source::Http2(body) => Pin::new(body).poll_frame(cx),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            Source::Http1(body) => body.is_end_stream(),
+            Source::Http2(body) => body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            Source::Http1(body) => body.size_hint(),
+            Source::Http2(body) => body.size_hint(),
         }
     }
 }
@@ -108,26 +143,25 @@ impl Unread {
     /// Discards the rest of the body. Returns false if some of it remains unread: an HTTP/1.1 connection can't be
     /// reused then.
     pub(super) async fn discard(&self) -> bool {
-        let Some(mut body) = self.rest.lock().take() else { return true };
+        let Some(body) = self.rest.lock().take() else { return true };
         if self.expects_continue || body.size_hint().lower() > DISCARDED_MAX as u64 {
             return false;
         }
 
-        let read_all = async {
-            let mut length = 0;
-            while let Some(frame) = body.frame().await {
-                length += frame.ok()?.data_ref().map_or(0, Bytes::len);
-                if length > DISCARDED_MAX {
-                    return None;
-                }
-            }
-            Some(())
-        };
-
-        let is_read = matches!(timeout(DISCARD_TIMEOUT, read_all).await, Ok(Some(())));
-        if is_read {
-            self.requests.has_read_body();
-        }
-        is_read
+        // Boxed, because few requests get here, and the future of each would have its size.
+        Box::pin(timeout(DISCARD_TIMEOUT, read_to_end(body))).await.unwrap_or(false)
     }
+}
+
+/// Returns whether the body has ended within [`DISCARDED_MAX`].
+async fn read_to_end(mut body: Source) -> bool {
+    let mut length = 0;
+    while let Some(frame) = body.frame().await {
+        let Ok(frame) = frame else { return false };
+        length += frame.data_ref().map_or(0, Bytes::len);
+        if length > DISCARDED_MAX {
+            return false;
+        }
+    }
+    true
 }

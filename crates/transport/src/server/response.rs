@@ -17,10 +17,20 @@ pub type Response = http::Response<Body>;
 #[error("{0}")]
 pub struct BodyError(pub String);
 
+impl BodyError {
+    pub(super) fn panicked() -> BodyError {
+        BodyError("the response body panicked".to_owned())
+    }
+}
+
 /// Body that is one frame of known length.
 pub fn whole(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
+
+/// Extension that marks the response of a long-running request (watch, log, exec, proxy).
+#[derive(Clone, Copy, Debug)]
+pub struct LongRunning;
 
 /// Extension that marks the response of a kubelet, pod or service. It is forwarded unchanged.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +58,7 @@ pub fn empty(code: u16) -> Response {
     response
 }
 
-/// Response to HEAD: the headers of the response to GET, without the body. hyper drops the body over HTTP/1.1 only.
+/// Response to HEAD: the headers of the response to GET, without the body. Only HTTP/1.1 drops the body by itself.
 pub fn without_body(response: Response) -> Response {
     let (mut head, body) = response.into_parts();
     if let Some(length) = body.size_hint().exact() {

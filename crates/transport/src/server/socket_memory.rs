@@ -1,6 +1,6 @@
-//! Memory of a connection that has not finished its TLS handshake, and the limit of its unsent data.
+//! Memory of a connection: during its TLS handshake, for incomplete headers, and for unsent data in the kernel.
 
-use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
+use pintle_flowcontrol::memory::{ConnectionMemory, MemoryBudget, NoMemory};
 use std::io;
 use std::sync::Arc;
 use tokio::net::TcpStream;
@@ -9,6 +9,35 @@ use tokio::net::TcpStream;
 /// which cgroup v2 counts against the limit. Data that is sent and not acknowledged is not limited.
 #[cfg(target_os = "linux")]
 const UNSENT_MAX: u32 = 256 * 1024;
+
+/// Buffers are charged in steps of this many bytes.
+const CHARGE_STEP: usize = 16 * 1024;
+
+/// Charge for the buffers of a connection that grow with what its client sends.
+#[derive(Debug)]
+pub(super) struct BufferCharge {
+    memory: Arc<ConnectionMemory>,
+    charged: usize,
+}
+
+impl BufferCharge {
+    pub(super) fn new(memory: Arc<ConnectionMemory>) -> BufferCharge {
+        BufferCharge { memory, charged: 0 }
+    }
+
+    /// Records that the buffers have `buffered` bytes.
+    ///
+    /// # Errors
+    /// If they have grown, and there is no room. The connection has to be closed.
+    pub(super) fn set(&mut self, buffered: usize) -> Result<(), NoMemory> {
+        let bytes = buffered - buffered % CHARGE_STEP;
+        if bytes != self.charged {
+            self.memory.set_buffers(bytes)?;
+            self.charged = bytes;
+        }
+        Ok(())
+    }
+}
 
 /// Runs `handshake` while the connection counts against `budget`.
 ///

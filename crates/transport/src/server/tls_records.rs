@@ -1,5 +1,5 @@
-//! TLS stream that sends its records in few large writes. rustls alone makes a system call for each write, and a long
-//! HTTP/2 response is written in frames of 16 KiB.
+//! TLS stream that sends its records in few large writes. tokio-rustls alone makes a system call for each write,
+//! and for each 64 KiB of a large one.
 
 use rustls::ServerConnection;
 use std::io::{self, IoSlice, Write};

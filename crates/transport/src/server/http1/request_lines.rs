@@ -2,8 +2,18 @@
 //! ends, and a body must never be parsed as a request: a request line is expected only while no request is open, no body
 //! is unread, and hyper holds no part of the next request. Pipelined requests pass unchanged.
 
-use super::{HEAD_MAX, HEAD_SLACK, HEADER, URI_MAX, escaped};
-use crate::server::in_flight::InFlightRequests;
+use super::in_flight::InFlightRequests;
+use crate::server::request_target::{HEAD_MAX, HEAD_SLACK, URI_MAX, escaped};
+use http::HeaderName;
+use pintle_config::Sources;
+use std::sync::LazyLock;
+
+/// Header that carries a long target. An empty value marks a request whose headers are too large. The name is random,
+/// so that a client can't use it to send a target past a proxy that checks only the request line.
+pub(super) static HEADER: LazyLock<HeaderName> = LazyLock::new(|| {
+    let name = format!("long-target-{}", Sources.uuid());
+    HeaderName::try_from(name).expect("letters, digits and hyphens are a header's name")
+});
 
 /// Bytes of the buffers between an upgraded connection and its backend.
 const UPGRADED_BYTES: usize = 256 * 1024;

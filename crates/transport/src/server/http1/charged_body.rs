@@ -1,6 +1,6 @@
 //! Response body whose pieces count against the memory budget until they are written to the client.
 
-use super::{Body, BodyError};
+use crate::server::{Body, BodyError};
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt;

@@ -1,16 +1,10 @@
 //! Open requests of one connection, each from its headers to the last byte of its response.
 
-use super::{BodyObserver, Response, observed};
+use crate::server::{BodyObserver, LongRunning, Response, observed};
 use http::StatusCode;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::{Instant, sleep_until};
 use tokio_util::task::task_tracker::TaskTrackerToken;
-
-/// Extension that marks the response of a long-running request (watch, log, exec, proxy).
-#[derive(Clone, Copy, Debug)]
-pub struct LongRunning;
 
 /// Counters of the requests of one connection.
 #[derive(Clone, Debug)]
@@ -28,8 +22,6 @@ struct Counts {
     body_length: Option<u64>,
     /// Whether data of a [`LongRunning`] response may be unsent.
     may_pause: bool,
-    /// Time at which the last request ended, or the connection started.
-    since: Instant,
     /// Whether the connection was upgraded (101). No timeouts apply then.
     is_upgraded: bool,
 }
@@ -44,7 +36,7 @@ pub(super) struct OpenRequest {
 }
 
 impl InFlightRequests {
-    /// Creates the counters of a connection that starts now.
+    /// Creates the counters of a new connection.
     pub(super) fn new() -> InFlightRequests {
         let counts = Counts {
             begun: 0,
@@ -53,7 +45,6 @@ impl InFlightRequests {
             unread: 0,
             body_length: None,
             may_pause: false,
-            since: Instant::now(),
             is_upgraded: false,
         };
         InFlightRequests(Arc::new(Mutex::new(counts)))
@@ -120,19 +111,6 @@ impl InFlightRequests {
         let mut counts = self.0.lock();
         counts.may_pause = counts.long_running > 0;
     }
-
-    /// Waits until no request has been open for `time`, counted from this call at the earliest.
-    pub(super) async fn idle_for(&self, time: Duration) {
-        let mut until = Instant::now() + time;
-        loop {
-            sleep_until(until).await;
-            let since = if self.any() { Instant::now() } else { self.0.lock().since };
-            if since + time <= until {
-                return;
-            }
-            until = since + time;
-        }
-    }
 }
 
 impl OpenRequest {
@@ -162,32 +140,7 @@ impl Drop for OpenRequest {
         if self.is_long_running {
             counts.long_running -= 1;
         }
-        counts.since = Instant::now();
     }
 }
 
 impl BodyObserver for OpenRequest {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn idle_time_starts_when_the_last_request_ends() {
-        const MINUTE: Duration = Duration::from_secs(60);
-
-        let in_flight = InFlightRequests::new();
-        let begun = Instant::now();
-        let request = in_flight.begin(false, None);
-        let requests = async {
-            sleep_until(begun + 10 * MINUTE).await;
-            drop(request);
-        };
-
-        tokio::join!(in_flight.idle_for(MINUTE), requests);
-        assert_eq!(begun.elapsed().as_secs(), 11 * 60);
-
-        in_flight.idle_for(MINUTE).await;
-        assert_eq!(begun.elapsed().as_secs(), 12 * 60, "counted from the call");
-    }
-}

@@ -1,0 +1,194 @@
+//! Frames that carry no part of a request: SETTINGS, PING, GOAWAY, WINDOW_UPDATE, RST_STREAM and PRIORITY.
+
+use super::error::{ConnectionError, ErrorCode};
+use super::output::Output;
+use super::window::{DEFAULT_WINDOW, WINDOW_MAX};
+use super::{DRAIN_PING, STREAM_ID_MAX, ServerConnection, Settings, Stream, StreamHandler};
+use crate::head::{ACK, Head, PAYLOAD_MAX, PING, PRIORITY_LENGTH, SETTINGS};
+
+const HEADER_TABLE_SIZE: u16 = 1;
+const ENABLE_PUSH: u16 = 2;
+const MAX_CONCURRENT_STREAMS: u16 = 3;
+const INITIAL_WINDOW_SIZE: u16 = 4;
+const MAX_FRAME_SIZE: u16 = 5;
+const MAX_HEADER_LIST_SIZE: u16 = 6;
+const ENABLE_CONNECT_PROTOCOL: u16 = 8;
+
+/// Length of one setting, in bytes.
+const SETTING_LENGTH: usize = 6;
+/// Length of GOAWAY without debug data, in bytes.
+const GOAWAY_LENGTH: usize = 8;
+/// Highest valid value of SETTINGS_MAX_FRAME_SIZE.
+const FRAME_SIZE_MAX: usize = (1 << 24) - 1;
+/// Number of streams whose windows are changed in the time of one simple frame.
+const STREAMS_PER_FRAME: usize = 16;
+
+/// Writes the first frames of a server.
+pub(super) fn write_preface(settings: &Settings, output: &mut Output) {
+    let mut payload = Vec::new();
+    for (id, value) in [
+        (MAX_CONCURRENT_STREAMS, settings.streams_max),
+        (INITIAL_WINDOW_SIZE, settings.stream_window),
+        (MAX_FRAME_SIZE, PAYLOAD_MAX as u32),
+        (MAX_HEADER_LIST_SIZE, settings.header_list_max),
+    ] {
+        payload.extend_from_slice(&id.to_be_bytes());
+        payload.extend_from_slice(&value.to_be_bytes());
+    }
+
+    output.frame(SETTINGS, 0, 0, &payload);
+    output.window_update(0, settings.connection_window - DEFAULT_WINDOW);
+}
+
+impl<H: StreamHandler> ServerConnection<H> {
+    pub(super) fn receive_settings(&mut self, head: Head, payload: &[u8]) -> Result<(), ConnectionError> {
+        let (settings, rest) = payload.as_chunks::<SETTING_LENGTH>();
+        if !rest.is_empty() || (head.has(ACK) && !settings.is_empty()) {
+            return Err(invalid_length());
+        }
+        self.floods.overhead(1)?;
+        if head.has(ACK) {
+            return Ok(());
+        }
+
+        for &[high, low, ref value @ ..] in settings {
+            self.apply_setting(u16::from_be_bytes([high, low]), u32::from_be_bytes(*value))?;
+        }
+        self.has_client_settings = true;
+        self.shared.output.frame(SETTINGS, ACK, 0, &[]);
+        Ok(())
+    }
+
+    fn apply_setting(&mut self, id: u16, value: u32) -> Result<(), ConnectionError> {
+        let is_valid = match id {
+            HEADER_TABLE_SIZE => {
+                self.shared.encoder.limit_table(value);
+                true
+            }
+            INITIAL_WINDOW_SIZE => return self.set_initial_window(value.into()),
+            ENABLE_PUSH | ENABLE_CONNECT_PROTOCOL => value <= 1,
+            // Frames never exceed the default, so that streams can alternate.
+            MAX_FRAME_SIZE => (PAYLOAD_MAX..=FRAME_SIZE_MAX).contains(&(value as usize)),
+            _ => true,
+        };
+        if is_valid { Ok(()) } else { Err(ErrorCode::Protocol.because("invalid value of a setting")) }
+    }
+
+    fn set_initial_window(&mut self, size: i64) -> Result<(), ConnectionError> {
+        if size > WINDOW_MAX {
+            return Err(window_too_large());
+        }
+        self.floods.overhead(1 + self.streams.len() / STREAMS_PER_FRAME)?;
+
+        let change = size - self.initial_window;
+        self.initial_window = size;
+        for stream in self.streams.values_mut() {
+            if !stream.change_window(change) {
+                return Err(window_too_large());
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn receive_ping(&mut self, head: Head, payload: &[u8]) -> Result<(), ConnectionError> {
+        if payload.len() != DRAIN_PING.len() {
+            return Err(invalid_length());
+        }
+
+        if !head.has(ACK) {
+            self.shared.output.frame(PING, ACK, 0, payload);
+        } else if payload == DRAIN_PING && self.is_draining() {
+            self.finish_drain();
+        }
+        self.floods.overhead(1)
+    }
+
+    /// Open requests still get their responses.
+    pub(super) fn receive_goaway(&mut self, payload: &[u8]) -> Result<(), ConnectionError> {
+        if payload.len() < GOAWAY_LENGTH {
+            return Err(invalid_length());
+        }
+        self.finish_drain();
+        self.floods.overhead(1)
+    }
+
+    pub(super) fn receive_window_update(
+        &mut self,
+        head: Head,
+        payload: &[u8],
+    ) -> Result<(), ConnectionError> {
+        let increment = i64::from(read_u32(payload)?) & WINDOW_MAX;
+        if head.stream == 0 {
+            if increment == 0 {
+                return Err(ErrorCode::Protocol.because("WINDOW_UPDATE without an increment"));
+            }
+            self.shared.send_window += increment;
+            return if self.shared.send_window > WINDOW_MAX { Err(window_too_large()) } else { Ok(()) };
+        }
+
+        self.check_not_idle(head.stream)?;
+        let Some(stream) = self.streams.get_mut(&head.stream) else { return Ok(()) };
+        if increment == 0 {
+            return self.reject_stream(head.stream, ErrorCode::Protocol);
+        }
+        if !stream.change_window(increment) {
+            return self.reject_stream(head.stream, ErrorCode::FlowControl);
+        }
+        Ok(())
+    }
+
+    pub(super) fn receive_reset(&mut self, head: Head, payload: &[u8]) -> Result<(), ConnectionError> {
+        // The error code makes no difference.
+        read_u32(payload)?;
+        self.check_not_idle(head.stream)?;
+
+        match self.remove_stream(head.stream) {
+            Some(_) => self.floods.cancelled(head.stream),
+            None => self.floods.overhead(1),
+        }
+    }
+
+    /// Priorities have no effect (RFC 9113, section 5.3.2).
+    pub(super) fn receive_priority(&mut self, head: Head, payload: &[u8]) -> Result<(), ConnectionError> {
+        if head.stream == 0 {
+            return Err(ErrorCode::Protocol.because("PRIORITY without a stream"));
+        }
+        check_priority(head.stream, payload)?;
+        self.floods.overhead(1)
+    }
+}
+
+impl<H: StreamHandler> Stream<H> {
+    /// Changes the send window. Returns false if it gets too large.
+    fn change_window(&mut self, change: i64) -> bool {
+        let was_closed = self.state.send_window <= 0;
+        self.state.send_window += change;
+
+        if was_closed && self.state.send_window > 0 {
+            self.handler.window_opened();
+        }
+        self.state.send_window <= WINDOW_MAX
+    }
+}
+
+/// Checks the priority fields of a stream.
+pub(super) fn check_priority(stream: u32, fields: &[u8]) -> Result<(), ConnectionError> {
+    let [dependency @ .., _weight] =
+        <[u8; PRIORITY_LENGTH]>::try_from(fields).map_err(|_| invalid_length())?;
+    if u32::from_be_bytes(dependency) & STREAM_ID_MAX == stream {
+        return Err(ErrorCode::Protocol.because("a stream depends on itself"));
+    }
+    Ok(())
+}
+
+fn read_u32(payload: &[u8]) -> Result<u32, ConnectionError> {
+    payload.try_into().map(u32::from_be_bytes).map_err(|_| invalid_length())
+}
+
+fn invalid_length() -> ConnectionError {
+    ErrorCode::FrameSize.because("invalid length of a frame")
+}
+
+fn window_too_large() -> ConnectionError {
+    ErrorCode::FlowControl.because("a window is too large")
+}

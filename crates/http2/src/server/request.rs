@@ -1,0 +1,137 @@
+//! Requests and trailers from the fields of a header block (RFC 9113, section 8).
+
+use super::decoder::{Entry, Header};
+use crate::Malformed;
+use bytes::Bytes;
+use http::header::CONTENT_LENGTH;
+use http::uri::{Authority, Scheme};
+use http::{HeaderMap, HeaderValue, Method};
+use std::borrow::Cow;
+
+/// Request without its body.
+#[derive(Debug)]
+pub struct RequestHead {
+    /// `:method`.
+    pub method: Method,
+    /// `:scheme`; `None` only for CONNECT.
+    pub scheme: Option<Scheme>,
+    /// `:authority`.
+    pub authority: Option<Authority>,
+    /// `:path`, which may have any bytes and is not empty; `None` only for CONNECT.
+    pub path: Option<Bytes>,
+    /// The other fields.
+    pub headers: HeaderMap,
+    /// Length of the body, if the client has announced it. The stream is reset if the body has another one.
+    pub content_length: Option<u64>,
+    /// Whether DATA or trailers follow.
+    pub has_body: bool,
+}
+
+/// The headers of a request exceed the limit, and were dropped. The request still needs a response.
+#[derive(Debug, PartialEq)]
+pub struct HeadTooLarge;
+
+/// Collects the fields of one header block.
+#[derive(Debug, Default)]
+pub(super) struct Fields {
+    method: Option<Method>,
+    scheme: Option<Scheme>,
+    authority: Option<Authority>,
+    path: Option<Bytes>,
+    headers: HeaderMap,
+    /// Bytes that may still be added.
+    room: usize,
+    is_too_large: bool,
+    is_malformed: bool,
+}
+
+impl Fields {
+    /// Starts a block whose fields may have `size_max` bytes, as HPACK counts them.
+    pub(super) fn new(size_max: usize) -> Fields {
+        Fields { room: size_max, ..Fields::default() }
+    }
+
+    pub(super) fn add(&mut self, entry: Cow<'_, Entry>) {
+        // One byte of a block can stand for a field of thousands.
+        self.is_too_large |= entry.size > self.room;
+        if self.is_too_large {
+            return;
+        }
+        self.room -= entry.size;
+
+        let is_repeated = match entry.into_owned().header {
+            Header::Method(method) => self.method.replace(method).is_some(),
+            Header::Scheme(scheme) => self.scheme.replace(scheme).is_some(),
+            Header::Authority(authority) => self.authority.replace(authority).is_some(),
+            Header::Path(path) => self.path.replace(path).is_some(),
+            Header::Regular(name, value) => {
+                self.is_too_large = self.headers.try_append(name, value).is_err();
+                return;
+            }
+            Header::Invalid(_) => {
+                self.is_malformed = true;
+                return;
+            }
+        };
+
+        // Pseudo-headers come first.
+        self.is_malformed |= is_repeated || !self.headers.is_empty();
+    }
+
+    pub(super) fn has_pseudo_headers(&self) -> bool {
+        self.method.is_some() || self.scheme.is_some() || self.authority.is_some() || self.path.is_some()
+    }
+
+    pub(super) fn into_request(self, has_body: bool) -> Result<Result<RequestHead, HeadTooLarge>, Malformed> {
+        if self.is_malformed {
+            return Err(Malformed);
+        }
+        if self.is_too_large {
+            return Ok(Err(HeadTooLarge));
+        }
+
+        let Fields { method, scheme, authority, path, headers, .. } = self;
+        let method = method.ok_or(Malformed)?;
+        let has_target = if method == Method::CONNECT {
+            authority.is_some() && scheme.is_none() && path.is_none()
+        } else {
+            scheme.is_some() && path.is_some()
+        };
+
+        let content_length = content_length(&headers)?;
+        let lacks_body = !has_body && matches!(content_length, Some(1..));
+        if !has_target || lacks_body {
+            return Err(Malformed);
+        }
+        Ok(Ok(RequestHead { method, scheme, authority, path, headers, content_length, has_body }))
+    }
+
+    /// Returns the trailers; `None` if they are too large.
+    pub(super) fn into_trailers(self) -> Result<Option<HeaderMap>, Malformed> {
+        if self.is_malformed || self.has_pseudo_headers() {
+            return Err(Malformed);
+        }
+        Ok(if self.is_too_large { None } else { Some(self.headers) })
+    }
+}
+
+/// Returns the number that all Content-Length headers have.
+fn content_length(headers: &HeaderMap) -> Result<Option<u64>, Malformed> {
+    let mut first = None;
+    for value in headers.get_all(CONTENT_LENGTH) {
+        let length = parse_length(value).ok_or(Malformed)?;
+        if *first.get_or_insert(length) != length {
+            return Err(Malformed);
+        }
+    }
+    Ok(first)
+}
+
+fn parse_length(value: &HeaderValue) -> Option<u64> {
+    let text = value.to_str().ok()?;
+    // `parse` accepts a sign.
+    if text.starts_with('+') {
+        return None;
+    }
+    text.parse().ok()
+}

@@ -1,0 +1,97 @@
+//! Order in which the streams of a connection get their turns: first come, first served, and a stream with
+//! more to send goes to the end. So a small response waits for one turn of each large one.
+
+use super::exchange::{Exchange, Turn};
+use pintle_http2::ServerConnection;
+use std::collections::VecDeque;
+use tokio::task::coop::has_budget_remaining;
+
+/// Output after which no more data is added, in bytes. With the headers of the last frames, it fits in eight
+/// TLS records.
+const BATCH_MAX: usize = 128 * 1024 - 32;
+/// Maximum data of one turn, in bytes.
+const TURN_MAX: usize = 32 * 1024;
+
+/// Streams that have something to do, by ID. Some of them may be closed.
+#[derive(Debug, Default)]
+pub(super) struct RunQueue {
+    ready: VecDeque<u32>,
+    /// Streams whose data waits for the window of the connection, or for room in its output.
+    parked: VecDeque<u32>,
+}
+
+/// What has happened in the turns of one poll.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    /// Whether one of them belonged to a long-running response.
+    pub(super) has_long_running: bool,
+}
+
+impl RunQueue {
+    /// Adds a stream that was woken.
+    pub(super) fn push(&mut self, id: u32) {
+        self.ready.push_back(id);
+    }
+
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    /// Returns whether [`run`](Self::run) would give a turn.
+    pub(super) fn has_work(&self, protocol: &ServerConnection<Exchange>, is_blocked: bool) -> bool {
+        self.has_ready() || (!self.parked.is_empty() && capacity(protocol, is_blocked) > 0)
+    }
+
+    /// Gives turns until the output is full, or the task has to yield.
+    ///
+    /// While the socket `is_blocked`, streams add no data. They still run, so that each holds a piece by which
+    /// the memory budget sees that the client has stalled.
+    pub(super) fn run(&mut self, protocol: &mut ServerConnection<Exchange>, is_blocked: bool) -> Outcome {
+        let mut outcome = Outcome::default();
+        while (is_blocked || protocol.output().len() < BATCH_MAX) && has_budget_remaining() {
+            let capacity = capacity(protocol, is_blocked);
+            let was_parked = capacity > 0 && !self.parked.is_empty();
+            let queue = if was_parked { &mut self.parked } else { &mut self.ready };
+            let Some(id) = queue.pop_front() else { break };
+            let Some((exchange, mut sender)) = protocol.stream(id) else { continue };
+
+            if was_parked {
+                exchange.is_parked = false;
+            }
+            let turn = exchange.run(&mut sender, capacity.min(TURN_MAX));
+            outcome.has_long_running |= exchange.is_long_running();
+
+            match turn {
+                Turn::Waiting => {}
+                Turn::Ended => protocol.close_stream(id),
+                Turn::HasMore if capacity >= TURN_MAX => {
+                    if exchange.schedule() {
+                        self.ready.push_back(id);
+                    }
+                }
+                Turn::HasMore => {
+                    if !std::mem::replace(&mut exchange.is_parked, true) {
+                        self.park(id, protocol);
+                    }
+                }
+            }
+        }
+        outcome
+    }
+
+    fn park(&mut self, id: u32, protocol: &mut ServerConnection<Exchange>) {
+        // A client that never opens its window could fill the queue with streams that it has reset.
+        if self.parked.len() > 2 * protocol.handlers().len() {
+            self.parked.retain(|id| protocol.stream(*id).is_some());
+        }
+        self.parked.push_back(id);
+    }
+}
+
+/// Bytes of data that all streams together may send now.
+fn capacity(protocol: &ServerConnection<Exchange>, is_blocked: bool) -> usize {
+    if is_blocked {
+        return 0;
+    }
+    BATCH_MAX.saturating_sub(protocol.output().len()).min(protocol.send_window())
+}

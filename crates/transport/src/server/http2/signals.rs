@@ -1,0 +1,118 @@
+//! What ends a connection besides its client: a drain, the memory budget, and the lack of requests.
+//!
+//! The server sends no keepalive pings: a suspended client (Ctrl-Z) does not respond to them, and TCP keepalive
+//! detects dead ones.
+
+use super::Error;
+use super::exchange::Exchange;
+use crate::server::ServeOptions;
+use crate::server::connection_drain::ConnectionDrain;
+use crate::server::timeouts::{HEAD_TIMEOUT, IDLE_TIMEOUT};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Fuse};
+use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
+use pintle_http2::ServerConnection;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Waker};
+use tokio::time::{Instant, Sleep, sleep};
+use tokio_util::sync::CancellationToken;
+
+/// Signals of one connection. They are polled only after one of them has fired.
+pub(super) struct Signals {
+    is_woken: bool,
+    /// Time at which the last request ended, or the connection started; `None` while one is open.
+    idle_since: Option<Instant>,
+    sources: Box<SignalSources>,
+}
+
+struct SignalSources {
+    waker: Waker,
+    out_of_memory: BoxFuture<'static, ()>,
+    drain_due: Fuse<BoxFuture<'static, ()>>,
+    aging: Fuse<BoxFuture<'static, ()>>,
+    /// Fires no later than the timeout of the preface, and then than the idle timeout.
+    timer: Pin<Box<Sleep>>,
+    goaway: CancellationToken,
+}
+
+impl Signals {
+    pub(super) fn new(
+        options: &ServeOptions,
+        memory: &Arc<ConnectionMemory>,
+        drain: &ConnectionDrain,
+        waker: Waker,
+    ) -> Signals {
+        let memory = Arc::clone(memory);
+        let sources = SignalSources {
+            waker,
+            out_of_memory: async move { memory.closing().await }.boxed(),
+            drain_due: drain.clone().due().boxed().fuse(),
+            aging: drain.clone().end_at_max_age(options.sources, options.connections.age_max).boxed().fuse(),
+            timer: Box::pin(sleep(HEAD_TIMEOUT)),
+            goaway: drain.goaway(),
+        };
+        Signals { is_woken: true, idle_since: Some(Instant::now()), sources: Box::new(sources) }
+    }
+
+    pub(super) fn set_woken(&mut self) {
+        self.is_woken = true;
+    }
+
+    /// Records that a request has arrived.
+    pub(super) fn note_request(&mut self) {
+        self.idle_since = None;
+    }
+
+    /// Starts the idle time if the last request has ended.
+    pub(super) fn note_requests(&mut self, protocol: &ServerConnection<Exchange>) {
+        if self.idle_since.is_none() && protocol.handlers().len() == 0 {
+            self.idle_since = Some(Instant::now());
+        }
+    }
+
+    /// Starts the drain when it is due, or when no request has been open for [`IDLE_TIMEOUT`].
+    ///
+    /// # Errors
+    /// If the connection has to be closed: for its memory, without a preface, or when it is idle in its drain.
+    pub(super) fn handle(&mut self, protocol: &mut ServerConnection<Exchange>) -> Result<(), Error> {
+        if !std::mem::take(&mut self.is_woken) {
+            return Ok(());
+        }
+
+        let SignalSources { waker, out_of_memory, drain_due, aging, timer, goaway } = &mut *self.sources;
+        let mut cx = Context::from_waker(waker);
+        if out_of_memory.poll_unpin(&mut cx).is_ready() {
+            return Err(NoMemory.into());
+        }
+
+        // It acts through `drain_due`.
+        let _aged = aging.poll_unpin(&mut cx);
+        if drain_due.poll_unpin(&mut cx).is_ready() {
+            protocol.start_drain();
+        }
+
+        while timer.poll_unpin(&mut cx).is_ready() {
+            let now = Instant::now();
+            let deadline = self.idle_since.unwrap_or(now) + IDLE_TIMEOUT;
+            let is_idle = deadline <= now;
+            if !protocol.has_preface() || (is_idle && protocol.is_draining()) {
+                return Err(Error::Idle);
+            }
+
+            if is_idle {
+                goaway.cancel();
+                protocol.start_drain();
+                self.idle_since = Some(now);
+            } else {
+                timer.as_mut().reset(deadline);
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the memory budget needs the connection closed.
+    pub(super) async fn out_of_memory(&mut self) {
+        self.sources.out_of_memory.as_mut().await;
+    }
+}

@@ -1,0 +1,153 @@
+//! Timeouts and drains.
+
+use super::*;
+use crate::server::response;
+use crate::server::timeouts::{HEAD_TIMEOUT, IDLE_TIMEOUT, LINGER_TIMEOUT, STALL_TIMEOUT};
+use pintle_http2::{ACK, DATA, GOAWAY, PING};
+use tokio::time::{Instant, sleep, timeout};
+
+/// Waits for the end of the connection. Returns the whole seconds until then.
+async fn seconds_until_closed(server: Server) -> u64 {
+    let begun = Instant::now();
+    server.task.await.unwrap();
+    begun.elapsed().as_secs()
+}
+
+#[tokio::test(start_paused = true)]
+async fn preface_has_a_timeout() {
+    let (server, mut socket) = Server::start(Connections::default());
+    socket.write_all(&PREFACE[..23]).await.unwrap();
+    assert_eq!(seconds_until_closed(server).await, HEAD_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_time_starts_when_the_last_request_ends() {
+    let (mut server, mut client) = connect().await;
+    let response = client.get().await;
+    let call = server.call().await;
+
+    sleep(HOUR).await;
+    call.respond(response::empty(200));
+    response.await.unwrap();
+    assert_eq!(seconds_until_closed(server).await, IDLE_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_client_that_ignores_goaway_is_closed_later() {
+    let (server, _client) = RawClient::connect().await;
+    assert_eq!(seconds_until_closed(server).await, 2 * IDLE_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_does_not_read_times_out() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    server.call().await.respond(endless(false));
+
+    // A slow one does not.
+    for _ in 0..20 {
+        sleep(STALL_TIMEOUT / 2).await;
+        client.0.read_exact(&mut [0; SOCKET_BYTES]).await.unwrap();
+    }
+    assert_eq!(seconds_until_closed(server).await, STALL_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_of_a_long_running_response_may_pause() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    server.call().await.respond(endless(true));
+
+    assert!(timeout(HOUR, &mut server.task).await.is_err());
+    for _ in 0..100 {
+        client.next_of(DATA).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_reads_no_acknowledgements_is_not_read_either() {
+    let (server, mut client) = RawClient::connect().await;
+    let pings = frame(PING, 0, 0, &[0; 8]).repeat(100);
+
+    let mut sent = 0;
+    while timeout(STALL_TIMEOUT / 2, client.send(&pings)).await.is_ok() {
+        sent += pings.len();
+        assert!(sent < 4 * SOCKET_BYTES);
+        settle().await;
+    }
+    assert!(seconds_until_closed(server).await < STALL_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn drain_loses_no_request() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    let first = server.call().await;
+
+    server.options.phases.drain.cancel();
+    client.next_of(GOAWAY).await;
+    let ping = client.next_of(PING).await;
+
+    // The client has sent it before it saw GOAWAY.
+    client.get(3).await;
+    client.send(&frame(PING, ACK, 0, &ping.payload)).await;
+    assert_eq!(client.next_of(GOAWAY).await.payload, [0, 0, 0, 3, 0, 0, 0, 0]);
+
+    server.call().await.respond(response::empty(200));
+    assert_eq!(client.next_of(HEADERS).await.stream, 3);
+    sleep(HOUR).await;
+    first.respond(response::empty(200));
+    assert_eq!(client.next_of(HEADERS).await.stream, 1);
+    assert!(client.next().await.is_none());
+
+    // Until the client closes its side, what it sends is discarded.
+    let begun = Instant::now();
+    client.send(&[0; 2 * SOCKET_BYTES]).await;
+    server.task.await.unwrap();
+    assert_eq!(begun.elapsed().as_millis() / 100, LINGER_TIMEOUT.as_millis() / 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_request_gets_a_response_during_shutdown() {
+    let (mut server, mut client) = connect().await;
+    server.options.phases.drain.cancel();
+    sleep(Duration::from_secs(4)).await;
+
+    let response = client.get().await;
+    server.call().await.respond(response::empty(200));
+    assert_eq!(response.await.unwrap().status(), 200);
+    assert_eq!(seconds_until_closed(server).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn goaway_comes_by_chance_and_at_the_maximum_age() {
+    let by_chance = Connections { goaway_chance: 1.0, ..Connections::default() };
+    let by_age = Connections { age_max: Some(HOUR), ..Connections::default() };
+
+    for (connections, earliest, latest) in
+        [(by_chance, Duration::ZERO, Duration::ZERO), (by_age, HOUR * 4 / 5, HOUR)]
+    {
+        let (mut server, socket) = Server::start(connections);
+        let mut client = RawClient(socket);
+        let begun = Instant::now();
+        client.send(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).await;
+        client.get(1).await;
+        let _watch = server.call().await.stream(true);
+
+        client.next_of(GOAWAY).await;
+        assert!((earliest..=latest).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn end_of_the_connection_cancels_its_requests() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    let watch = server.call().await.stream(true);
+    client.get(3).await;
+    let mut call = server.call().await;
+
+    drop(client);
+    watch.closed().await;
+    call.response.closed().await;
+}
