@@ -3,7 +3,7 @@
 use crate::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Map, Object, Value};
-use pintle_schema::object_meta::set_meta;
+use pintle_schema::object_meta::restore_meta;
 use pintle_schema::types::Type;
 use pintle_schema::{Struct, decode};
 
@@ -77,10 +77,7 @@ pub(crate) fn keep_status(ty: &Struct, object: &mut Value, old: Option<&Value>) 
 /// Upstream: metav1.ResetObjectMetaForStatus
 pub(crate) fn keep_metadata(ty: &Struct, object: &mut Value, old: &Value) {
     for key in ["deletionTimestamp", "generation", "labels", "annotations", "finalizers", "ownerReferences"] {
-        match old.metadata().and_then(|meta| meta.get(key)) {
-            Some(value) => set_meta(ty, object, key, value.clone()),
-            None => drop(object.take_at(&["metadata", key])),
-        }
+        restore_meta(ty, object, old, key);
     }
 }
 

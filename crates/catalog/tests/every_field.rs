@@ -7,9 +7,9 @@ use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;
-use pintle_meta::{GroupVersion, List, Object, ObjectMut, Value};
+use pintle_meta::{GroupVersion, List, Object, ObjectMut, Value, names};
 use pintle_schema::resource::{Scope, Version};
-use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::validation::{ErrorList, FieldValue, object_meta};
 use pintle_schema::{Resource, ValidationContext, decode, form};
 use std::path::Path;
 
@@ -41,6 +41,9 @@ fn each_field_is_accepted_or_rejected_with_path() {
             // Fixtures have generated strings, which are not always valid quantities, times or numbers.
             let Some(object) = kind.created(document) else { continue };
             let errors = kind.validation_errors(&object, &fine);
+            if matches!(way.first(), Some(Step::Member(name)) if name == "metadata") {
+                kind.compare_checked_roots(object.clone(), &fine);
+            }
             if errors.is_empty() {
                 taken += 1;
                 let again = kind.written_again(object);
@@ -120,6 +123,37 @@ impl Kind {
         let placed = errors.iter().all(|error| !error.path.starts_with('.') && !error.to_string().is_empty());
         assert!(placed, "{errors:?}");
         created
+    }
+
+    /// Asserts that the checks of metadata which are skipped for a checked root would find nothing.
+    fn compare_checked_roots(&self, mut object: Value, fine: &Value) {
+        object.set_meta("resourceVersion", "1");
+        let schema = &self.resource.storage.as_ref().unwrap().schema;
+        let ctx = self.validation_context();
+        let errors = |object: FieldValue<'_>, old: Option<FieldValue<'_>>| {
+            let mut errors = ErrorList::new();
+            match old {
+                None => self.resource.validation.validate(&object, &ctx, &mut errors),
+                Some(old) => self.resource.validation.validate_update(&object, &old, &ctx, &mut errors),
+            }
+            errors.into_vec()
+        };
+
+        for old in [None, Some(fine)] {
+            let common = object_meta::common_errors(&object, old, ctx.namespaced);
+            let mut separate = object_meta::validate(&object, ctx.namespaced, names::name_is_path_segment);
+            separate.extend(old.into_iter().flat_map(|old| object_meta::validate_update(&object, old)));
+            assert_eq!(common, separate);
+
+            if common.is_empty() {
+                let checked = |object| FieldValue::checked_root(object, schema);
+                let unchecked = |object| FieldValue::root(object, schema);
+                assert_eq!(
+                    errors(checked(&object), old.map(checked)),
+                    errors(unchecked(&object), old.map(unchecked))
+                );
+            }
+        }
     }
 
     /// Errors of an update that changes nothing.

@@ -143,6 +143,10 @@ impl Policy {
     /// Upstream: api.PolicyToEvaluate
     pub fn of_namespace(mut self, namespace: &Value) -> (Policy, Vec<FieldError>) {
         let mut errors = Vec::new();
+        if !namespace.labels().is_some_and(|labels| labels.keys().any(|key| key.starts_with(PREFIX))) {
+            return (self, errors);
+        }
+
         for mode in Mode::ALL {
             let mut invalid = |suffix: &str, value: &str, why: &str| {
                 let path = format!("metadata.labels[{PREFIX}{}{suffix}]", mode.as_str());

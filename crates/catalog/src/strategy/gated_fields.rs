@@ -38,9 +38,17 @@ impl GatedFields {
     /// Whether a write of `object` loses a field.
     pub(super) fn drops_from(&self, object: &Value, old: Option<&Value>, gates: FeatureGates) -> bool {
         let has_any = |value: &Value, paths: &[&str]| paths.iter().any(|path| has(value, path));
-        !gates.is_enabled(self.gate)
-            && has_any(object, self.paths)
-            && !old.is_some_and(|old| has_any(old, self.evidence))
+        if gates.is_enabled(self.gate) {
+            return false;
+        }
+
+        // An update of the status shares the whole spec with the old object.
+        let is_shared =
+            object.as_map().zip(old.and_then(Value::as_map)).is_some_and(|(new, old)| new.shares(old));
+        if is_shared && self.evidence == self.paths {
+            return false;
+        }
+        has_any(object, self.paths) && !old.is_some_and(|old| has_any(old, self.evidence))
     }
 }
 
@@ -63,7 +71,7 @@ pub(super) fn drop_gated_below(
     gates: FeatureGates,
 ) {
     let old = old.and_then(|old| old.at(root));
-    for fields in table {
+    for fields in table.iter().filter(|fields| !gates.is_enabled(fields.gate)) {
         // Editing copies shared values, so it comes after the check.
         let is_dropped = object.at(root).is_some_and(|part| fields.drops_from(part, old, gates));
         if is_dropped && let Some(part) = at_mut(object, root) {
@@ -80,14 +88,33 @@ pub(super) fn has(value: &Value, path: &str) -> bool {
         return !value.is_null();
     }
 
-    let (step, rest) = path.split_once('.').unwrap_or((path, ""));
+    let (step, rest) = split(path, b'.');
     if let Some(name) = step.strip_suffix('?') {
         return has(value.get(name).unwrap_or(value), rest);
     }
     match (step, value) {
         ("*", Value::List(items)) => items.iter().any(|item| has(item, rest)),
         ("*", Value::Map(map)) => map.values().any(|item| has(item, rest)),
-        _ => step.split('|').filter_map(|name| value.get(name)).any(|member| has(member, rest)),
+        (mut names, Value::Map(map)) => {
+            while !names.is_empty() {
+                let (name, others) = split(names, b'|');
+                if map.get(name).is_some_and(|member| has(member, rest)) {
+                    return true;
+                }
+                names = others;
+            }
+            false
+        }
+        _ => false,
+    }
+}
+
+/// The text before and after the first `separator`. `str::split_once` takes several times as long for such short
+/// texts.
+fn split(text: &str, separator: u8) -> (&str, &str) {
+    match text.bytes().position(|byte| byte == separator) {
+        Some(at) => (&text[..at], &text[at + 1..]),
+        None => (text, ""),
     }
 }
 
@@ -142,6 +169,16 @@ mod tests {
         assert_eq!(written(&FIELDS, None, true), json(SENT));
         assert_eq!(written(&FIELDS, None, false), json(DROPPED));
         assert_eq!(written(&FIELDS, Some(DROPPED), false), json(DROPPED));
+    }
+
+    #[test]
+    fn shared_old_object_counts_like_an_equal_one() {
+        let gates = FeatureGates::default().with(Gate::HPAScaleToZero, false);
+        let object = json(SENT);
+        for fields in [FIELDS[0], FIELDS[0].kept_by(&["other"]), FIELDS[0].kept_by(&["missing"])] {
+            let with_equal = fields.drops_from(&object, Some(&json(SENT)), gates);
+            assert_eq!(fields.drops_from(&object, Some(&object), gates), with_equal);
+        }
     }
 
     #[test]

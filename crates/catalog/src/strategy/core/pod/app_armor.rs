@@ -23,11 +23,10 @@ struct Annotated {
 /// Sets the fields.
 pub(super) fn apply(pod: &mut Value) {
     let found: Vec<Annotated> = annotated(pod).collect();
-    let ty = definition("io.k8s.api.core.v1.Container");
     for Annotated { list, index, field, .. } in found {
         let container = items_mut(pod, &["spec", list]).get_mut(index);
         if let (Some(container), Some(field)) = (container, field) {
-            set_at(ty, container, &PROFILE, field);
+            set_at(definition("io.k8s.api.core.v1.Container"), container, &PROFILE, field);
         }
     }
 }
@@ -42,10 +41,10 @@ pub(super) fn warnings(pod: &Value) -> Vec<String> {
 fn annotated(pod: &Value) -> impl Iterator<Item = Annotated> {
     let annotations = pod.annotations().filter(|map| map.keys().any(|key| key.starts_with(ANNOTATION)));
     let annotations = annotations.filter(|_| pod.text_at(&["spec", "os", "name"]) != "windows");
-    let of_pod = pod.at(&["spec", "securityContext", "appArmorProfile"]);
     let find = move |annotations: &Map, list: &'static str, index: usize, container: &Value| {
         let key = format!("{ANNOTATION}{}", container.text_at(&["name"]));
         let field = field(annotations.get(&key)?.as_str().unwrap_or_default());
+        let of_pod = pod.at(&["spec", "securityContext", "appArmorProfile"]);
         let is_told = !is_set(container, &PROFILE) && (field.is_none() || field.as_ref() != of_pod);
         is_told.then_some(Annotated { list, index, key, field })
     };

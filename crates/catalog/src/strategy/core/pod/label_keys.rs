@@ -15,6 +15,10 @@ const KEYS: [(&str, &str); 2] = [("matchLabelKeys", "In"), ("mismatchLabelKeys",
 
 /// Adds the requirements to pod affinity.
 pub(super) fn apply_to_affinity(pod: &mut Value) {
+    if !is_set(pod, &["spec", "affinity"]) {
+        return;
+    }
+
     let Some(labels) = pod.labels().cloned() else { return };
     for affinity in AFFINITIES {
         let path = ["spec", "affinity", affinity];
@@ -31,8 +35,9 @@ pub(super) fn apply_to_affinity(pod: &mut Value) {
 
 /// Adds the requirements to topology spread constraints.
 pub(super) fn apply_to_spread(pod: &mut Value) {
-    let Some(labels) = pod.labels().cloned() else { return };
-    if !pod.items_at(&SPREAD).is_empty() {
+    if pod.items_at(&SPREAD).iter().any(|constraint| is_set(constraint, &["matchLabelKeys"]))
+        && let Some(labels) = pod.labels().cloned()
+    {
         items_mut(pod, &SPREAD).iter_mut().for_each(|constraint| require(constraint, &labels));
     }
 }

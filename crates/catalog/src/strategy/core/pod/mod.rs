@@ -15,10 +15,13 @@ mod row;
 mod status;
 
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::fields::{at_mut, definition, set_at};
+use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
+use std::sync::LazyLock;
+
+const GRACE_PERIOD: [&str; 2] = ["spec", "terminationGracePeriodSeconds"];
 
 /// core Pod.
 #[derive(Debug, Default)]
@@ -47,10 +50,8 @@ impl Strategy for Pod {
             label_keys::apply_to_spread(object);
         }
         app_armor::apply(object);
-        if let Some(period) = at_mut(object, &["spec", "terminationGracePeriodSeconds"])
-            && period.as_int().is_some_and(|seconds| seconds < 0)
-        {
-            *period = Value::Int(1);
+        if object.at(&GRACE_PERIOD).and_then(Value::as_int).is_some_and(|seconds| seconds < 0) {
+            set_member(object, &GRACE_PERIOD, 1);
         }
     }
 
@@ -81,7 +82,7 @@ impl Strategy for Pod {
         let period = match requested {
             _ if !scheduled || is_finished(object) => 0,
             Some(requested) => requested,
-            None => object["spec"]["terminationGracePeriodSeconds"].as_int().unwrap_or_default(),
+            None => object.at(&GRACE_PERIOD).and_then(Value::as_int).unwrap_or_default(),
         };
         Some(if period < 0 { 1 } else { period })
     }
@@ -118,7 +119,8 @@ fn set_member(pod: &mut Value, path: &[&str], value: impl Into<Value>) {
 }
 
 fn ty() -> &'static Struct {
-    definition("io.k8s.api.core.v1.Pod")
+    static POD: LazyLock<&Struct> = LazyLock::new(|| definition("io.k8s.api.core.v1.Pod"));
+    &POD
 }
 
 #[cfg(test)]

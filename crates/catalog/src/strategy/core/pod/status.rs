@@ -7,7 +7,6 @@ use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
 use crate::strategy::gated_fields::{GatedFields, drop_gated_below, gated};
 use pintle_meta::Value;
-use pintle_schema::decode;
 use std::collections::{HashMap, VecDeque};
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
@@ -35,11 +34,11 @@ const FIELDS: [GatedFields; 6] = [
 /// A new pod is Pending. Scheduling gates add a condition. Of the status in the request only the quality of service
 /// class is kept.
 pub(super) fn initial(pod: &mut Value, gates: FeatureGates) {
-    let sent = pod.text_at(&["status", "qosClass"]).to_owned();
-    let quality = if sent.is_empty() { quality_of_service(pod, gates).to_owned() } else { sent };
-    set_member(pod, &["status"], decode::zero(definition("io.k8s.api.core.v1.PodStatus")));
-    set_member(pod, &["status", "phase"], "Pending");
-    set_member(pod, &["status", "qosClass"], quality);
+    let sent = pod.text_at(&["status", "qosClass"]);
+    let quality = if sent.is_empty() { quality_of_service(pod, gates) } else { sent };
+    let status = Value::from([("phase", "Pending".into()), ("qosClass", quality.into())]);
+    set_member(pod, &["status"], status);
+
     if !pod.items_at(&["spec", "schedulingGates"]).is_empty() {
         let gated = Value::from([
             ("type", "PodScheduled".into()),
@@ -75,9 +74,11 @@ pub(super) fn drop_disabled(pod: &mut Value, old: &Value, gates: FeatureGates) {
 fn keep_observed(pod: &mut Value, old: &Value) {
     const GENERATION: &str = "observedGeneration";
     let old = old.items_at(&CONDITIONS);
-    if !old.iter().any(|condition| count_at(condition, &[GENERATION]) != 0) {
+    let has_generation = |condition: &Value| count_at(condition, &[GENERATION]) != 0;
+    if !old.iter().any(has_generation) || pod.items_at(&CONDITIONS).iter().all(has_generation) {
         return;
     }
+
     let mut before: HashMap<&str, VecDeque<i64>> = HashMap::new();
     for condition in old {
         let generations = before.entry(condition.text_at(&["type"])).or_default();

@@ -22,7 +22,8 @@ pub(super) fn containers(
     if !of_pod.get("seccompProfile").is_set() {
         seccomp(annotations, SECCOMP_OF_POD, warnings);
     }
-    let is_annotated = !annotations.is_empty();
+    let is_of_container = |key: &str| key.starts_with(SECCOMP) || key.starts_with(APP_ARMOR);
+    let is_annotated = annotations.entries().any(|(key, _)| is_of_container(key));
     each_container(spec, |container| {
         let (own, name) = (container.get("securityContext"), container.get("name"));
         if is_annotated && !own.get("seccompProfile").is_set() {
@@ -52,9 +53,10 @@ fn seccomp(annotations: &FieldValue<'_>, key: &str, warnings: &mut Vec<String>) 
 }
 
 fn bytes(resources: &FieldValue<'_>, warnings: &mut Vec<String>) {
+    let lists = [resources.get("limits"), resources.get("requests")];
     for name in ["memory", "ephemeral-storage"] {
-        for list in ["limits", "requests"] {
-            fraction(&resources.get(list).key(name), warnings);
+        for list in &lists {
+            fraction(&list.key(name), warnings);
         }
     }
 }
