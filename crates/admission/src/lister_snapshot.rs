@@ -160,9 +160,15 @@ impl Lister for ListerSnapshot<'_> {
     fn first(&self, kind: WatchedResource, limit: usize) -> Result<(Vec<Arc<Value>>, usize), Rejection> {
         let resource = self.watched.resource(kind);
         let read = |snapshot: &Snapshot| {
-            let objects: Result<Vec<_>, Status> =
-                snapshot.iter().take(limit).map(|entry| resource.object(entry)).collect();
-            Ok((objects?, snapshot.iter().count()))
+            let mut objects = Vec::new();
+            let mut count = 0;
+            for entry in snapshot.iter() {
+                if count < limit {
+                    objects.push(resource.object(entry)?);
+                }
+                count += 1;
+            }
+            Ok((objects, count))
         };
 
         if let Some(snapshot) = self.refreshed(kind) {

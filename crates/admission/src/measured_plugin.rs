@@ -18,18 +18,21 @@ impl<P: ?Sized> MeasuredPlugin<P> {
         MeasuredPlugin { name, plugin, durations: AdmissionDurations::of_plugin(name, phase) }
     }
 
-    /// Runs the plugin.
+    /// Runs the plugin, whose time starts at `clock`. Leaves its end there for the next plugin, which halves the reads of
+    /// the clock.
     ///
     /// # Errors
     /// That of the plugin.
     pub(super) fn run(
         &self,
         attributes: &Attributes<'_>,
+        clock: &mut Instant,
         run: impl FnOnce(&P) -> Result<(), Rejection>,
     ) -> Result<(), Rejection> {
-        let started = Instant::now();
         let outcome = run(&self.plugin);
-        self.durations.record(attributes.operation.position(), outcome.is_err(), started.elapsed());
+
+        let started = std::mem::replace(clock, Instant::now());
+        self.durations.record(attributes.operation.position(), outcome.is_err(), *clock - started);
         outcome
     }
 }

@@ -8,6 +8,7 @@ use super::{
     AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry, PluginPhases,
     VALIDATING_STAGE, Validates,
 };
+use foldhash::HashMap;
 use pintle_auth::Authorization;
 use pintle_config::AdmissionPhase::{Admit, Validate};
 use pintle_meta::{GroupResource, Status, Value};
@@ -15,8 +16,8 @@ use pintle_resources::Sensitivity;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
-use std::collections::HashMap;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Enabled plugins, and the resources that they look up.
 #[derive(Debug)]
@@ -87,13 +88,14 @@ impl PluginChains {
         let position = request.trace.position();
         loop {
             request.trace.rewind(position);
+            let mut clock = Instant::now();
             let mut changed = object.clone();
             let outcome = plugins.iter().try_for_each(|measured| {
                 let mut step = request.trace.step(MUTATING_STAGE, measured.name);
                 step.before(&changed);
 
-                let outcome =
-                    measured.run(attributes, |plugin| plugin.mutate(attributes, &mut changed, &lister));
+                let outcome = measured
+                    .run(attributes, &mut clock, |plugin| plugin.mutate(attributes, &mut changed, &lister));
                 step.after(&changed);
                 step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
                 outcome
@@ -105,7 +107,8 @@ impl PluginChains {
                     lister.accepted();
                     return Ok(());
                 }
-                Err(rejection) => lister.prepare_retry(rejection).await?,
+                // Boxed, so that accepted requests don't reserve memory for it.
+                Err(rejection) => Box::pin(lister.prepare_retry(rejection)).await?,
             }
         }
     }
@@ -125,9 +128,11 @@ impl PluginChains {
         let position = request.trace.position();
         loop {
             request.trace.rewind(position);
+            let mut clock = Instant::now();
             let outcome = plugins.iter().try_for_each(|measured| {
                 let mut step = request.trace.step(VALIDATING_STAGE, measured.name);
-                let outcome = measured.run(attributes, |plugin| plugin.validate(attributes, object, &lister));
+                let outcome = measured
+                    .run(attributes, &mut clock, |plugin| plugin.validate(attributes, object, &lister));
                 step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
                 outcome
             });
@@ -137,7 +142,8 @@ impl PluginChains {
                     lister.accepted();
                     return Ok(());
                 }
-                Err(rejection) => lister.prepare_retry(rejection).await?,
+                // Boxed, so that accepted requests don't reserve memory for it.
+                Err(rejection) => Box::pin(lister.prepare_retry(rejection)).await?,
             }
         }
     }

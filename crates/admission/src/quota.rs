@@ -229,16 +229,17 @@ impl Quotas {
 
     async fn read(&self, namespace: &str, freshness: Freshness) -> Result<NamespaceQuotas, Status> {
         let listed = self.cached.list(namespace, freshness).await?;
-        let quotas = listed.iter().map(|entry| {
-            Ok(StoredQuota {
+
+        let mut quotas = Vec::new();
+        for entry in listed.iter() {
+            quotas.push(StoredQuota {
                 key: Bytes::copy_from_slice(entry.key()),
                 revision: entry.mod_revision(),
                 object: self.cached.object(entry)?,
                 bytes: entry.value().map_err(Status::internal)?.clone(),
-            })
-        });
-
-        Ok(NamespaceQuotas { revision: listed.revision(), quotas: quotas.collect::<Result<_, Status>>()? })
+            });
+        }
+        Ok(NamespaceQuotas { revision: listed.revision(), quotas })
     }
 
     fn queue(&self, namespace: &Str) -> Arc<Queue<NamespaceQuotas>> {

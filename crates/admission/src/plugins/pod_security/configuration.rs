@@ -40,6 +40,7 @@ impl PodSecurity {
             exempt_runtime_classes: exemptions(&configuration, "runtimeClasses", |name| {
                 names::name_is_dns_subdomain(name, false)
             })?,
+            ..PodSecurity::default()
         })
     }
 }

@@ -8,11 +8,13 @@ mod namespaces;
 
 use super::namespace_lifecycle::namespace_of;
 use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
+use metrics::Counter;
 use pintle_catalog::pod_security::{Mode, Policy, Standard, describe, violations};
 use pintle_config::PodSecurityRecorder;
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Value};
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
 const ENFORCED: &str = "pod-security.kubernetes.io/enforce-policy";
 /// Subresources of pods that can't change what the standards check.
@@ -26,6 +28,8 @@ pub(crate) struct PodSecurity {
     exempt_users: Vec<String>,
     exempt_namespaces: Vec<String>,
     exempt_runtime_classes: Vec<String>,
+    /// Counter of new pods in privileged namespaces, which are too many to look it up each time.
+    privileged_creates: OnceLock<Counter>,
 }
 
 /// Check of a pod or of a pod template.
@@ -82,7 +86,7 @@ impl PodSecurity {
         if errors.is_empty() && policy.is_privileged() {
             if check.is_pod {
                 check.annotate(ENFORCED, "privileged:latest");
-                check.count(Mode::Enforce, Standard::default(), true);
+                self.count_privileged(check);
             }
             return Ok(());
         }
@@ -100,6 +104,16 @@ impl PodSecurity {
             return check.exempt("runtimeClass");
         }
         check.evaluate(&policy, &errors, pod)
+    }
+
+    fn count_privileged(&self, check: &PodCheck<'_>) {
+        let look_up = || check.recorder.evaluation(Mode::Enforce, Standard::default(), true);
+        let counter = if check.attributes.creates_object() {
+            self.privileged_creates.get_or_init(look_up).clone()
+        } else {
+            look_up()
+        };
+        check.lister.report(Finding::Count(counter));
     }
 }
 
