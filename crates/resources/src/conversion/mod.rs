@@ -62,7 +62,7 @@ impl Conversions {
     }
 
     /// Object of a write in the version in which it is stored, and this version. Without a webhook, the
-    /// object stays in its version. A custom object is pruned, because admission may have added any field.
+    /// object stays in its version. What a webhook returns is pruned.
     ///
     /// # Errors
     /// 500 if the webhook fails.
@@ -78,11 +78,7 @@ impl Conversions {
 
         let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
         match stored {
-            Some(stored) if stored.kind == from.kind => {
-                let pruned = decode::stored(object, &from.schema).map_err(invalid_object)?;
-                Ok((from, pruned))
-            }
-            Some(stored) if resource.strategy.conversion_webhook().is_some() => {
+            Some(stored) if stored.kind != from.kind && resource.strategy.conversion_webhook().is_some() => {
                 let converted = self.convert(resource, from, stored, object).await?;
                 let pruned = decode::value(converted, &stored.schema).map_err(invalid_object)?;
                 Ok((stored, pruned.value))

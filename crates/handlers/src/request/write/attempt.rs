@@ -7,6 +7,9 @@
 //!      ^                                                             v
 //!      +-- conflict -- commit < validating admission < validate < prepare
 //! ```
+//!
+//! Steps that few writes take are boxed: the future of a write is as large as its largest step, and is copied
+//! once for each request.
 
 use super::allocator::{self, Allocation};
 use super::commit::{self, CommitOptions, CommitOutcome};
@@ -16,7 +19,7 @@ use super::options::WriteOptions;
 use super::validating_admission::{self, Admitted};
 use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, trace, validate};
 use pintle_auth::Attributes;
-use pintle_meta::{Object, ResourceVersion, Status, Value};
+use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
 use pintle_resources::check_object_name;
 use pintle_schema::object_meta;
 
@@ -84,33 +87,38 @@ pub(super) async fn create(
     mutated: Mutated,
     options: CommitOptions,
 ) -> Result<Value, Status> {
-    let object = &mutated.document;
-    escalation::check(ctx, object, None).await?;
+    escalation::check(ctx, &mutated.document, None).await?;
 
-    let has_generate_name = !object.generate_name().is_empty();
-    let is_generated = has_generate_name && object.name().is_empty();
-    let attempts = if is_generated { NAME_ATTEMPTS } else { 1 };
+    let has_generate_name = !mutated.document.generate_name().is_empty();
+    let is_generated = has_generate_name && mutated.document.name().is_empty();
 
-    let mut conflict = Status::already_exists(&ctx.group_resource(), object.name());
-    for _ in 0..attempts {
-        let mut named = mutated.clone();
+    // Only kept for another name, since the stages copy what they change in a shared object.
+    let unnamed = if is_generated { Some(mutated.clone()) } else { None };
+    let mut next = mutated;
+    let mut attempts = 0;
+    loop {
         if is_generated {
-            let name = metadata::generate_name(ctx, object.generate_name());
-            object_meta::set_meta(&ctx.endpoint.version().schema, &mut named.document, "name", name);
+            let name = metadata::generate_name(ctx, next.document.generate_name());
+            object_meta::set_meta(&ctx.endpoint.version().schema, &mut next.document, "name", name);
         }
-        let name = named.document.name().to_owned();
+        let name = Str::from(next.document.name());
 
-        match allocate_and_commit(ctx, named, Base::Create, options).await? {
+        let found = match allocate_and_commit(ctx, next, Base::Create, options).await? {
             CommitOutcome::Done(created) => return Ok(created),
             CommitOutcome::Unconfirmed(status) => return Err(status),
-            CommitOutcome::Conflict(found) => {
+            CommitOutcome::Conflict(found) => found,
+        };
+
+        attempts += 1;
+        next = match &unnamed {
+            Some(unnamed) if attempts < NAME_ATTEMPTS => unnamed.clone(),
+            _ => {
                 let is_terminating = found.is_some_and(|live| live.object.deletion_timestamp().is_some());
                 // An object with both a name and `generateName` gets the message about generated names.
-                conflict = metadata::name_taken(ctx, &name, has_generate_name, is_terminating);
+                return Err(metadata::name_taken(ctx, &name, has_generate_name, is_terminating));
             }
-        }
+        };
     }
-    Err(conflict)
 }
 
 /// Updates the object of the URL, or creates it if the request may do so.
@@ -220,12 +228,11 @@ async fn allocate_and_commit(
         Base::Create | Base::CreateOnUpdate => None,
     };
 
-    let mut step = ctx.tracer().step("allocation", "cluster IPs and node ports");
-    step.before(&mutated.document);
-    let allocated = allocator::allocate(ctx, &mut mutated.document, live, options.dry_run);
-    let allocated = ctx.stages.run("allocation", allocated).await;
-    trace::if_notable(step, allocated.as_ref().map(|_| &mutated.document));
-    let mut allocation = allocated?;
+    let mut allocation = if allocator::allocates(ctx) {
+        Box::pin(allocate(ctx, &mut mutated.document, live, options.dry_run)).await?
+    } else {
+        Allocation::default()
+    };
 
     let outcome = match live {
         Some(live) => commit_update(ctx, mutated, live, &mut allocation, options).await,
@@ -248,6 +255,21 @@ async fn allocate_and_commit(
     outcome
 }
 
+/// Runs the allocation as a stage.
+async fn allocate(
+    ctx: &WriteContext,
+    object: &mut Value,
+    live: Option<&LiveObject>,
+    is_dry_run: bool,
+) -> Result<Allocation, Status> {
+    let mut step = ctx.tracer().step("allocation", "cluster IPs and node ports");
+    step.before(object);
+
+    let allocated = ctx.stages.run("allocation", allocator::allocate(ctx, object, live, is_dry_run)).await;
+    trace::if_notable(step, allocated.as_ref().map(|_| &*object));
+    allocated
+}
+
 async fn commit_create(
     ctx: &WriteContext,
     mutated: Mutated,
@@ -260,7 +282,7 @@ async fn commit_create(
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
 
     if matches!(base, Base::CreateOnUpdate) {
-        authorize_create(ctx).await?;
+        Box::pin(authorize_create(ctx)).await?;
     }
     let admitted = validating_admission::create(ctx, valid, options.dry_run).await?;
 
@@ -272,7 +294,7 @@ async fn commit_create(
     }
 
     // Preparation may have set the name.
-    let name = admitted.object.name().to_owned();
+    let name = Str::from(admitted.object.name());
     commit::create(ctx, &name, admitted, allocation, options).await
 }
 
@@ -289,14 +311,15 @@ async fn commit_update(
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
 
     if finishes_deletion(ctx, &admitted.object, live) {
-        return finish_deletion(ctx, admitted, live, options).await;
+        return Box::pin(finish_deletion(ctx, admitted, live, options)).await;
     }
 
     let stored = commit::to_stored(ctx, admitted, Some(live)).await?;
     if commit::is_unchanged(&stored, live) {
         return commit::skip(ctx, &ctx.name, live).await;
     }
-    commit::update(ctx, &ctx.name, stored, live, allocation, options).await
+    let outcome = commit::update(ctx, &ctx.name, stored, live, allocation, options).await?;
+    Ok(outcome.map(|updated| updated.object))
 }
 
 /// Whether the update removes the last finalizer of an object that is being deleted.

@@ -101,10 +101,11 @@ pub(super) async fn create(
         };
     }
 
-    put(ctx, None, name, stored, allocation, options).await
+    let outcome = put(ctx, None, name, stored, allocation, options).await?;
+    Ok(outcome.map(|created| created.object))
 }
 
-/// Replaces the live object.
+/// Replaces the live object, and returns the new one.
 pub(super) async fn update(
     ctx: &WriteContext,
     name: &str,
@@ -112,9 +113,10 @@ pub(super) async fn update(
     live: &LiveObject,
     allocation: &mut Allocation,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     if options.dry_run {
-        return Ok(CommitOutcome::Done(served(ctx, stored.object, live.revision).await?));
+        let object = served(ctx, stored.object, live.revision).await?;
+        return Ok(CommitOutcome::Done(LiveObject::written(stored.bytes, object, live.revision)));
     }
     put(ctx, Some(live.revision), name, stored, allocation, options).await
 }
@@ -140,7 +142,7 @@ async fn put(
     mut stored: Stored,
     allocation: &mut Allocation,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let charge = stored.charge.take();
     let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
     let outcome = match &charge {
@@ -167,7 +169,7 @@ async fn put(
     // Quotas share the object until here, and the response would have to copy it to edit it.
     drop(charge);
     Ok(match served(ctx, stored.object, revision).await {
-        Ok(object) => CommitOutcome::Done(object),
+        Ok(object) => CommitOutcome::Done(LiveObject::written(stored.bytes, object, revision)),
         Err(status) => CommitOutcome::failed_after_store(status),
     })
 }

@@ -7,7 +7,7 @@ use pintle_meta::{Object, Status, Value};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
 
-pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
+pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
@@ -20,7 +20,7 @@ pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response
     let object = tracked(&ctx, object).await?;
 
     // Admission keeps this name, even if a webhook changes that of the object.
-    let ctx = WriteContext { name: object.name().into(), ..ctx };
+    ctx.name = object.name().into();
     let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
     let created = attempt::create(&ctx, mutated, commit_options).await?;

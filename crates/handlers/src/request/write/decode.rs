@@ -218,7 +218,7 @@ fn check_kind(
     decoded: Result<Decoded, DecodeError>,
 ) -> Result<Decoded, Status> {
     let decoded = match decoded {
-        Ok(decoded) if has_expected_type(&decoded.value, expected) => return Ok(decoded),
+        Ok(decoded) if has_type(&decoded.value, expected.kind) => return Ok(decoded),
         decoded => decoded,
     };
 
@@ -273,10 +273,15 @@ fn wrong_version(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
     ))
 }
 
-fn has_expected_type(document: &Value, expected: &Expected<'_>) -> bool {
-    let want = expected.kind;
-    document.kind() == want.kind.as_str()
-        && GroupVersion::parse(document.api_version()) == Ok(want.group_version())
+/// Whether the document has this kind, with its `apiVersion` in the usual spelling.
+pub(super) fn has_type(document: &Value, kind: &GroupVersionKind) -> bool {
+    let api_version = document.api_version();
+    let version = if kind.group.is_empty() {
+        Some(api_version)
+    } else {
+        api_version.strip_prefix(kind.group.as_str()).and_then(|rest| rest.strip_prefix('/'))
+    };
+    version == Some(kind.version.as_str()) && document.kind() == kind.kind.as_str()
 }
 
 /// Error for a document with another kind or version than the endpoint's.
@@ -343,7 +348,9 @@ fn kind_of(value: &Value, expected: &Expected<'_>) -> GroupVersionKind {
 }
 
 fn with_expected_type(mut value: Value, expected: &Expected<'_>) -> Value {
-    if let Value::Map(map) = &mut value {
+    if !has_type(&value, expected.kind)
+        && let Value::Map(map) = &mut value
+    {
         decode::set_field(expected.schema, map, "kind", Value::String(expected.kind.kind.clone()));
         let group_version = expected.kind.group_version().to_string();
         decode::set_field(expected.schema, map, "apiVersion", Value::from(group_version));

@@ -25,13 +25,13 @@ pub(super) async fn check(
     object: &Value,
     live: Option<&LiveObject>,
 ) -> Result<(), Status> {
-    let resource = ctx.group_resource();
-    if resource.group != rbac::GROUP || ctx.is_loopback() || ctx.user.is_in(MASTERS) {
+    if ctx.endpoint.resource.group != rbac::GROUP || ctx.is_loopback() || ctx.user.is_in(MASTERS) {
         return Ok(());
     }
 
     let mut step = ctx.tracer().step("validation", "privilege escalation");
-    let outcome = check_rights(ctx, resource, object, live).await;
+    // Boxed, so that writes of other kinds don't reserve memory for it.
+    let outcome = Box::pin(check_rights(ctx, ctx.group_resource(), object, live)).await;
     step.outcome(outcome.as_ref(), Sensitivity::Values);
     outcome
 }

@@ -37,6 +37,11 @@ pub(super) struct LiveVersion {
 }
 
 impl LiveObject {
+    /// The object that this request has stored at `revision`.
+    pub(super) fn written(stored: Bytes, object: Value, revision: Revision) -> LiveObject {
+        LiveObject { stored, object, revision, stale: false, cached: false }
+    }
+
     pub(super) fn version(&self) -> LiveVersion {
         LiveVersion { revision: self.revision, cached: self.cached }
     }

@@ -2,7 +2,7 @@
 
 use super::apply::ApplyConfiguration;
 use super::attempt::{self, UpdatedObjectInfo};
-use super::decode::{conversion_error, defaulted, no_conversion};
+use super::decode::{conversion_error, defaulted, has_type, no_conversion};
 use super::live::{self, LiveObject};
 use super::options::{FieldValidation, OptionsKind, WriteOptions};
 use super::{WriteContext, field_manager, metadata, scale};
@@ -39,19 +39,19 @@ pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response,
     let options = WriteOptions::read(&ctx.query, options_kind)?;
     ctx.record(|audit| audit.record_patch(&body));
 
-    let updated = if kind == PatchType::Apply {
-        let configuration = ApplyConfiguration::read(&body, &ctx.query);
-        attempt::update(&ctx, &configuration, &options).await?
+    let info: Box<dyn UpdatedObjectInfo> = if kind == PatchType::Apply {
+        Box::new(ApplyConfiguration::read(&body, &ctx.query))
     } else {
-        let patch = match ParsedPatch::read(kind, &body, options.field_validation) {
-            Ok(patch) => patch,
+        match ParsedPatch::read(kind, &body, options.field_validation) {
+            Ok(patch) => Box::new(patch),
             Err(error) => {
                 check_exists(&ctx).await?;
                 return Err(error.into_status());
             }
-        };
-        attempt::update(&ctx, &patch, &options).await?
+        }
     };
+
+    let updated = attempt::update(&ctx, &*info, &options).await?;
     ctx.respond(updated.code(), updated.object)
 }
 
@@ -148,8 +148,9 @@ fn patched(
     let strict_errors = [&parsed.strict_errors[..], &strict].concat();
     report_strict_errors(ctx, patch, &patched, strict_errors, options)?;
 
-    if !schema.is_open() {
-        value.set_group_version_kind(ctx.endpoint.document_kind());
+    let kind = ctx.endpoint.document_kind();
+    if !schema.is_open() && !has_type(&value, kind) {
+        value.set_group_version_kind(kind);
     }
     Ok(defaulted(ctx, value))
 }

@@ -102,27 +102,19 @@ fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
 
             restore_top_level(ctx, object, old, field);
             object_meta::set_meta(schema, object, "resourceVersion", version);
-            set_or_remove_meta(ctx, object, "managedFields", managed);
+            match managed {
+                Some(managed) => object_meta::set_meta(schema, object, "managedFields", managed),
+                None => drop(object.remove_meta("managedFields")),
+            }
         }
         None => restore_top_level(ctx, object, old, field),
-        Some(("metadata", key)) => {
-            let value = old.metadata().and_then(|meta| meta.get(key)).cloned();
-            set_or_remove_meta(ctx, object, key, value);
-        }
+        Some(("metadata", key)) => object_meta::restore_meta(schema, object, old, key),
         Some((section, key)) => {
             let value = old.at(&[section, key]).cloned().unwrap_or_default();
             if let Some(slot) = object.entry_at(&[section, key]) {
                 *slot = value;
             }
         }
-    }
-}
-
-fn set_or_remove_meta(ctx: &WriteContext, object: &mut Value, key: &str, value: Option<Value>) {
-    if let Some(value) = value {
-        object_meta::set_meta(&ctx.endpoint.version().schema, object, key, value);
-    } else {
-        object.remove_meta(key);
     }
 }
 

@@ -185,8 +185,10 @@ async fn mark(ctx: &WriteContext, options: &DeleteOptions, permit: AdmissionPerm
             return commit::skip(ctx, &ctx.name, &live).await;
         }
 
-        commit::update(ctx, &ctx.name, stored, &live, &mut Allocation::default(), CommitOptions::default())
-            .await
+        let allocation = &mut Allocation::default();
+        let outcome =
+            commit::update(ctx, &ctx.name, stored, &live, allocation, CommitOptions::default()).await?;
+        Ok(outcome.map(|marked| marked.object))
     })
     .await
 }

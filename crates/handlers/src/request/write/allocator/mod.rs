@@ -28,7 +28,13 @@ use tracing::Instrument;
 /// How long an allocation may take, and how long a release: together less than the repair waits.
 const TASK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Allocates what `object` needs beyond what `live` has, and sets it on the object.
+/// Whether this write may need addresses or ports.
+pub(super) fn allocates(ctx: &WriteContext) -> bool {
+    ctx.endpoint.resource.strategy.allocates_addresses() && ctx.endpoint.subresource().is_none()
+}
+
+/// Allocates what `object` needs beyond what `live` has, and sets it on the object. Only for a write that
+/// [`allocates`].
 ///
 /// # Errors
 /// 422 for an address or port that is taken or out of range, 500 when none is free.
@@ -38,10 +44,6 @@ pub(super) async fn allocate(
     live: Option<&LiveObject>,
     dry_run: bool,
 ) -> Result<Allocation, Status> {
-    if !ctx.endpoint.resource.strategy.allocates_addresses() || ctx.endpoint.subresource().is_some() {
-        return Ok(Allocation::default());
-    }
-
     // In a task, so that a cancelled request does not lose the response of storage: the result of the task is
     // dropped, which releases it.
     let old = live.map(|live| live.object.clone());

@@ -12,7 +12,7 @@ use super::WriteContext;
 use super::allocator::Allocation;
 use super::attempt::retry;
 use super::commit::{self, CommitOptions, CommitOutcome};
-use super::live::{self, LiveObject};
+use super::live::LiveObject;
 use super::metadata::{self, Preconditions};
 use super::trace;
 use super::validating_admission::{self, AdmissionPermit};
@@ -148,16 +148,16 @@ impl Deletion<'_> {
                 }
                 self.remove(live, &seen).await
             }
-            Plan::Mark(object) => self.mark(live, object, &seen).await,
+            Plan::Mark(object) => {
+                let outcome = self.mark(live, object, &seen).await?;
+                Ok(outcome.map(|marked| Deleted::Pending(marked.object)))
+            }
             Plan::MarkAndRemove(object) => match self.mark(live, object, &seen).await? {
-                CommitOutcome::Done(Deleted::Pending(object)) if options.dry_run => {
-                    Ok(CommitOutcome::Done(Deleted::Gone(object)))
-                }
-                CommitOutcome::Done(Deleted::Pending(object)) => {
-                    let removed = self.remove_marked(object, &seen).await;
+                CommitOutcome::Done(marked) if !options.dry_run => {
+                    let removed = self.remove_marked(marked, &seen).await;
                     Ok(removed.unwrap_or_else(CommitOutcome::failed_after_store))
                 }
-                outcome => Ok(outcome),
+                outcome => Ok(outcome.map(|marked| Deleted::Gone(marked.object))),
             },
         }
     }
@@ -195,14 +195,12 @@ impl Deletion<'_> {
         live: &LiveObject,
         object: Value,
         seen: &DeleteOptions,
-    ) -> Result<CommitOutcome<Deleted>, Status> {
+    ) -> Result<CommitOutcome<LiveObject>, Status> {
         let permit = self.admit(live, seen).await?;
         let stored = commit::to_stored(self.ctx, permit.admit(object), Some(live)).await?;
 
         let options = CommitOptions { dry_run: self.options.dry_run, may_drop_managed_fields: false };
-        let outcome =
-            commit::update(self.ctx, self.name, stored, live, &mut Allocation::default(), options).await?;
-        Ok(outcome.map(Deleted::Pending))
+        commit::update(self.ctx, self.name, stored, live, &mut Allocation::default(), options).await
     }
 
     /// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled
@@ -210,12 +208,12 @@ impl Deletion<'_> {
     /// again.
     async fn remove_marked(
         &self,
-        marked: Value,
+        marked: LiveObject,
         seen: &DeleteOptions,
     ) -> Result<CommitOutcome<Deleted>, Status> {
-        let mut found = live::get_stored(self.ctx, self.name).await?;
+        let mut found = Some(marked.clone());
         while let Some(live) = found
-            && live.object.uid() == marked.uid()
+            && live.object.uid() == marked.object.uid()
         {
             found = match self.remove(&live, seen).await? {
                 CommitOutcome::Conflict(now) => now,
@@ -224,7 +222,7 @@ impl Deletion<'_> {
         }
 
         // Another request deleted it, and may have created another one with its name.
-        Ok(CommitOutcome::Done(Deleted::Gone(marked)))
+        Ok(CommitOutcome::Done(Deleted::Gone(marked.object)))
     }
 }
 

@@ -9,11 +9,11 @@ mod resource_claims;
 use super::WriteContext;
 use super::live::LiveObject;
 use super::prepare::Prepared;
-use pintle_meta::{FieldError, Object, Status, Value, names};
-use pintle_schema::form;
+use pintle_meta::{FieldError, Object, Status, Value};
 use pintle_schema::resource::Storage;
 use pintle_schema::validation::object_meta;
 use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::{Struct, form};
 use std::borrow::Cow;
 
 /// Valid object. Only this stage makes one.
@@ -102,18 +102,19 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     let denied = denied(ctx, &object, None).await?;
 
     let storage = ctx.storage()?;
+    let metadata_errors = object_meta::common_errors(&object, None, ctx.endpoint.is_namespaced());
     let mut errors = ErrorList::new();
     errors.extend(denied.always);
     {
-        let converted = to_validated_version(ctx, storage, &object);
-        let root = FieldValue::root(&converted, form::validated_schema(storage, ctx.endpoint.version()));
+        let converted = Validated::new(ctx, storage, &object);
+        let root = converted.root(metadata_errors.is_empty());
         ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
 
         if errors.is_empty() {
             errors.extend(denied.if_valid);
         }
         if errors.is_empty() {
-            errors.extend(object_meta::validate(&object, ctx.endpoint.is_namespaced(), path_segment));
+            errors.extend(metadata_errors);
         }
         if errors.is_empty() {
             warn(ctx, &root, None);
@@ -134,16 +135,14 @@ pub(super) async fn update(
 
     let storage = ctx.storage()?;
     let mut errors = ErrorList::new();
-    errors.extend(object_meta::validate(&object, ctx.endpoint.is_namespaced(), path_segment));
-    errors.extend(object_meta::validate_update(&object, old));
+    errors.extend(object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced()));
     let metadata_errors = errors.len();
     errors.extend(denied.always);
     {
-        let converted = to_validated_version(ctx, storage, &object);
-        let old_converted = to_validated_version(ctx, storage, old);
-        let schema = form::validated_schema(storage, ctx.endpoint.version());
-        let root = FieldValue::root(&converted, schema);
-        let old = FieldValue::root(&old_converted, schema);
+        let converted = Validated::new(ctx, storage, &object);
+        let old_converted = Validated::new(ctx, storage, old);
+        let root = converted.root(metadata_errors == 0);
+        let old = old_converted.root(metadata_errors == 0);
 
         ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
         if errors.len() == metadata_errors {
@@ -168,9 +167,28 @@ pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status>
     Err(Status::invalid(&ctx.endpoint.resource.group, "", "", &errors))
 }
 
-/// Converts the object to the version that its validation uses, whatever version the request has.
-fn to_validated_version<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
-    form::to_validated_version(&ctx.endpoint.resource, storage, ctx.endpoint.version(), object)
+/// Object in the version that its validation uses, whatever version the request has.
+struct Validated<'a> {
+    object: Cow<'a, Value>,
+    schema: &'a Struct,
+}
+
+impl<'a> Validated<'a> {
+    fn new(ctx: &'a WriteContext, storage: &'a Storage, object: &'a Value) -> Validated<'a> {
+        let version = ctx.endpoint.version();
+        Validated {
+            object: form::to_validated_version(&ctx.endpoint.resource, storage, version, object),
+            schema: form::validated_schema(storage, version),
+        }
+    }
+
+    /// `has_valid_metadata` is about the version of the request. A conversion may add annotations.
+    fn root(&self, has_valid_metadata: bool) -> FieldValue<'_> {
+        match &self.object {
+            Cow::Borrowed(object) if has_valid_metadata => FieldValue::checked_root(object, self.schema),
+            object => FieldValue::root(object, self.schema),
+        }
+    }
 }
 
 /// Adds the warnings of the kind.
@@ -197,8 +215,4 @@ fn accept(ctx: &WriteContext, object: Value, errors: &ErrorList) -> Result<Valid
     // A custom object may have another kind than its resource, which is one of the errors.
     let shown = if ctx.endpoint.resource.is_custom() { object.kind() } else { &kind.kind };
     Err(Status::invalid(&kind.group, shown, object.name(), errors))
-}
-
-pub(super) fn path_segment(name: &str, prefix: bool) -> Vec<String> {
-    if prefix { names::path_segment_prefix(name) } else { names::path_segment_name(name) }
 }
