@@ -10,6 +10,7 @@ use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, Str, Value, base64};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::resource::Version;
+use pintle_schema::serve::{StoredObject, TypeMeta, Verdict};
 use pintle_schema::{Resource, form, serve};
 
 /// Depth to which fields are removed.
@@ -81,6 +82,7 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
             tally.problems.push(format!("{what}: {found:?}"));
         }
     }
+    compare_repeated_reads(resource, version, stored, what);
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
         if served != long {
@@ -88,6 +90,122 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
             tally.problems.push(format!("{what}, protobuf: {found:?}"));
         }
     }
+}
+
+/// Later reads rely on the verdict of the first.
+fn compare_repeated_reads(resource: &Resource, version: &Version, bytes: &[u8], what: &str) {
+    let object = StoredObject { resource, version, bytes, revision: 77, verdict: &Verdict::default() };
+    let first = object.to_json();
+    assert!(first == object.to_json(), "{what}");
+}
+
+fn resource(plural: &str) -> &'static Resource {
+    let is_wanted = |resource: &&std::sync::Arc<Resource>| resource.names.plural == plural;
+    catalog().resources().iter().find(is_wanted).unwrap()
+}
+
+/// A pod with all defaults, and with texts that JSON has to escape or that have to be made canonical.
+fn stored_pod(note: &str) -> Value {
+    let pods = resource("pods");
+    let json = format!(
+        r#"{{"kind":"Pod","apiVersion":"v1","metadata":{{"name":"p","creationTimestamp":"2024-02-29T01:02:03Z",
+        "annotations":{{"note":"{note}"}},"managedFields":[{{"manager":"m","fieldsV1":{{"f:{note}":{{}}}}}}]}},
+        "spec":{{"priority":-5,"securityContext":{{"supplementalGroups":[0,70000]}},"containers":[{{"name":"c",
+        "image":"i","args":["","{note}"],"resources":{{"limits":{{"cpu":"1000"}},"requests":{{"cpu":"1000"}}}},
+        "livenessProbe":{{"httpGet":{{"port":"{note}"}}}},"readinessProbe":{{"httpGet":{{"port":80}}}}}}]}}}}"#
+    );
+    let mut pod = pintle_schema::decode::json(json.as_bytes(), &pods.versions[0].schema).unwrap().value;
+    form::default(pods, &pods.versions[0], &mut pod);
+    pod
+}
+
+#[test]
+fn repeated_reads_escape_texts_at_any_position() {
+    let pods = resource("pods");
+    let version = &pods.versions[0];
+    for special in ["", "<", r#"\""#, "\u{e9}", r"\u2028", r"\n"] {
+        for length in (0..70).chain([200, 5000]) {
+            let pod = stored_pod(&format!("{}{special}", "x".repeat(length)));
+            let mut bytes = protobuf::enveloped(&version.schema, &pod).unwrap().to_vec();
+            // Another spelling of the same quantity.
+            let canonical = bytes.windows(4).position(|text| text == b"\x0a\x021k").unwrap();
+            bytes[canonical + 2..canonical + 4].copy_from_slice(b"01");
+
+            let decoded =
+                form::from_stored(pods, pods.storage.as_ref().unwrap(), version, &bytes, 7).unwrap();
+            let verdict = Verdict::default();
+            let object =
+                StoredObject { resource: pods, version, bytes: &bytes, revision: 7, verdict: &verdict };
+            for _ in 0..2 {
+                assert_eq!(object.to_json(), Some(to_json(&decoded)), "{length} {special}");
+            }
+        }
+    }
+}
+
+#[test]
+fn damaged_messages_are_decoded_or_served_alike() {
+    let pods = resource("pods");
+    let version = &pods.versions[0];
+    let stored = protobuf::enveloped(&version.schema, &stored_pod("note")).unwrap();
+    for position in 0..stored.len() {
+        for flipped in [0x01, 0x02, 0x08, 0x10, 0x80] {
+            let mut bytes = stored.to_vec();
+            bytes[position] ^= flipped;
+            let verdict = Verdict::default();
+            let object =
+                StoredObject { resource: pods, version, bytes: &bytes, revision: 7, verdict: &verdict };
+            let Some(served) = object.to_json() else { continue };
+
+            let decoded =
+                form::from_stored(pods, pods.storage.as_ref().unwrap(), version, &bytes, 7).unwrap();
+            assert!(served == to_json(&decoded), "byte {position} ^ {flipped}: {}", served.escape_ascii());
+            assert!(object.to_json() == Some(served), "byte {position} ^ {flipped}, second read");
+        }
+    }
+}
+
+#[test]
+fn protobuf_has_the_bytes_of_the_encoder_for_any_length_of_the_metadata() {
+    let pods = resource("pods");
+    let version = &pods.versions[0];
+    for length in (0..40).chain(8140..8180) {
+        let bytes = protobuf::enveloped(&version.schema, &stored_pod(&"x".repeat(length))).unwrap();
+        let decoded =
+            form::from_stored(pods, pods.storage.as_ref().unwrap(), version, &bytes, 123_456).unwrap();
+        let encoded = protobuf::enveloped(&version.schema, &decoded).unwrap();
+        assert_eq!(serve::protobuf(pods, version, &bytes, 123_456), Some(encoded));
+    }
+}
+
+#[test]
+fn stored_json_is_copied_once_it_has_been_compared() {
+    let pods = resource("pods");
+    let version = &pods.versions[0];
+    let decode = |bytes: &[u8], revision| {
+        form::from_stored(pods, pods.storage.as_ref().unwrap(), version, bytes, revision).unwrap()
+    };
+    let mut pod = stored_pod("note");
+    let complete = [to_json(&pod), b"\n".to_vec()].concat();
+    pod.take_at(&["spec", "dnsPolicy"]);
+    let incomplete = to_json(&pod);
+
+    let verdict = Verdict::default();
+    let object = StoredObject { resource: pods, version, bytes: &incomplete, revision: 7, verdict: &verdict };
+    assert!(!object.compare_with_decoded(&to_json(&decode(&incomplete, 7))));
+    assert_eq!(object.to_json(), None);
+
+    let object = StoredObject { bytes: &complete, ..object };
+    assert!(object.compare_with_decoded(&to_json(&decode(&complete, 7))));
+    let deleted = StoredObject { revision: 1234, ..object };
+    let mut expected = decode(&complete, 1234);
+    assert_eq!(deleted.to_json(), Some(to_json(&expected)));
+
+    let mut item = Vec::new();
+    deleted.put_json(TypeMeta::Omitted, &mut item).unwrap();
+    expected.take_at(&["kind"]);
+    expected.take_at(&["apiVersion"]);
+    assert_eq!(item, to_json(&expected));
 }
 
 /// Paths of fields; only those of the first item of a list.

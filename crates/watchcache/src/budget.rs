@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-use crate::resource::ResourceCache;
+use crate::resource::{ResourceCache, Usage};
 
 /// The smallest part of a budget that is freed at a time (1/128), so that a full budget does not trigger a search with
 /// every change.
@@ -15,13 +15,20 @@ const STEP: usize = 128;
 #[derive(Debug)]
 pub(crate) struct Budget {
     resources: RwLock<Vec<Arc<ResourceCache>>>,
+    /// Sums of all resources. They spare most changes a visit to each.
+    usage: Arc<Usage>,
     ring_bytes: usize,
     checkpoint_bytes: usize,
 }
 
 impl Budget {
     pub(crate) fn new(ring_bytes: usize, checkpoint_bytes: usize) -> Budget {
-        Budget { resources: RwLock::default(), ring_bytes, checkpoint_bytes }
+        Budget { resources: RwLock::default(), usage: Arc::default(), ring_bytes, checkpoint_bytes }
+    }
+
+    /// The sums that a new resource has to update.
+    pub(crate) fn usage(&self) -> Arc<Usage> {
+        Arc::clone(&self.usage)
     }
 
     pub(crate) fn add(&self, resource: Arc<ResourceCache>) {
@@ -39,12 +46,16 @@ impl Budget {
 
     /// Trims resources until both budgets are kept. Call it after changes were published.
     pub(crate) fn keep(&self) {
-        self.keep_to(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
-        self.keep_to(
-            self.checkpoint_bytes,
-            ResourceCache::checkpoint_bytes,
-            ResourceCache::shrink_checkpoints,
-        );
+        if self.usage.ring.get() > self.ring_bytes {
+            self.keep_to(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
+        }
+        if self.usage.checkpoints.get() > self.checkpoint_bytes {
+            self.keep_to(
+                self.checkpoint_bytes,
+                ResourceCache::checkpoint_bytes,
+                ResourceCache::shrink_checkpoints,
+            );
+        }
     }
 
     fn keep_to(&self, limit: usize, bytes: fn(&ResourceCache) -> usize, shrink: fn(&ResourceCache, usize)) {

@@ -163,7 +163,8 @@ impl WatchCache {
             }
             None => {
                 let fields = fields.unwrap_or_default();
-                let resource = Arc::new(ResourceCache::new(&location.key, retention, fields));
+                let resource =
+                    Arc::new(ResourceCache::new(&location.key, retention, fields, self.budget.usage()));
                 let is_complete = resources.unregistered().move_keys_to(&resource);
                 resources.add(Arc::clone(&resource));
                 self.budget.add(Arc::clone(&resource));
@@ -184,7 +185,7 @@ impl WatchCache {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(loading));
     }
 
-    /// Encoded objects, shared by all readers and watchers.
+    /// Encodings of objects that had to be decoded or converted, shared by all readers and watchers.
     pub fn encodings(&self) -> &Encodings {
         &self.encodings
     }
@@ -201,7 +202,7 @@ impl WatchCache {
     }
 
     fn locate(&self, prefix: &str) -> Location<'_> {
-        let key = format!("{}{prefix}/", self.storage_prefix).into_bytes();
+        let key = [self.storage_prefix.as_bytes(), prefix.as_bytes(), b"/"].concat();
         let cluster = self.cluster(self.storage.index_of(prefix));
         Location { context: &cluster.context, reflector: cluster.reflector_for(&key), key }
     }

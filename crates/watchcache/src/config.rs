@@ -26,7 +26,7 @@ pub struct Config {
     /// Memory for [checkpoints](crate::Stats::checkpoints), about, in bytes. They serve lists at recent revisions.
     /// Trimmed like `ring_bytes`.
     pub checkpoint_bytes: usize,
-    /// Memory for encoded objects, in bytes.
+    /// Memory for the encodings of objects that are not served as they are stored, in bytes.
     pub encodings_bytes: usize,
     /// Memory for the values of keys that belong to no registered resource, in bytes for each reflector. Beyond it only
     /// their keys and revisions are kept.

@@ -10,6 +10,7 @@
 //!      v
 //!   resource            pods, services/specs, ..
 //!      |-- map          key -> entry; persistent, so a list is a clone of it at one revision
+//!      |-- indexes      keys by field value, and by the labels that lists select by
 //!      |-- checkpoints  the map as of some recent revisions, for lists at a past revision
 //!      |-- ring buffer  recent changes, each with the previous and the current entry
 //!      '-- watchers     idle watchers, indexed by namespace, name, field value and label
@@ -17,7 +18,7 @@
 //!              v
 //!   watchers            each has a position in the ring buffer, and no queue of its own
 //!
-//!   encodings           encoded objects, shared by all readers and watchers
+//!   encodings           objects that had to be decoded for a response, shared by all readers and watchers
 //! ```
 //!
 //! Guarantees:
@@ -46,6 +47,7 @@ mod event;
 mod filter;
 mod freshness;
 mod informer;
+mod label_hint;
 mod outage;
 mod progress;
 mod read;
@@ -62,6 +64,7 @@ pub use error::{Error, Result};
 pub use event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
+pub use label_hint::LabelHint;
 pub use read::{Converter, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use stats::{ResourceStats, Stats};

@@ -330,7 +330,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["budget"],
             &["resource"],
             &["config", "encodings", "event"],
-            &["current_revision", "entry", "error", "freshness", "outage", "stats"],
+            &["current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
         ],
     },
     ModuleOrder {

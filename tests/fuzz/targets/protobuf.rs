@@ -9,7 +9,7 @@ use chance::{Choices, Kind};
 use libfuzzer_sys::fuzz_target;
 use pintle_meta::value::to_json;
 use pintle_schema::protobuf::wire::ReverseWriter;
-use pintle_schema::protobuf::{self, Envelope, ExtraFields};
+use pintle_schema::protobuf::{self, Envelope};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((chance, message)) = bytes.split_at_checked(2) else { return };
@@ -20,7 +20,7 @@ fuzz_target!(|bytes: &[u8]| {
     let _ = Envelope::read(message).map(|envelope| envelope.document(schema));
     protobuf::is_complete(schema, message);
     let mut printed = Vec::new();
-    let is_printed = protobuf::print(schema, message, ExtraFields::default(), &mut printed).is_some();
+    let is_printed = protobuf::print(schema, message, &mut printed).is_some();
 
     let Ok(document) = protobuf::decode(schema, message) else {
         assert!(!is_printed, "an invalid message is served as {}", printed.escape_ascii());

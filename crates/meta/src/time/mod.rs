@@ -40,6 +40,11 @@ impl Time {
         self.0
     }
 
+    /// `2006-01-02T15:04:05` in UTC; `None` if the year does not have four digits.
+    pub fn digits(self) -> Option<[u8; 19]> {
+        Civil::from_unix(self.0).digits()
+    }
+
     /// Parses RFC 3339 with any offset. A fraction of a second is allowed and ignored.
     ///
     /// # Errors

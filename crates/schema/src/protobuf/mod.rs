@@ -7,26 +7,22 @@
 //! `kind` and `apiVersion` are in the envelope, not in the message. Decoding skips unknown fields, but stored objects
 //! keep them ([`put_with_unknown`]).
 
-mod complete;
 mod decode;
 mod encode;
 mod envelope;
 mod error;
 mod keep;
 mod layout;
-mod print;
 mod regular;
-mod revise;
 mod special;
+pub(crate) mod stored;
 pub mod wire;
 
-pub use complete::is_complete;
 pub use decode::{decode, decode_part};
 pub use encode::{encode, put};
 pub use envelope::{END, Envelope, EnvelopeError, MAGIC, begin, enveloped, seal};
 pub use error::ProtobufError;
 pub use keep::{has_unknown, put_with_unknown};
 pub use layout::numbers;
-pub use print::{ExtraFields, print};
-pub use revise::put_with_text;
+pub use stored::{is_complete, print};
 pub use wire::TooDeep;

@@ -23,16 +23,3 @@ pub(crate) enum Content {
     /// An embedded struct: part of the struct's fields.
     Inline { name: String, go_name: String, layout: MessageLayout },
 }
-
-/// Fields that a message needs to have all defaults: one bit for each index.
-#[derive(Debug)]
-pub(crate) struct RequiredFields(pub(crate) u128);
-
-/// JSON names and default texts of a struct's fields.
-#[derive(Debug)]
-pub(crate) struct JsonNames {
-    /// `"name":` of each field.
-    pub(crate) names: Vec<Box<[u8]>>,
-    /// Index and JSON of the fields that Go prints even if they are not set.
-    pub(crate) unset: Vec<(usize, Box<[u8]>)>,
-}

@@ -9,11 +9,12 @@ mod open_api;
 mod tag;
 
 pub(crate) use marks::{Checks, is_known_sorted, note_sorted};
-pub(crate) use message::{Content, Entry, JsonNames, MessageLayout, RequiredFields};
+pub(crate) use message::{Content, Entry, MessageLayout};
 pub use open::OpenSchema;
 pub(crate) use tag::{Tag, Unset};
 
 use crate::names::Names;
+use crate::protobuf::stored::Plan;
 use pintle_meta::{Str, Value};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -109,8 +110,7 @@ pub struct Struct {
     has_defaults: OnceLock<bool>,
     defaulted: OnceLock<Box<[usize]>>,
     pub(crate) message_layout: OnceLock<MessageLayout>,
-    pub(crate) json_names: OnceLock<JsonNames>,
-    pub(crate) required_fields: OnceLock<RequiredFields>,
+    pub(crate) stored_plan: OnceLock<Option<Plan>>,
     printed: OnceLock<Vec<(Str, Option<Value>)>>,
 }
 
@@ -263,8 +263,7 @@ impl Struct {
             has_defaults: OnceLock::new(),
             defaulted: OnceLock::new(),
             message_layout: OnceLock::new(),
-            json_names: OnceLock::new(),
-            required_fields: OnceLock::new(),
+            stored_plan: OnceLock::new(),
             printed: OnceLock::new(),
         }
     }

@@ -129,7 +129,7 @@ fn new_reflector(
 ) -> Arc<Reflector> {
     let retention = Retention { cached, buffers: context.buffers, max_bytes: config.unregistered_bytes };
     let prefix = config.storage_prefix.as_bytes();
-    let unregistered = Arc::new(ResourceCache::new(prefix, retention, Vec::new()));
+    let unregistered = Arc::new(ResourceCache::new(prefix, retention, Vec::new(), context.budget.usage()));
     context.budget.add(Arc::clone(&unregistered));
     Arc::new(Reflector::new(range, prefix.len(), unregistered, waiter_added))
 }

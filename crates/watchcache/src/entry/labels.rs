@@ -1,5 +1,8 @@
-//! Labels of an entry, as positions in its bytes. They are found on first use and take 16 bytes per label.
+//! Labels of an entry, found in its bytes on first use.
 
+use std::sync::Arc;
+
+use super::label_set::LabelSet;
 use super::{json, protobuf};
 
 /// Field number of ObjectMeta in every built-in kind.
@@ -11,114 +14,57 @@ const LABELS: u32 = 11;
 const KEY: u32 = 1;
 const VALUE: u32 = 2;
 
-/// Positions of the labels.
-#[derive(Debug)]
-pub(super) struct LabelSpans {
-    /// Unescaped texts, if any label is escaped in the bytes.
-    own: Option<Box<[u8]>>,
-    /// Start and length of key and value, in `own` if it is set, otherwise in the entry's bytes.
-    spans: Box<[[u32; 4]]>,
-}
-
 /// Labels of an object, in stored order, which is sorted by key.
 #[derive(Clone, Copy, Debug)]
-pub struct Labels<'a> {
-    bytes: &'a [u8],
-    spans: &'a [[u32; 4]],
-}
+pub struct Labels<'a>(pub(super) Option<&'a LabelSet>);
 
 impl<'a> Labels<'a> {
-    pub(super) fn new(found: Option<&'a LabelSpans>, bytes: &'a [u8]) -> Labels<'a> {
-        match found {
-            None => Labels { bytes: &[], spans: &[] },
-            Some(found) => Labels { bytes: found.own.as_deref().unwrap_or(bytes), spans: &found.spans },
-        }
-    }
-
     /// Value of the label with this key.
     pub fn get(self, key: &str) -> Option<&'a str> {
-        self.iter().find(|(name, _)| *name == key).map(|(_, value)| value)
+        self.0?.get(key)
     }
 
     /// Keys and values of all labels.
     pub fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let text = move |start: u32, length: u32| {
-            let found = self.bytes.get(start as usize..(start + length) as usize).unwrap_or_default();
-            std::str::from_utf8(found).unwrap_or_default()
-        };
-        self.spans.iter().map(move |span| (text(span[0], span[1]), text(span[2], span[3])))
+        self.0.into_iter().flat_map(LabelSet::iter)
     }
 
     /// Number of labels.
     pub fn len(self) -> usize {
-        self.spans.len()
+        self.0.map_or(0, LabelSet::len)
     }
 
     /// Whether the object has no labels.
     pub fn is_empty(self) -> bool {
-        self.spans.is_empty()
+        self.len() == 0
     }
 }
 
-impl LabelSpans {
-    /// Finds the labels. `None` if there are none.
-    pub(super) fn scan(bytes: &[u8]) -> Option<Box<LabelSpans>> {
-        let pairs = match bytes.starts_with(protobuf::MAGIC) {
-            true => in_protobuf(bytes)?,
-            false => in_json(bytes)?,
-        };
-        if pairs.is_empty() {
-            return None;
-        }
-        let escaped = pairs.iter().flatten().any(|text| text.contains(&b'\\'));
-        let found = if escaped { LabelSpans::unescaped(&pairs)? } else { LabelSpans::within(bytes, &pairs)? };
-        Some(Box::new(found))
-    }
-
-    fn within(bytes: &[u8], pairs: &[[&[u8]; 2]]) -> Option<LabelSpans> {
-        let start = |text: &[u8]| u32::try_from(text.as_ptr().addr() - bytes.as_ptr().addr()).ok();
-        let length = |text: &[u8]| u32::try_from(text.len()).ok();
-        let spans = pairs
-            .iter()
-            .map(|[key, value]| Some([start(key)?, length(key)?, start(value)?, length(value)?]))
-            .collect::<Option<_>>()?;
-        Some(LabelSpans { own: None, spans })
-    }
-
-    /// Only used for JSON: protobuf has no escapes, and valid labels contain no backslash.
-    fn unescaped(pairs: &[[&[u8]; 2]]) -> Option<LabelSpans> {
-        let mut own = Vec::new();
-        let mut spans = Vec::with_capacity(pairs.len());
-        for pair in pairs {
-            let mut span = [0; 4];
-            for (text, position) in pair.iter().zip(span.chunks_exact_mut(2)) {
-                let text = json::text(text)?;
-                position[0] = u32::try_from(own.len()).ok()?;
-                position[1] = u32::try_from(text.len()).ok()?;
-                own.extend_from_slice(text.as_bytes());
-            }
-            spans.push(span);
-        }
-        Some(LabelSpans { own: Some(own.into()), spans: spans.into() })
-    }
+/// Finds the labels. `None` if there are none.
+pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
+    let labels = if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes)? } else { in_json(bytes)? };
+    if labels.len() == 0 { None } else { Some(labels.shared()) }
 }
 
-fn in_json(bytes: &[u8]) -> Option<Vec<[&[u8]; 2]>> {
+fn in_json(bytes: &[u8]) -> Option<LabelSet> {
     let mut members = json::Scanner::members(json::find(bytes, &["metadata", "labels"])?)?;
-    let mut pairs = Vec::new();
+    let mut labels = LabelSet::with_room();
     while let Some((key, value)) = members.next_member() {
-        let value = value.strip_prefix(b"\"").and_then(|value| value.strip_suffix(b"\""));
-        pairs.push([key, value?]);
+        let value = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
+        labels.push(&json::text(key)?, &json::text(value)?);
     }
-    Some(pairs)
+    Some(labels)
 }
 
-fn in_protobuf(bytes: &[u8]) -> Option<Vec<[&[u8]; 2]>> {
+fn in_protobuf(bytes: &[u8]) -> Option<LabelSet> {
     let metadata = protobuf::find(protobuf::enveloped(bytes)?, &[METADATA])?;
-    let maps = protobuf::contents(metadata).filter(|(number, _)| *number == LABELS);
-    // Protobuf may leave out an empty key or value. It must still be a slice of the bytes.
-    let part = |entry, number| protobuf::find(entry, &[number]).unwrap_or(&entry[..0]);
-    Some(maps.map(|(_, entry)| [part(entry, KEY), part(entry, VALUE)]).collect())
+    let mut labels = LabelSet::with_room();
+    for (_, entry) in protobuf::contents(metadata).filter(|(number, _)| *number == LABELS) {
+        // Protobuf may leave out an empty key or value.
+        let text = |number| std::str::from_utf8(protobuf::find(entry, &[number]).unwrap_or_default());
+        labels.push(text(KEY).unwrap_or_default(), text(VALUE).unwrap_or_default());
+    }
+    Some(labels)
 }
 
 #[cfg(test)]
@@ -126,8 +72,8 @@ mod tests {
     use super::*;
 
     fn scanned(bytes: &[u8]) -> Vec<(String, String)> {
-        let spans = LabelSpans::scan(bytes);
-        let labels = Labels::new(spans.as_deref(), bytes);
+        let found = scan(bytes);
+        let labels = Labels(found.as_deref());
         assert_eq!(labels.len(), labels.iter().count());
         labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }

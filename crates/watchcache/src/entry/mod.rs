@@ -4,6 +4,7 @@
 mod field_texts;
 mod indexed_field;
 mod json;
+mod label_set;
 mod labels;
 mod metadata;
 mod protobuf;
@@ -17,10 +18,11 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use pintle_meta::Str;
+use pintle_schema::serve::Verdict;
 use pintle_storage::{KeyValue, Payload, Revision};
 
 use field_texts::FieldTexts;
-use labels::LabelSpans;
+use label_set::LabelSet;
 
 /// Estimated size of an entry without key and value.
 const OVERHEAD: usize = 240;
@@ -35,16 +37,31 @@ pub struct Entry {
     create_revision: Revision,
     mod_revision: Revision,
     content: Content,
-    labels: OnceLock<Option<Box<LabelSpans>>>,
-    fields: FieldTexts,
+    is_opaque: bool,
+    derived: Derived,
 }
 
-#[derive(Debug)]
+/// What readers have found in the value.
+#[derive(Debug, Default)]
+struct Derived {
+    labels: OnceLock<Option<Arc<LabelSet>>>,
+    fields: FieldTexts,
+    verdict: Verdict,
+}
+
+#[derive(Clone, Debug)]
 enum Content {
     Bytes(Bytes),
     Undecryptable(Arc<str>),
     /// Dropped because the key belongs to no registered resource, and the memory limit for such values was exceeded.
     NotLoaded,
+}
+
+impl Content {
+    fn is_opaque(&self) -> bool {
+        let Content::Bytes(bytes) = self else { return true };
+        !bytes.starts_with(protobuf::MAGIC) && !bytes.trim_ascii_start().starts_with(b"{")
+    }
 }
 
 /// Whether a value is copied out of the buffer in which it arrives.
@@ -87,39 +104,31 @@ impl Entry {
             prefix: u32::try_from(prefix).unwrap_or(u32::MAX),
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
+            is_opaque: content.is_opaque(),
             content,
-            labels: OnceLock::new(),
-            fields: FieldTexts::default(),
+            derived: Derived::default(),
         }
     }
 
     /// The same entry without its value.
     pub(crate) fn without_value(&self) -> Arc<Entry> {
-        Arc::new(Entry {
-            content: Content::NotLoaded,
-            labels: OnceLock::new(),
-            fields: FieldTexts::default(),
-            key: Arc::clone(&self.key),
-            ..*self
-        })
+        Arc::new(self.with_content(Content::NotLoaded))
     }
 
     /// The same entry with another value, which is made of its own.
     pub fn with_value(&self, value: Bytes) -> Arc<Entry> {
-        let (content, key) = (Content::Bytes(value), Arc::clone(&self.key));
-        Arc::new(Entry { content, labels: OnceLock::new(), fields: FieldTexts::default(), key, ..*self })
+        Arc::new(self.with_content(Content::Bytes(value)))
     }
 
     /// The same entry with another prefix length, for another resource.
     pub(crate) fn with_prefix(&self, prefix: usize) -> Arc<Entry> {
-        let content = match &self.content {
-            Content::Bytes(bytes) => Content::Bytes(bytes.clone()),
-            Content::Undecryptable(reason) => Content::Undecryptable(Arc::clone(reason)),
-            Content::NotLoaded => Content::NotLoaded,
-        };
         let prefix = u32::try_from(prefix).unwrap_or(u32::MAX);
-        let (labels, fields) = (OnceLock::new(), FieldTexts::default());
-        Arc::new(Entry { content, labels, fields, key: Arc::clone(&self.key), prefix, ..*self })
+        Arc::new(Entry { prefix, ..self.with_content(self.content.clone()) })
+    }
+
+    fn with_content(&self, content: Content) -> Entry {
+        let key = Arc::clone(&self.key);
+        Entry { key, is_opaque: content.is_opaque(), content, derived: Derived::default(), ..*self }
     }
 
     /// Unique number of the entry within this process, used to cache its encodings. `None` for an entry that was read
@@ -149,9 +158,7 @@ impl Entry {
     /// Whether no labels or fields can be found in the value: it can't be decrypted, or is neither JSON nor
     /// protobuf. Every selector selects such an object, so that its readers get an error instead of missing it.
     pub(crate) fn is_opaque(&self) -> bool {
-        let is_object =
-            |bytes: &Bytes| bytes.starts_with(protobuf::MAGIC) || bytes.trim_ascii_start().starts_with(b"{");
-        !self.value().is_ok_and(is_object)
+        self.is_opaque
     }
 
     pub(crate) fn is_loaded(&self) -> bool {
@@ -187,15 +194,19 @@ impl Entry {
     /// Labels of the object, read on first use. Empty if the bytes are neither JSON nor built-in protobuf, or are
     /// truncated.
     pub fn labels(&self) -> Labels<'_> {
-        let bytes: &[u8] = self.value().map_or(&[], |bytes| bytes);
-        let spans = self.labels.get_or_init(|| LabelSpans::scan(bytes));
-        Labels::new(spans.as_deref(), bytes)
+        let labels = self.derived.labels.get_or_init(|| labels::scan(self.value().ok()?));
+        Labels(labels.as_deref())
+    }
+
+    /// Whether the value can be served as it is stored, as far as readers have found out.
+    pub fn verdict(&self) -> &Verdict {
+        &self.derived.verdict
     }
 
     /// Texts of the fields that field selectors can name, in the order of `extract`. It is called once per
     /// `id`.
     pub fn field_texts(&self, id: &SelectableFieldsId, extract: impl FnOnce() -> Arc<[Str]>) -> Arc<[Str]> {
-        self.fields.get_or_extract(id, extract)
+        self.derived.fields.get_or_extract(id, extract)
     }
 
     /// Estimated bytes that the entry keeps alive.

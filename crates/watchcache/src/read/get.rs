@@ -28,25 +28,33 @@ impl ResourceView {
     /// [`Undecryptable`](crate::Error::Undecryptable), and [`Storage`](crate::Error::Storage).
     pub async fn get(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
         let found = match freshness {
-            _ if !self.reflector.cached => self.get_from_storage(key, freshness).await?,
-            Freshness::Any => {
-                self.wait_until_loaded(self.deadline()).await?;
-                self.get_cached(key)
+            _ if self.is_fresh_enough(freshness) => self.get_cached(key),
+            // The other ways are boxed, because this future is a part of every request.
+            Freshness::Latest if self.reflector.cached => {
+                if self.wait_until_consistent(self.context.timing.get_timeout).await? {
+                    self.get_cached(key)
+                } else {
+                    Box::pin(self.get_from_storage(key, freshness)).await?
+                }
             }
-            Freshness::NotOlderThan(revision) => {
-                self.wait_for_revision(revision).await?;
-                self.get_cached(key)
-            }
-            Freshness::Exact(revision) => self.get_at(key, revision).await?,
-            Freshness::Latest => match self.wait_until_consistent(self.context.timing.get_timeout).await? {
-                true => self.get_cached(key),
-                false => self.get_from_storage(key, freshness).await?,
-            },
+            _ => Box::pin(self.get_with_wait(key, freshness)).await?,
         };
         match found.entry.as_ref().and_then(|entry| undecryptable(entry)) {
             Some(error) => Err(error),
             None => Ok(found),
         }
+    }
+
+    async fn get_with_wait(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
+        match freshness {
+            Freshness::Any if self.reflector.cached => self.wait_until_loaded(self.deadline()).await?,
+            Freshness::NotOlderThan(revision) if self.reflector.cached => {
+                self.wait_for_revision(revision).await?
+            }
+            Freshness::Exact(revision) if self.reflector.cached => return self.get_at(key, revision).await,
+            _ => return self.get_from_storage(key, freshness).await,
+        }
+        Ok(self.get_cached(key))
     }
 
     fn get_cached(&self, key: &[u8]) -> GetResponse {

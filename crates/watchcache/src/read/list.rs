@@ -7,8 +7,9 @@ use tokio::time::timeout_at;
 
 use super::view::ResourceView;
 use crate::error::{Error, Result};
+use crate::filter::Filter;
 use crate::freshness::Freshness;
-use crate::resource::{EntryMap, Snapshot, undo};
+use crate::resource::{EntryMap, IndexLookup, Snapshot, undo};
 
 /// Request to list objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ impl ListRequest {
     fn of(&self, revision: Revision, map: EntryMap) -> Snapshot {
         let by = self.field.as_ref().and_then(|(name, value)| {
             let index = map.fields().iter().position(|field| field.name == *name)?;
-            Some((index, value.clone()))
+            Some(IndexLookup::Field(index, value.clone()))
         });
         Snapshot::of_map(revision, self.range.clone(), by, map)
     }
@@ -60,7 +61,11 @@ impl ResourceView {
     /// # Errors
     /// Those of [`get`](Self::get). A value that cannot be decrypted fails the list.
     pub async fn list(&self, request: ListRequest) -> Result<Snapshot> {
-        self.snapshot(&request).await?.check_readable()
+        if self.is_fresh_enough(request.freshness) {
+            return self.list_cached(&request).check_readable();
+        }
+        // Boxed, because this future is a part of every write.
+        Box::pin(self.snapshot(&request)).await?.check_readable()
     }
 
     /// Like [`list`](Self::list), but includes values that cannot be decrypted.
@@ -75,10 +80,27 @@ impl ResourceView {
         }
     }
 
+    /// Like [`read_cache`](Self::read_cache), for a reader that applies `filter`.
+    pub(super) async fn read_cache_for(
+        &self,
+        request: &ListRequest,
+        filter: Option<&dyn Filter>,
+    ) -> Result<Option<Snapshot>> {
+        let hint = filter.and_then(Filter::label_hint);
+        if let Some(hint) = &hint
+            && request.field.is_none()
+        {
+            self.index_labels(hint, &request.range).await;
+        }
+
+        Ok(self.read_cache(request).await?.map(|cached| cached.for_filter(hint.as_ref())))
+    }
+
     /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read.
     pub(super) async fn read_cache(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
         match request.freshness {
             _ if !self.reflector.cached => Ok(None),
+            freshness if self.is_fresh_enough(freshness) => Ok(Some(self.list_cached(request))),
             Freshness::Any => {
                 self.wait_until_loaded(self.deadline()).await?;
                 Ok(Some(self.list_cached(request)))

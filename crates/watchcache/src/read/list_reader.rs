@@ -13,18 +13,22 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
 use pintle_storage::{KeyRange, RangeRequest, Revision, key};
-use tokio::task::coop::consume_budget;
+use tokio::task::coop::{consume_budget, has_budget_remaining};
+use tokio::task::yield_now;
 
 use super::list::ListRequest;
 use super::view::ResourceView;
 use crate::entry::Entry;
 use crate::error::Result;
+use crate::filter::{Filter, passes};
 use crate::freshness::Freshness;
 use crate::resource::{RevocableSnapshot, Snapshot, starting_at, undecryptable};
-use crate::watch::Filter;
 
 /// Number of objects in a batch from the cache.
 const CACHE_BATCH: usize = 64;
+
+/// Most objects that a filter sees for one batch from the cache.
+const FILTERED_MAX: usize = 128;
 
 /// Most keys in the first batch from storage.
 const FIRST_BATCH: u64 = 500;
@@ -52,12 +56,18 @@ pub trait Converter: Send + Sync {
 pub struct ListReader {
     view: ResourceView,
     revision: Revision,
+    /// All keys of the list.
+    range: KeyRange,
+    /// Number of objects that have been returned.
+    returned: u64,
     filter: Option<Arc<dyn Filter>>,
     converter: Option<Arc<dyn Converter>>,
     /// Objects that have been read, but not returned.
     batch: VecDeque<Arc<Entry>>,
     /// Number of objects at the front of the batch that are converted.
     converted: usize,
+    /// Whether the filter has selected the objects of the batch already.
+    is_filtered: bool,
     /// Keys after the batch; `None` if it is the last one.
     rest: Option<KeyRange>,
     source: Source,
@@ -104,7 +114,7 @@ impl ResourceView {
         request: &ListRequest,
         filter: Option<Arc<dyn Filter>>,
     ) -> Result<ListReader> {
-        let cached = self.read_cache(request).await?.map(Snapshot::with_unreadable);
+        let cached = self.read_cache_for(request, filter.as_deref()).await?;
         let cached = cached.map(Snapshot::check_readable).transpose()?;
         self.read_from(cached, request, filter).await
     }
@@ -119,16 +129,20 @@ impl ResourceView {
         let new = |revision, source| ListReader {
             view: self.clone(),
             revision,
+            range: request.range.clone(),
+            returned: 0,
             filter,
             converter: None,
             batch: VecDeque::new(),
             converted: 0,
+            is_filtered: false,
             rest: Some(request.range.clone()),
             source,
         };
         if let Some(cached) = cached {
             let mut reader = new(cached.revision(), Source::Cache(Arc::new(RevocableSnapshot::new(cached))));
-            reader.fill().await?;
+            // Without the filter, which may have to wait for a converter.
+            reader.fill_from_cache(None);
             if reader.rest.is_some() {
                 reader.hold();
             } else if request.limit == 0 {
@@ -141,7 +155,7 @@ impl ResourceView {
         let mut reader = new(Revision::ZERO, Source::Storage { batch, beyond: 0 });
         // Only reads that the cache should have served are limited.
         let _permit = if self.is_cached() { Some(self.storage_permit().await?) } else { None };
-        reader.fill_from_storage(batch, request.freshness).await?;
+        Box::pin(reader.fill_from_storage(batch, request.freshness)).await?;
         Ok(reader)
     }
 }
@@ -181,11 +195,12 @@ impl ListReader {
             }
             self.converted = self.converted.saturating_sub(1);
 
-            let chosen = |entry: &Entry| {
-                entry.is_opaque() || self.filter.as_ref().is_none_or(|filter| filter.matches(entry))
-            };
+            let filter = if self.is_filtered { None } else { self.filter.as_deref() };
             match self.batch.pop_front() {
-                Some(entry) if chosen(&entry) => return Ok(Some(entry)),
+                Some(entry) if filter.is_none_or(|filter| passes(filter, &entry)) => {
+                    self.returned += 1;
+                    return Ok(Some(entry));
+                }
                 Some(_) => {}
                 None if self.rest.is_none() => return Ok(None),
                 None => self.fill().await?,
@@ -227,31 +242,38 @@ impl ListReader {
     /// # Errors
     /// Those of [`next`](Self::next).
     pub async fn page(mut self, limit: u64) -> Result<Page> {
-        let mut objects = ListReader { batch: VecDeque::new(), converted: 0, rest: None, ..self.clone() };
-        let (mut kept, mut kept_to, mut last, mut is_full) = (0, None, None, true);
-        for _ in 0..limit {
-            let Some(entry) = self.next().await? else {
-                is_full = false;
-                break;
-            };
-            let key = Bytes::copy_from_slice(entry.key());
-            if kept < PAGE_BYTES {
-                kept += entry.size();
-                kept_to = Some(key.clone());
-                objects.batch.push_back(entry);
+        let mut objects = ListReader {
+            batch: VecDeque::new(),
+            converted: 0,
+            is_filtered: true,
+            rest: None,
+            ..self.clone()
+        };
+        let mut kept_bytes = 0;
+        let mut length = 0;
+        let mut last = None;
+        while length < limit {
+            let Some(entry) = self.next().await? else { break };
+            length += 1;
+            if kept_bytes < PAGE_BYTES {
+                kept_bytes += entry.size();
+                objects.batch.push_back(Arc::clone(&entry));
             }
-            last = Some(key);
+            last = Some(entry);
         }
-        match last.as_ref().zip(kept_to) {
-            Some((last, kept_to)) if *last != kept_to => {
-                objects.rest = Some(KeyRange::between(key::successor(&kept_to), key::successor(last)));
+
+        match objects.batch.back().zip(last.as_ref()) {
+            Some((last_kept, last)) if !Arc::ptr_eq(last_kept, last) => {
+                objects.rest =
+                    Some(KeyRange::between(key::successor(last_kept.key()), key::successor(last.key())));
                 objects.hold();
             }
             _ => objects.release(),
         }
-        let next = match last.filter(|_| is_full) {
-            Some(last) => self.next_page(&last).await?,
-            None => None,
+
+        let next = match last {
+            Some(last) if length == limit => self.next_page(last.key()).await?,
+            _ => None,
         };
         Ok(Page { objects, next })
     }
@@ -263,54 +285,80 @@ impl ListReader {
         }
         let in_cache = match &self.source {
             // As in kube-apiserver, any further object leads to another page, even if it is not selected.
-            Source::Cache(list) => list.with(|list| list.has_any_after(last)),
+            Source::Cache(list) => list.get().map(|list| list.has_any_after(last)),
             Source::Storage { .. } => None,
         };
-        if !in_cache.unwrap_or(!self.batch.is_empty()) {
+        if !in_cache.unwrap_or(!self.batch.is_empty() || self.rest.is_some()) {
             return Ok(None);
         }
         let remaining = match self.filter {
-            None => Some(self.count().await?),
+            None => Some(self.count_after(last).await?),
             Some(_) => None,
         };
         Ok(Some(NextPage { after: last.to_vec(), remaining }))
     }
 
-    /// Number of remaining objects, selected or not.
-    async fn count(&mut self) -> Result<u64> {
+    /// Number of objects after `last`, the last one that was read without a filter. It is kept for the next page.
+    async fn count_after(&self, last: &[u8]) -> Result<u64> {
         let batch = self.batch.len() as u64;
         let Some(rest) = &self.rest else { return Ok(batch) };
-        let beyond = match &self.source {
-            // Counted in a copy, without the lock.
-            Source::Cache(list) => {
-                list.with(Snapshot::clone).map(|list| list.within(rest.clone()).count() as u64)
-            }
-            Source::Storage { beyond, .. } => Some(*beyond),
+        let list = match &self.source {
+            Source::Cache(list) => list.get(),
+            Source::Storage { beyond, .. } => return Ok(batch + beyond),
         };
-        match beyond {
-            Some(beyond) => Ok(batch + beyond),
-            None => {
-                let request = RangeRequest::new(rest.clone()).count_only();
-                Ok(batch + self.view.read(request, Freshness::Exact(self.revision)).await?.count)
-            }
-        }
+        let Some(list) = list else {
+            let request = RangeRequest::new(rest.clone()).count_only();
+            return Ok(batch + self.view.read(request, Freshness::Exact(self.revision)).await?.count);
+        };
+
+        let counts = &self.view.resource.range_counts;
+        let total = counts.take(self.revision, &self.range).unwrap_or_else(|| list.count());
+        let remaining = total.saturating_sub(self.returned);
+        counts.keep(self.revision, starting_at(&self.range, key::successor(last)), remaining);
+        Ok(remaining)
     }
 
     /// Reads the next batch.
     async fn fill(&mut self) -> Result<()> {
-        let Some(rest) = &self.rest else { return Ok(()) };
-        let batch = match &self.source {
-            Source::Cache(list) => {
-                let taken = |list: &Snapshot| list.within(rest.clone()).take(CACHE_BATCH).cloned().collect();
-                match list.with(taken) {
-                    Some(taken) => {
-                        self.take(taken, |batch| batch.len() == CACHE_BATCH);
-                        return Ok(());
-                    }
-                    None => FIRST_BATCH,
-                }
+        let filter = if self.converter.is_none() { self.filter.clone() } else { None };
+        if self.fill_from_cache(filter.as_deref()) {
+            // Objects that the filter has rejected do not count against the budget of the task.
+            if self.is_filtered && self.rest.is_some() && self.batch.len() < CACHE_BATCH {
+                yield_now().await;
             }
-            Source::Storage { batch, .. } => *batch,
+            return Ok(());
+        }
+
+        // Boxed, because this future is a part of that of each object.
+        Box::pin(self.continue_from_storage()).await
+    }
+
+    /// Reads the next objects that `filter` selects. Returns false if the list is not, or no longer, cached.
+    fn fill_from_cache(&mut self, filter: Option<&dyn Filter>) -> bool {
+        let Some(rest) = &self.rest else { return true };
+        let Source::Cache(list) = &self.source else { return false };
+        let Some(list) = list.get() else { return false };
+
+        let mut entries = list.within(rest);
+        for entry in entries.by_ref().take(FILTERED_MAX) {
+            if filter.is_none_or(|filter| passes(filter, entry)) {
+                self.batch.push_back(Arc::clone(entry));
+            }
+            // A filter that takes long spends the budget of the task.
+            if self.batch.len() == CACHE_BATCH || (filter.is_some() && !has_budget_remaining()) {
+                break;
+            }
+        }
+
+        self.is_filtered = filter.is_some();
+        self.rest = entries.next().map(|next| starting_at(rest, Bytes::copy_from_slice(next.key())));
+        true
+    }
+
+    async fn continue_from_storage(&mut self) -> Result<()> {
+        let batch = match self.source {
+            Source::Cache(_) => FIRST_BATCH,
+            Source::Storage { batch, .. } => batch,
         };
         let view = self.view.clone();
         // No timeout: the client has received a part of the list already.
@@ -332,15 +380,12 @@ impl ListReader {
         let fitting = taken.len() as u64 * BATCH_BYTES / bytes;
         let most = self.view.context.page_size.min(limit.saturating_mul(4)).max(1);
         self.source = Source::Storage { batch: fitting.clamp(1, most), beyond };
-        self.take(taken, |_| response.more);
-        Ok(())
-    }
 
-    /// Sets the next batch. `more` returns whether objects follow it.
-    fn take(&mut self, batch: VecDeque<Arc<Entry>>, more: impl Fn(&VecDeque<Arc<Entry>>) -> bool) {
-        let last = batch.back().filter(|_| more(&batch)).map(|last| key::successor(last.key()));
-        self.rest = self.rest.take().zip(last).map(|(rest, next)| starting_at(&rest, next));
-        self.batch = batch;
+        let last = if response.more { taken.back() } else { None };
+        self.rest = last.map(|last| starting_at(rest, key::successor(last.key())));
+        self.batch = taken;
+        self.is_filtered = false;
+        Ok(())
     }
 
     /// Allows the cached list to be dropped when the ring buffer no longer covers its revision.

@@ -10,6 +10,7 @@
 mod contents;
 mod from_storage;
 mod get;
+mod label_indexing;
 mod list;
 mod list_reader;
 mod undecryptable;

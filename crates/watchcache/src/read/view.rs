@@ -59,13 +59,11 @@ impl ResourceView {
 
     /// Key of an object. Cluster-scoped objects have no namespace.
     pub fn key(&self, namespace: Option<&str>, name: &str) -> Vec<u8> {
-        let mut key = self.resource.prefix.to_vec();
-        if let Some(namespace) = namespace {
-            key.extend_from_slice(namespace.as_bytes());
-            key.push(b'/');
+        let prefix = &self.resource.prefix[..];
+        match namespace {
+            Some(namespace) => [prefix, namespace.as_bytes(), b"/", name.as_bytes()].concat(),
+            None => [prefix, name.as_bytes()].concat(),
         }
-        key.extend_from_slice(name.as_bytes());
-        key
     }
 
     /// Keys of a namespace, or of all namespaces.

@@ -7,6 +7,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::view::ResourceView;
 use crate::error::{Error, Result};
+use crate::freshness::Freshness;
 use crate::reflector::ReflectorStatus;
 
 impl ResourceView {
@@ -24,9 +25,32 @@ impl ResourceView {
     /// [`NotReady`](Error::NotReady) or [`TooLargeRevision`](Error::TooLargeRevision) after
     /// [`Timing::read_timeout`](crate::Timing::read_timeout).
     pub async fn wait_for_revision(&self, revision: Revision) -> Result<()> {
-        let deadline = self.deadline();
-        self.wait_until_loaded(deadline).await?;
-        self.wait_until_synced(revision, deadline).await
+        if self.has_reached(revision) {
+            return Ok(());
+        }
+
+        // Boxed, because this future is a part of every write.
+        Box::pin(async {
+            let deadline = self.deadline();
+            self.wait_until_loaded(deadline).await?;
+            self.wait_until_synced(revision, deadline).await
+        })
+        .await
+    }
+
+    /// Whether the cached objects can be read at once.
+    pub(super) fn is_fresh_enough(&self, freshness: Freshness) -> bool {
+        match freshness {
+            _ if !self.reflector.cached => false,
+            Freshness::Any => self.has_reached(Revision::ZERO),
+            Freshness::NotOlderThan(revision) => self.has_reached(revision),
+            Freshness::Exact(_) | Freshness::Latest => false,
+        }
+    }
+
+    /// Whether all values are loaded, with every change up to `revision`.
+    fn has_reached(&self, revision: Revision) -> bool {
+        self.reflector.synced.get() >= revision && !self.is_loading() && self.resource.is_all_loaded()
     }
 
     /// Waits until the cache has loaded all values of this resource.
@@ -46,7 +70,7 @@ impl ResourceView {
 
     /// Whether the initial list is being read.
     pub(super) fn is_loading(&self) -> bool {
-        *self.reflector.status().borrow() == ReflectorStatus::Loading
+        self.reflector.is_loading()
     }
 
     /// Waits until the cache has reached the revision of a request.
@@ -63,9 +87,16 @@ impl ResourceView {
     /// `wait`; then storage must be read.
     pub(super) async fn wait_until_consistent(&self, wait: Duration) -> Result<bool> {
         let revision = self.context.current_revision.revision().await?;
+        if self.has_reached(revision) {
+            return Ok(true);
+        }
+
         let deadline = Instant::now() + wait;
-        Ok(self.reflector.synced.wait_for(revision, deadline).await
-            && self.wait_until_loaded(deadline).await.is_ok())
+        let reached = async {
+            self.reflector.synced.wait_for(revision, deadline).await
+                && self.wait_until_loaded(deadline).await.is_ok()
+        };
+        Ok(Box::pin(reached).await)
     }
 
     pub(super) fn deadline(&self) -> Instant {

@@ -9,7 +9,6 @@ use super::view::ResourceView;
 use crate::error::{Error, Result};
 use crate::freshness::Freshness;
 use crate::reflector::ReflectorStatus;
-use crate::resource::Snapshot;
 use crate::watch::{InitialEvents, InitialEventsFilter, Start, WatchRequest, Watcher};
 
 impl ResourceView {
@@ -40,7 +39,7 @@ impl ResourceView {
                 let request = ListRequest::new(range, freshness).field(scope.field.clone());
                 let (scope, filter, fields) = (scope.clone(), filter.clone(), self.fields());
                 let chosen = Arc::new(InitialEventsFilter { scope, filter, fields });
-                let cached = self.read_cache(&request).await?.map(Snapshot::with_unreadable);
+                let cached = self.read_cache_for(&request, Some(&*chosen)).await?;
                 let objects = self.read_from(cached, &request, Some(chosen)).await?;
                 let revision = objects.revision();
                 let initial = InitialEvents::new(revision, objects.into_stream());

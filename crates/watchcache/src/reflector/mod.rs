@@ -74,6 +74,10 @@ impl Reflector {
         self.status.subscribe()
     }
 
+    pub(crate) fn is_loading(&self) -> bool {
+        *self.status.borrow() == ReflectorStatus::Loading
+    }
+
     pub(crate) fn resource(&self, prefix: &[u8]) -> Option<Arc<ResourceCache>> {
         self.resources.read().get(prefix).cloned()
     }
@@ -97,7 +101,7 @@ impl Reflector {
     fn replace(&self, read: Vec<Vec<KeyValue>>, revision: Revision, history: Vec<Event>, floor: Revision) {
         let resources = self.resources.read();
         let mut read: Vec<_> =
-            read.into_iter().flat_map(|part| split_by_resource(&resources, part)).collect();
+            read.into_iter().flat_map(|part| by_resource(&resources, part, |kv| &kv.key)).collect();
         let mut history = by_resource(&resources, history, Event::key);
         for resource in resources.each() {
             let entries =
@@ -139,27 +143,20 @@ impl Reflector {
     }
 }
 
-/// Splits objects that were read together by resource. Mostly they are all of one, and are not copied.
-fn split_by_resource(
-    resources: &ResourcesByPrefix,
-    part: Vec<KeyValue>,
-) -> Vec<(&Arc<ResourceCache>, Vec<KeyValue>)> {
-    let Some(owner) = part.first().map(|first| resources.for_key(&first.key)) else { return Vec::new() };
-    match part.iter().all(|kv| Arc::ptr_eq(resources.for_key(&kv.key), owner)) {
-        true => vec![(owner, part)],
-        false => by_resource(resources, part, |kv| &kv.key),
-    }
-}
-
 /// Groups items by resource, each group in the original order.
 fn by_resource<T>(
     resources: &ResourcesByPrefix,
     all: Vec<T>,
     key: impl Fn(&T) -> &bytes::Bytes,
 ) -> Vec<(&Arc<ResourceCache>, Vec<T>)> {
+    // Mostly all items are of one resource, and are not copied.
+    let Some(first) = all.first().map(|first| resources.for_key(key(first))) else { return Vec::new() };
+    if all[1..].iter().all(|one| Arc::ptr_eq(resources.for_key(key(one)), first)) {
+        return vec![(first, all)];
+    }
+
     let mut routed: Vec<_> = all.into_iter().map(|one| (resources.for_key(key(&one)), one)).collect();
-    // Stable. Mostly there is a single item, or the items are in runs of one resource. Not by address, so
-    // that a simulation wakes the watchers in the same order each time.
+    // Stable. Not by address, so that a simulation wakes the watchers in the same order each time.
     routed.sort_by_key(|&(resource, _)| &resource.prefix);
     let mut grouped: Vec<(&Arc<ResourceCache>, Vec<T>)> = Vec::new();
     for (resource, one) in routed {

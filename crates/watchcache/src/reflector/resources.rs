@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use foldhash::fast::FixedState;
+
 use crate::resource::ResourceCache;
 
 /// Resources of a reflector by key prefix.
@@ -10,14 +12,14 @@ use crate::resource::ResourceCache;
 pub(crate) struct ResourcesByPrefix {
     /// Length of the storage prefix.
     base: usize,
-    resources: HashMap<Box<[u8]>, Arc<ResourceCache>>,
+    resources: HashMap<Box<[u8]>, Arc<ResourceCache>, FixedState>,
     /// Keys of no registered resource.
     unregistered: Arc<ResourceCache>,
 }
 
 impl ResourcesByPrefix {
     pub(crate) fn new(base: usize, unregistered: Arc<ResourceCache>) -> ResourcesByPrefix {
-        ResourcesByPrefix { base, resources: HashMap::new(), unregistered }
+        ResourcesByPrefix { base, resources: HashMap::default(), unregistered }
     }
 
     /// The registered resource with the key's first two segments as its prefix, or else the first one; otherwise the

@@ -1,6 +1,7 @@
 //! Objects of a resource by key, in a persistent map. A clone is cheap, and later changes copy only the path to the
 //! changed entry. So a reader with a clone sees one revision, and blocks no writer.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -8,7 +9,9 @@ use pintle_meta::Str;
 use pintle_storage::KeyRange;
 
 use super::field_index::FieldIndex;
+use super::label_index::{LabelIndex, LabelLookup};
 use crate::entry::{Entry, IndexedField};
+use crate::label_hint::LabelHint;
 
 /// Entries in key order, with their total size.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +20,7 @@ pub(crate) struct EntryMap {
     // would keep its value alive.
     entries: OrdMap<Arc<[u8]>, Arc<Entry>>,
     index: FieldIndex,
+    labels: LabelIndex,
     bytes: usize,
     unreadable: usize,
     not_loaded: usize,
@@ -48,12 +52,14 @@ impl EntryMap {
         self.count(&entry, usize::wrapping_add);
         let before = self.entries.insert(Arc::clone(entry.shared_key()), Arc::clone(&entry));
         self.index.replace(before.as_deref(), Some(&entry));
+        self.labels.replace(before.as_deref(), Some(&entry));
         before.inspect(|before| self.count(before, usize::wrapping_sub))
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<Arc<Entry>> {
         let before = self.entries.remove(key);
         self.index.replace(before.as_deref(), None);
+        self.labels.replace(before.as_deref(), None);
         before.inspect(|before| self.count(before, usize::wrapping_sub))
     }
 
@@ -75,12 +81,49 @@ impl EntryMap {
     /// Entries of a range with this value in an indexed field, in key order.
     pub(crate) fn range_by<'a>(
         &'a self,
-        (field, value): &(usize, Str),
+        field: usize,
+        value: &Str,
         range: &KeyRange,
     ) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
-        let keys = self.index.keys(*field, value).zip(range.bounds());
+        let keys = self.index.keys(field, value).zip(range.bounds());
         let keys = keys.map(|(keys, bounds)| keys.range::<_, [u8]>(bounds));
         keys.into_iter().flatten().filter_map(|key| self.entries.get(key))
+    }
+
+    /// Entries of a range that a lookup in this map has found, in key order.
+    pub(super) fn range_by_labels<'a>(
+        &'a self,
+        lookup: &LabelLookup,
+        range: &KeyRange,
+    ) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
+        self.labels.keys(lookup, range).filter_map(|key| self.entries.get(key))
+    }
+
+    /// `None` if no label of `hint` is indexed.
+    pub(super) fn label_lookup(&self, hint: &LabelHint, range: &KeyRange) -> Option<LabelLookup> {
+        self.labels.lookup(hint, range)
+    }
+
+    /// Keeps the labels of `hint` in the index. Returns whether [`index_labels`](Self::index_labels) has work to do.
+    pub(crate) fn note_label_lookup(&self, hint: &LabelHint, lookup: u64) -> bool {
+        self.labels.note_lookup(hint, lookup)
+    }
+
+    /// Adds up to `limit` entries to the index of a label of `hint`. Returns false if there was nothing to do.
+    pub(super) fn index_labels(&mut self, hint: &LabelHint, lookup: u64, limit: usize) -> bool {
+        let Some((label, first)) = self.labels.add_labels(hint, lookup) else { return false };
+        let missing = self.entries.range::<_, [u8]>((Bound::Included(&*first), Bound::Unbounded));
+        self.labels.extend(label, missing.map(|(_, entry)| &**entry), limit);
+        true
+    }
+
+    /// Number of entries in a range. Takes time proportional to it, unless the range has all.
+    pub(super) fn count_in(&self, range: &KeyRange) -> usize {
+        let ends = [self.entries.get_min(), self.entries.get_max()];
+        if ends.into_iter().flatten().all(|(key, _)| range.contains(key)) {
+            return self.len();
+        }
+        self.range(range).count()
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -3,6 +3,7 @@
 //! ```text
 //!   change --> entry map      key -> entry, as of the last change         lists clone it
 //!         |    field index    field value -> keys                         lists of the pods of one node use it
+//!         |    label index    label value -> keys                         lists with a label selector use it
 //!         |--> checkpoints    the map as of some recent revisions         lists at a past revision start from one
 //!         |--> ring buffer    recent changes, previous and current entry  watchers read it from their positions
 //!         '--> watcher index  scope -> idle watchers                      woken by matching changes
@@ -16,7 +17,9 @@ mod checkpoints;
 mod entry_map;
 mod field_index;
 mod group_key;
+mod label_index;
 mod publish;
+mod range_counts;
 mod registration;
 mod replace;
 mod resource_cache;
@@ -25,6 +28,7 @@ mod ring;
 mod shared_filter;
 mod snapshot;
 mod undecryptable;
+mod usage;
 mod watcher_index;
 mod watcher_state;
 
@@ -38,4 +42,5 @@ pub(crate) use revocable_snapshot::RevocableSnapshot;
 pub(crate) use ring::{Ring, Seq};
 pub(crate) use shared_filter::SharedFilter;
 pub use snapshot::Snapshot;
-pub(crate) use snapshot::{starting_at, undecryptable};
+pub(crate) use snapshot::{IndexLookup, starting_at, undecryptable};
+pub(crate) use usage::Usage;

@@ -48,6 +48,8 @@ impl ResourceCache {
             state.reset_ring(floor, woken);
             state.ring.extend(changes);
         });
+        // Storage may have been restored, and its revisions may have other objects now.
+        self.range_counts.clear();
         self.all_loaded.send_replace(true);
     }
 

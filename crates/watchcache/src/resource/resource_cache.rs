@@ -1,6 +1,6 @@
 //! State of one resource and its lock.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::RwLock;
@@ -10,13 +10,16 @@ use tokio::sync::watch;
 use super::change::Change;
 use super::checkpoints::Checkpoints;
 use super::entry_map::EntryMap;
+use super::range_counts::RangeCounts;
 use super::revocable_snapshot::RevocableSnapshot;
 use super::ring::Ring;
 use super::shared_filter::SharedFilters;
+use super::usage::Usage;
 use super::watcher_index::WatcherIndex;
 use super::watcher_state::WatcherState;
 use crate::entry::{IndexedField, ValueBuffers};
 use crate::event::EndReason;
+use crate::label_hint::LabelHint;
 use crate::stats::{ResourceStats, Stats};
 
 /// Objects, recent changes and watchers of one resource.
@@ -29,8 +32,12 @@ pub(crate) struct ResourceCache {
     pub(crate) filters: SharedFilters,
     /// False while values are missing after the resource was registered.
     pub(super) all_loaded: watch::Sender<bool>,
-    ring_bytes: AtomicUsize,
-    checkpoint_bytes: AtomicUsize,
+    /// Number of lists that could use the index of labels.
+    pub(crate) label_lookups: AtomicU64,
+    pub(crate) range_counts: RangeCounts,
+    usage: Usage,
+    /// Of all resources.
+    total_usage: Arc<Usage>,
     wakeups: AtomicU64,
     events_received: AtomicU64,
 }
@@ -65,7 +72,12 @@ pub(crate) struct State {
 }
 
 impl ResourceCache {
-    pub(crate) fn new(prefix: &[u8], retention: Retention, fields: Vec<IndexedField>) -> ResourceCache {
+    pub(crate) fn new(
+        prefix: &[u8],
+        retention: Retention,
+        fields: Vec<IndexedField>,
+        total_usage: Arc<Usage>,
+    ) -> ResourceCache {
         let state = State {
             map: EntryMap::indexed(fields.into()),
             applied: Revision::ZERO,
@@ -83,8 +95,10 @@ impl ResourceCache {
             state: RwLock::new(state),
             filters: SharedFilters::default(),
             all_loaded: watch::Sender::new(true),
-            ring_bytes: AtomicUsize::new(0),
-            checkpoint_bytes: AtomicUsize::new(0),
+            label_lookups: AtomicU64::new(0),
+            range_counts: RangeCounts::default(),
+            usage: Usage::default(),
+            total_usage,
             wakeups: AtomicU64::new(0),
             events_received: AtomicU64::new(0),
         }
@@ -101,8 +115,7 @@ impl ResourceCache {
         let result = {
             let mut state = self.state.write();
             let result = update(&mut state, &mut woken);
-            self.ring_bytes.store(state.ring.bytes(), Ordering::Relaxed);
-            self.checkpoint_bytes.store(state.checkpoints.bytes(), Ordering::Relaxed);
+            self.set_usage(state.ring.bytes(), state.checkpoints.bytes());
             result
         };
         self.wakeups.fetch_add(woken.len() as u64, Ordering::Relaxed);
@@ -119,6 +132,11 @@ impl ResourceCache {
             }
             state.open_lists.push((revision, Arc::downgrade(list)));
         });
+    }
+
+    /// Adds up to `limit` objects to the index of a label of `hint`. Returns false if there was nothing to do.
+    pub(crate) fn index_labels(&self, hint: &LabelHint, lookup: u64, limit: usize) -> bool {
+        self.update(|state, _| state.map.index_labels(hint, lookup, limit))
     }
 
     /// Ends all watches.
@@ -148,16 +166,26 @@ impl ResourceCache {
     }
 
     pub(crate) fn ring_bytes(&self) -> usize {
-        self.ring_bytes.load(Ordering::Relaxed)
+        self.usage.ring.get()
     }
 
     pub(crate) fn checkpoint_bytes(&self) -> usize {
-        self.checkpoint_bytes.load(Ordering::Relaxed)
+        self.usage.checkpoints.get()
+    }
+
+    fn set_usage(&self, ring_bytes: usize, checkpoint_bytes: usize) {
+        self.usage.ring.set(ring_bytes, &self.total_usage.ring);
+        self.usage.checkpoints.set(checkpoint_bytes, &self.total_usage.checkpoints);
     }
 
     /// Whether the values of all objects are loaded.
     pub(crate) fn all_loaded(&self) -> watch::Receiver<bool> {
         self.all_loaded.subscribe()
+    }
+
+    /// Whether the values of all objects are loaded now.
+    pub(crate) fn is_all_loaded(&self) -> bool {
+        *self.all_loaded.borrow()
     }
 
     /// Counts events that storage sent.
@@ -189,6 +217,12 @@ impl ResourceCache {
         stats.watchers += watchers;
         stats.idle_watchers += idle;
         stats.wakeups += self.wakeups.load(Ordering::Relaxed);
+    }
+}
+
+impl Drop for ResourceCache {
+    fn drop(&mut self) {
+        self.set_usage(0, 0);
     }
 }
 

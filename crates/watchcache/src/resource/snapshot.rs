@@ -8,8 +8,10 @@ use pintle_meta::Str;
 use pintle_storage::{KeyRange, Revision};
 
 use super::entry_map::EntryMap;
+use super::label_index::LabelLookup;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
+use crate::label_hint::LabelHint;
 
 /// Objects of a key range at one revision, in key order. Immutable and cheap to take. It keeps replaced objects alive,
 /// so do not keep it while a slow client reads.
@@ -23,17 +25,45 @@ pub struct Snapshot {
 
 #[derive(Clone, Debug)]
 enum Entries {
-    /// All objects of the resource, or those with a value in an indexed field.
-    Map(EntryMap, Option<(usize, Str)>),
+    /// All objects of the resource, or those that an index finds.
+    Map(EntryMap, Option<IndexLookup>),
     /// Objects of the range, read from storage.
     Read(Arc<[Arc<Entry>]>),
+}
+
+/// Objects that an index of the map finds.
+#[derive(Clone, Debug)]
+pub(crate) enum IndexLookup {
+    /// Those with this value in the indexed field at this position.
+    Field(usize, Str),
+    /// Those that a label selector can match, and perhaps others.
+    Labels(LabelLookup),
+}
+
+/// Iterator over the objects of a snapshot. Those of indexes are large, and most readers use none.
+enum Within<'a, All> {
+    All(All),
+    Indexed(Box<dyn Iterator<Item = &'a Arc<Entry>> + Send + 'a>),
+    Read(std::slice::Iter<'a, Arc<Entry>>),
+}
+
+impl<'a, All: Iterator<Item = &'a Arc<Entry>>> Iterator for Within<'a, All> {
+    type Item = &'a Arc<Entry>;
+
+    fn next(&mut self) -> Option<&'a Arc<Entry>> {
+        match self {
+            Within::All(entries) => entries.next(),
+            Within::Indexed(entries) => entries.next(),
+            Within::Read(entries) => entries.next(),
+        }
+    }
 }
 
 impl Snapshot {
     pub(crate) fn of_map(
         revision: Revision,
         range: KeyRange,
-        by: Option<(usize, Str)>,
+        by: Option<IndexLookup>,
         map: EntryMap,
     ) -> Snapshot {
         Snapshot { revision, range, entries: Entries::Map(map, by), beyond: 0 }
@@ -55,13 +85,13 @@ impl Snapshot {
 
     /// All objects, in key order.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Entry>> {
-        self.within(self.range.clone())
+        self.within(&self.range)
     }
 
     /// Objects whose keys come after `key`, which need not exist.
-    pub fn iter_after(&self, key: &[u8]) -> impl Iterator<Item = &Arc<Entry>> {
+    pub fn iter_after<'a>(&'a self, key: &[u8]) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
         let start = pintle_storage::key::successor(key);
-        self.within(starting_at(&self.range, start))
+        self.within(&starting_at(&self.range, start))
     }
 
     /// Whether the range has an object after `key`, even one with another value in the field.
@@ -69,18 +99,23 @@ impl Snapshot {
         let rest = starting_at(&self.range, pintle_storage::key::successor(key));
         match &self.entries {
             Entries::Map(map, _) => map.range(&rest).next().is_some(),
-            Entries::Read(_) => self.within(rest).next().is_some(),
+            Entries::Read(_) => self.within(&rest).next().is_some(),
         }
     }
 
     /// Objects of a part of the range, in key order.
-    pub(crate) fn within(&self, range: KeyRange) -> impl Iterator<Item = &Arc<Entry>> {
-        let (map, found, read) = match &self.entries {
-            Entries::Map(map, None) => (Some(map.range(&range)), None, None),
-            Entries::Map(map, Some(by)) => (None, Some(map.range_by(by, &range)), None),
-            Entries::Read(read) => (None, None, Some(between(read, &range).iter())),
-        };
-        map.into_iter().flatten().chain(found.into_iter().flatten()).chain(read.into_iter().flatten())
+    pub(crate) fn within<'a>(&'a self, range: &KeyRange) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
+        match &self.entries {
+            Entries::Map(map, _) if map.len() == 0 => Within::Read([].iter()),
+            Entries::Map(map, None) => Within::All(map.range(range)),
+            Entries::Map(map, Some(IndexLookup::Field(field, value))) => {
+                Within::Indexed(Box::new(map.range_by(*field, value, range)))
+            }
+            Entries::Map(map, Some(IndexLookup::Labels(lookup))) => {
+                Within::Indexed(Box::new(map.range_by_labels(lookup, range)))
+            }
+            Entries::Read(read) => Within::Read(between(read, range).iter()),
+        }
     }
 
     /// The object with this key, if it is in the range.
@@ -96,10 +131,14 @@ impl Snapshot {
         }
     }
 
-    /// Number of objects in the range, including those [beyond](Self::beyond) the limit. Takes time proportional to
-    /// their number.
+    /// Number of objects in the range, including those [beyond](Self::beyond) the limit. May take time
+    /// proportional to their number.
     pub fn count(&self) -> u64 {
-        self.iter().count() as u64 + self.beyond
+        let count = match &self.entries {
+            Entries::Map(map, None) => map.count_in(&self.range),
+            _ => self.iter().count(),
+        };
+        count as u64 + self.beyond
     }
 
     /// Number of objects after `key`, including those [beyond](Self::beyond) the limit.
@@ -113,15 +152,16 @@ impl Snapshot {
         self.beyond
     }
 
-    /// The same list with the objects of all values in the indexed field, if the value of some is unknown. For
-    /// readers that filter by the field themselves.
-    pub(crate) fn with_unreadable(self) -> Snapshot {
-        match self.entries {
-            Entries::Map(map, Some(_)) if map.unreadable() > 0 => {
-                Snapshot { entries: Entries::Map(map, None), ..self }
-            }
-            _ => self,
+    /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that lack
+    /// the labels of `hint`, and includes those whose labels and fields are unknown.
+    pub(crate) fn for_filter(mut self, hint: Option<&LabelHint>) -> Snapshot {
+        let Entries::Map(map, by) = &mut self.entries else { return self };
+        if map.unreadable() > 0 {
+            *by = None;
+        } else if by.is_none() {
+            *by = hint.and_then(|hint| map.label_lookup(hint, &self.range)).map(IndexLookup::Labels);
         }
+        self
     }
 
     /// Fails if a value in the range could not be decrypted. The error names the first of them.

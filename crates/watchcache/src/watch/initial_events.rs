@@ -12,6 +12,7 @@ use crate::entry::{Entry, IndexedField};
 use crate::error::{Error, Result};
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
 use crate::filter::{Filter, passes};
+use crate::label_hint::LabelHint;
 
 /// Initial events of a watch.
 pub(crate) struct InitialEvents {
@@ -63,5 +64,9 @@ impl Filter for InitialEventsFilter {
                 .field_of(&self.fields)
                 .is_none_or(|(field, value)| entry.is_opaque() || self.fields[field].value(entry) == *value)
             && self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
+    }
+
+    fn label_hint(&self) -> Option<LabelHint> {
+        self.filter.as_ref()?.label_hint()
     }
 }

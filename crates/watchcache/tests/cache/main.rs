@@ -5,6 +5,7 @@
 mod consistent_reads;
 mod fixture;
 mod informer;
+mod label_index;
 mod loading;
 mod many_watchers;
 mod no_progress;

@@ -12,7 +12,9 @@ use pintle_resources::ResourceEndpoint;
 use pintle_schema::form;
 use pintle_schema::resource::Version;
 use pintle_schema::strategy::LabelDefault;
-use pintle_watchcache::{Entry, Filter, IndexedField, ResourceView, SelectableFieldsId, WatchScope};
+use pintle_watchcache::{
+    Entry, Filter, IndexedField, LabelHint, ResourceView, SelectableFieldsId, WatchScope,
+};
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -215,5 +217,22 @@ impl Filter for SelectionPredicate {
         // A selector may skip thousands of objects.
         check_slice();
         self.matches_converted(entry, entry)
+    }
+
+    fn label_hint(&self) -> Option<LabelHint> {
+        let strategy = &self.endpoint.resource.strategy;
+        // A webhook may change any label.
+        if strategy.conversion_webhook().is_some() {
+            return None;
+        }
+
+        let hint = LabelHint::of(&self.labels)?;
+        match strategy.label_default() {
+            None => Some(hint),
+            Some(LabelDefault::Template | LabelDefault::TemplateInRemovedVersions) => {
+                Some(hint.or_unlabeled())
+            }
+            Some(LabelDefault::Name(_)) => None,
+        }
     }
 }

@@ -1,8 +1,8 @@
 //! Encoding of responses: objects, lists and watch events, in JSON, YAML or protobuf, as whole objects,
 //! partial metadata or table rows.
 //!
-//! Whole objects in compact JSON and in protobuf come from the shared cache of encodings, and are copied into
-//! lists without decoding. Everything else is encoded on demand. All lists are encoded while they are sent.
+//! Whole objects in compact JSON and in protobuf mostly come from their stored bytes, without decoding.
+//! Everything else is decoded first. All lists are encoded while they are sent.
 
 mod json;
 mod objects;
@@ -103,11 +103,7 @@ impl ResponseEncoder {
             }
         };
 
-        let encoded = self.encoded(form, entry, entry.mod_revision())?;
-        let body = match form {
-            SharedForm::Json => json::with_line_end(&encoded),
-            SharedForm::Protobuf => encoded,
-        };
+        let body = self.body(form, entry)?;
         Ok(response::bytes(code, self.negotiated.format.content_type(), body))
     }
 
@@ -152,7 +148,7 @@ impl ResponseEncoder {
     /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for
     /// a representation that only objects have.
     pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
-        self.list_of(Objects::Read(listed.objects), listed.meta.to_value()).await
+        self.list_of(Objects::Read(Box::new(listed.objects)), listed.meta.to_value()).await
     }
 
     /// Response with a list of objects that are not stored.

@@ -20,7 +20,7 @@ const BATCH_BYTES: usize = 1024 * 1024;
 #[derive(Clone, Debug)]
 pub(super) enum Objects {
     /// Stored objects, in the order of their keys.
-    Read(ListReader),
+    Read(Box<ListReader>),
     /// Stored objects that were converted or sorted.
     Collected(vec::IntoIter<Arc<Entry>>),
     /// Objects that are not stored.

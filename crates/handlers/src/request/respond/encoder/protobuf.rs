@@ -9,20 +9,21 @@ use pintle_meta::{Status, Value};
 use pintle_schema::protobuf::wire::{ReverseWriter, put_text, text_len};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_transport::Response;
+use pintle_watchcache::Entry;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// Field numbers of WatchEvent, and of the RawExtension in it.
 const TYPE: u32 = 1;
 const OBJECT: u32 = 2;
 const RAW: u32 = 1;
 
-/// Bytes of encoded items that are kept while the length of a list is computed. Further items are encoded
-/// twice.
+/// Bytes of items that are kept while the length of a list is computed. Further items are read twice.
 const KEPT_MAX: usize = 1 << 20;
 
 impl ResponseEncoder {
     /// Response with a list. `empty` is the list without its items. The length comes before the items, so all
-    /// of them are encoded once before the response starts.
+    /// of them are read once before the response starts.
     pub(super) async fn list_in_protobuf(
         self,
         mut objects: Objects,
@@ -49,11 +50,11 @@ impl ResponseEncoder {
             }
             let Some(object) = objects.next().await? else { break };
 
-            let message = self.message(object)?;
-            length += text_len(field, message.len());
+            let item = self.item_message(object)?;
+            length += text_len(field, item.len());
             if rest.is_none() {
-                kept_bytes += message.len();
-                kept.push_back(message);
+                kept_bytes += item.len();
+                kept.push_back(item);
             }
         }
 
@@ -69,10 +70,13 @@ impl ResponseEncoder {
         streamed_list::respond(Format::Protobuf.content_type(), head, items).await
     }
 
-    /// Encodes an object without its envelope.
-    fn message(&self, object: Object) -> Result<Bytes, Status> {
+    /// The message of an object without its envelope.
+    fn item_message(&self, object: Object) -> Result<ItemMessage, Status> {
         let envelope = match (object, self.shared_form()) {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
+                if let Some(length) = self.stored_message(&entry).map(|message| message.encoded_len()) {
+                    return Ok(ItemMessage::Stored { entry, length });
+                }
                 self.encoded(form, &entry, entry.mod_revision())?
             }
             (object, _) => {
@@ -82,7 +86,26 @@ impl ResponseEncoder {
         };
 
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
-        Ok(envelope.slice_ref(message))
+        Ok(ItemMessage::Encoded(envelope.slice_ref(message)))
+    }
+}
+
+/// Message of an item of a list.
+enum ItemMessage {
+    /// It is copied from the stored bytes when it is sent.
+    Stored {
+        entry: Arc<Entry>,
+        length: usize,
+    },
+    Encoded(Bytes),
+}
+
+impl ItemMessage {
+    fn len(&self) -> usize {
+        match self {
+            ItemMessage::Stored { length, .. } => *length,
+            ItemMessage::Encoded(message) => message.len(),
+        }
     }
 }
 
@@ -93,7 +116,7 @@ fn internal(error: impl std::fmt::Display) -> Status {
 /// Items of a list, and the bytes after them.
 struct ProtobufItems {
     encoder: ResponseEncoder,
-    kept: VecDeque<Bytes>,
+    kept: VecDeque<ItemMessage>,
     /// Items after the kept ones.
     rest: Option<Objects>,
     /// Field number of the items in the list.
@@ -104,14 +127,14 @@ struct ProtobufItems {
 }
 
 impl ProtobufItems {
-    async fn next(&mut self) -> Result<Option<Bytes>, Status> {
+    async fn next(&mut self) -> Result<Option<ItemMessage>, Status> {
         if let Some(message) = self.kept.pop_front() {
             return Ok(Some(message));
         }
 
         let Some(rest) = &mut self.rest else { return Ok(None) };
         let Some(object) = rest.next().await? else { return Ok(None) };
-        self.encoder.message(object).map(Some)
+        self.encoder.item_message(object).map(Some)
     }
 }
 
@@ -129,7 +152,12 @@ impl Items for ProtobufItems {
 
         let encoded_len = text_len(self.field, message.len());
         self.length = self.length.checked_sub(encoded_len).ok_or_else(length_changed)?;
-        put_text(self.field, &message, out);
+        match message {
+            ItemMessage::Stored { entry, .. } => {
+                self.encoder.stored_message(&entry).ok_or_else(length_changed)?.put_field(self.field, out);
+            }
+            ItemMessage::Encoded(message) => put_text(self.field, &message, out),
+        }
         Ok(true)
     }
 }

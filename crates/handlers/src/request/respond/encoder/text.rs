@@ -23,14 +23,7 @@ impl ResponseEncoder {
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
 
-        let typed = if self.endpoint.version().schema.is_open() {
-            // Items of these lists are whole objects.
-            1
-        } else {
-            typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version)
-        };
-
-        let items = TextItems { encoder: self, objects, frame, typed };
+        let items = TextItems { encoder: self, objects, frame };
         streamed_list::respond(content_type, head, items).await
     }
 }
@@ -40,8 +33,6 @@ struct TextItems {
     encoder: ResponseEncoder,
     objects: Objects,
     frame: Frame,
-    /// Length of the start of each object's compact JSON that items do not have.
-    typed: usize,
 }
 
 impl Items for TextItems {
@@ -52,10 +43,9 @@ impl Items for TextItems {
         };
 
         match (object, self.encoder.shared_form()) {
-            (Object::Stored(entry), Some(form @ SharedForm::Json)) => {
-                let object = self.encoder.encoded(form, &entry, entry.mod_revision())?;
-                // Items of a typed list have neither `kind` nor `apiVersion`.
-                self.frame.spliced(&object[self.typed.min(object.len())..], out);
+            (Object::Stored(entry), Some(SharedForm::Json)) => {
+                self.frame.separate(out);
+                self.encoder.put_json_item(&entry, out)?;
             }
             (object, _) => {
                 let object = self.encoder.object_value(object)?;
@@ -64,11 +54,6 @@ impl Items for TextItems {
         }
         Ok(true)
     }
-}
-
-/// Length of `{"kind":"K","apiVersion":"V",`, which every object's compact JSON begins with.
-fn typed_prefix_len(kind: &str, api_version: &str) -> usize {
-    "{\"kind\":\"\",\"apiVersion\":\"\",".len() + kind.len() + api_version.len()
 }
 
 /// Text format of a list.
@@ -124,13 +109,6 @@ impl Frame {
             }
             Text::Yaml => out.extend(yaml::emit(&Value::List(List::from_iter([item])))),
         }
-    }
-
-    /// Appends an item from its compact JSON without the opening brace.
-    fn spliced(&mut self, members: &[u8], out: &mut Vec<u8>) {
-        self.separate(out);
-        out.push(b'{');
-        out.extend_from_slice(members);
     }
 
     fn separate(&mut self, out: &mut Vec<u8>) {

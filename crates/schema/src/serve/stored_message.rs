@@ -1,0 +1,167 @@
+//! Serves objects that are stored as protobuf.
+
+use super::verdict::MessageVerdict;
+use super::{StoredObject, TypeMeta};
+use crate::field_mask::FieldMask;
+use crate::protobuf::stored::{EscapedRegions, Revised, check, print_object_members, put_header};
+use crate::protobuf::wire::{FieldContent, Fields};
+use crate::protobuf::{self, END, MAGIC};
+use bytes::Bytes;
+use pintle_meta::GroupVersionKind;
+
+/// Field of the message in an envelope.
+const RAW: u32 = 2;
+
+/// Most bytes of a field's tag and length.
+const HEADER_MAX: usize = 11;
+
+/// Stored protobuf message with the resourceVersion of a response.
+pub struct ServedMessage<'a> {
+    envelope: StoredEnvelope<'a>,
+    revised: Revised<'a>,
+}
+
+impl ServedMessage<'_> {
+    /// Length of the message without an envelope.
+    pub fn encoded_len(&self) -> usize {
+        self.revised.len()
+    }
+
+    /// Appends the message as the field of another.
+    pub fn put_field(&self, number: u32, out: &mut Vec<u8>) {
+        put_header(number, self.encoded_len(), out);
+        self.revised.put(out);
+    }
+
+    /// The message in its envelope.
+    pub fn enveloped(&self) -> Bytes {
+        let head = self.envelope.head;
+        let mut out = Vec::with_capacity(head.len() + HEADER_MAX + self.encoded_len() + END.len());
+        out.extend_from_slice(head);
+        self.put_field(RAW, &mut out);
+        out.extend_from_slice(END);
+        Bytes::from(out)
+    }
+}
+
+/// An envelope as servers write it.
+struct StoredEnvelope<'a> {
+    /// Magic number and type.
+    head: &'a [u8],
+    api_version: &'a [u8],
+    kind: &'a [u8],
+    message: &'a [u8],
+}
+
+impl<'a> StoredEnvelope<'a> {
+    fn read(bytes: &'a [u8]) -> Option<StoredEnvelope<'a>> {
+        let mut fields = Fields::new(bytes.strip_prefix(MAGIC)?);
+        let mut type_meta = Fields::new(next_content(&mut fields, 1)?);
+        let head = &bytes[..bytes.len() - fields.rest().len()];
+
+        let api_version = next_content(&mut type_meta, 1)?;
+        let kind = next_content(&mut type_meta, 2)?;
+        let message = next_content(&mut fields, RAW)?;
+
+        let has_nothing_else = type_meta.rest().is_empty() && fields.rest().len() == END.len();
+        if has_nothing_else { Some(StoredEnvelope { head, api_version, kind, message }) } else { None }
+    }
+
+    fn is_of(&self, kind: &GroupVersionKind) -> bool {
+        let version = if kind.group.is_empty() {
+            Some(self.api_version)
+        } else {
+            self.api_version.strip_prefix(kind.group.as_bytes()).and_then(|rest| rest.strip_prefix(b"/"))
+        };
+        version == Some(kind.version.as_bytes()) && self.kind == kind.kind.as_bytes()
+    }
+}
+
+/// Content of the next field, which must be length-delimited and have this number.
+fn next_content<'a>(fields: &mut Fields<'a>, number: u32) -> Option<&'a [u8]> {
+    match fields.next()?.ok()? {
+        (found, FieldContent::Bytes(content)) if found == number => Some(content),
+        _ => None,
+    }
+}
+
+impl<'a> StoredObject<'a> {
+    /// The object as protobuf.
+    pub fn message(&self) -> Option<ServedMessage<'a>> {
+        let (envelope, verdict) = self.as_served()?;
+        // Unknown fields are not served.
+        if verdict.has_unknown_fields {
+            return None;
+        }
+
+        let revised = Revised::new(&self.version.schema, envelope.message, self.revision)?;
+        Some(ServedMessage { envelope, revised })
+    }
+
+    /// Appends the JSON of a stored message. `None` comes with partial output.
+    pub(super) fn print_message(&self, type_meta: TypeMeta, out: &mut Vec<u8>) -> Option<()> {
+        let (envelope, verdict) = self.as_served()?;
+        let start = out.len();
+        if type_meta == TypeMeta::Included {
+            // Built-in kinds begin with these members, and their texts need no escapes.
+            out.extend_from_slice(b",\"kind\":\"");
+            out.extend_from_slice(envelope.kind);
+            out.extend_from_slice(b"\",\"apiVersion\":\"");
+            out.extend_from_slice(envelope.api_version);
+            out.push(b'"');
+        }
+
+        let schema = &self.version.schema;
+        let escaped = print_object_members(schema, envelope.message, self.revision, verdict.escaped, out)?;
+        out[start] = b'{';
+        out.push(b'}');
+
+        if escaped != verdict.escaped {
+            self.verdict.set_message(MessageVerdict { escaped, ..verdict });
+        }
+        Some(())
+    }
+
+    /// The stored message, if it has the form of the version and lacks no default.
+    fn as_served(&self) -> Option<(StoredEnvelope<'a>, MessageVerdict)> {
+        let envelope = StoredEnvelope::read(self.bytes)?;
+        if !envelope.is_of(&self.version.kind) {
+            return None;
+        }
+
+        let verdict = self.verdict.message().unwrap_or_else(|| {
+            let verdict = self.judge(envelope.message);
+            self.verdict.set_message(verdict);
+            verdict
+        });
+        if verdict.has_all_defaults { Some((envelope, verdict)) } else { None }
+    }
+
+    #[cold]
+    fn judge(&self, message: &[u8]) -> MessageVerdict {
+        let checked = check(&self.version.schema, message);
+        MessageVerdict {
+            has_all_defaults: self.bytes.ends_with(END)
+                && checked.is_some()
+                && self.has_strategy_defaults(message),
+            has_unknown_fields: checked.is_some_and(|checked| checked.has_unknown_fields),
+            escaped: EscapedRegions::ALL,
+        }
+    }
+
+    /// Whether the strategy leaves the object as it is when it is read.
+    fn has_strategy_defaults(&self, message: &[u8]) -> bool {
+        let strategy = &self.resource.strategy;
+        let inputs = strategy.defaulting_inputs();
+        if matches!(inputs, FieldMask::At([])) {
+            return true;
+        }
+        let Ok(stored) = protobuf::decode_part(&self.version.schema, message, &inputs) else { return false };
+
+        let mut served = stored.clone();
+        strategy.set_defaults(&self.version.name, &mut served);
+        strategy.default_on_read(&mut served);
+        strategy.hide_fields(&mut served);
+        served == stored
+    }
+}

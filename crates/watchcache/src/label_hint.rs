@@ -1,0 +1,49 @@
+//! The part of a label selector that the index of labels can look up.
+
+use pintle_meta::Str;
+use pintle_meta::selector::{LabelOperator, LabelSelector};
+
+/// Labels that every selected object has. A list need not visit other objects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LabelHint {
+    pub(crate) required: Vec<RequiredLabel>,
+    /// Whether objects without any labels may be selected, too.
+    pub(crate) includes_unlabeled: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RequiredLabel {
+    pub(crate) key: Str,
+    /// The label has one of them; `None` if any will do.
+    pub(crate) values: Option<Vec<Str>>,
+}
+
+/// Most requirements of a selector that are looked up.
+const REQUIRED_MAX: usize = 8;
+
+impl LabelHint {
+    /// `None` if the selector requires no label to be present.
+    pub fn of(selector: &LabelSelector) -> Option<LabelHint> {
+        let mut required = Vec::new();
+        for requirement in selector.requirements() {
+            let values = match requirement.operator() {
+                LabelOperator::In | LabelOperator::Equals | LabelOperator::DoubleEquals => {
+                    Some(requirement.values().to_vec())
+                }
+                LabelOperator::Exists | LabelOperator::GreaterThan | LabelOperator::LessThan => None,
+                LabelOperator::NotIn | LabelOperator::NotEquals | LabelOperator::DoesNotExist => continue,
+            };
+            if required.len() < REQUIRED_MAX {
+                required.push(RequiredLabel { key: requirement.key().into(), values });
+            }
+        }
+
+        if required.is_empty() { None } else { Some(LabelHint { required, includes_unlabeled: false }) }
+    }
+
+    /// For resources whose objects get default labels if they are stored without any.
+    #[must_use]
+    pub fn or_unlabeled(self) -> LabelHint {
+        LabelHint { includes_unlabeled: true, ..self }
+    }
+}

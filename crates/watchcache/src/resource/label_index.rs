@@ -1,0 +1,279 @@
+//! Index of keys by their labels. Persistent, like the map that it belongs to.
+//!
+//! A label is indexed once a list selects by it, so that writes and memory pay only for labels that are asked for.
+//! The index has hashes of values: it finds all matching objects, and the reader's filter rejects any others.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::hash::BuildHasher;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use foldhash::fast::FixedState;
+use imbl::OrdSet;
+use pintle_meta::Str;
+use pintle_storage::KeyRange;
+
+use crate::entry::{Entry, Labels};
+use crate::label_hint::LabelHint;
+
+/// Most labels of a resource that are indexed.
+const LABELS_MAX: usize = 16;
+
+/// Lookups after which a label that none of them has used makes room for another.
+const IDLE_LOOKUPS: u64 = 10_000;
+
+/// Most values that are looked up one by one. For more, all objects with the label are read.
+const VALUES_MAX: usize = 64;
+
+/// Most keys that are counted to find the requirement that the fewest objects meet.
+const COUNTED_MAX: usize = 1024;
+
+/// Stands for a label that only objects without any labels have. No real one has this name.
+const UNLABELED: &str = "";
+
+type Key = Arc<[u8]>;
+
+/// Keys by the values of some labels.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LabelIndex {
+    labels: Vec<IndexedLabel>,
+}
+
+#[derive(Clone, Debug)]
+struct IndexedLabel {
+    name: Str,
+    /// Each object with the label is here twice: under its value, and under [`ValueHash::ANY`].
+    keys: OrdSet<(ValueHash, Key)>,
+    /// First key that may be missing; `None` if the index is complete.
+    missing_from: Option<Key>,
+    /// Number of the last lookup that asked for it. Shared by all copies of the map.
+    last_lookup: Arc<AtomicU64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ValueHash(u64);
+
+impl ValueHash {
+    const ANY: ValueHash = ValueHash(0);
+
+    fn of(value: &str) -> ValueHash {
+        ValueHash(FixedState::default().hash_one(value).max(1))
+    }
+}
+
+/// Parts of an index that together have all objects that a selector can match.
+#[derive(Clone, Debug)]
+pub(crate) struct LabelLookup(Vec<Part>);
+
+/// The keys under one value of one label.
+#[derive(Clone, Copy, Debug)]
+struct Part {
+    label: usize,
+    value: ValueHash,
+}
+
+impl LabelIndex {
+    /// Updates the index after the entry of a key has changed.
+    pub(super) fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
+        for label in &mut self.labels {
+            let old = before.and_then(|entry| value_of(entry.labels(), &label.name));
+            let new = after.and_then(|entry| value_of(entry.labels(), &label.name));
+            if old == new {
+                continue;
+            }
+
+            if let Some((value, entry)) = old.zip(before) {
+                label.remove(value, entry);
+            }
+            if let Some((value, entry)) = new.zip(after) {
+                label.insert(value, entry);
+            }
+        }
+    }
+
+    /// Notes that lookup `number` asks for the labels of `hint`. Returns whether some of them can be added or completed.
+    pub(super) fn note_lookup(&self, hint: &LabelHint, number: u64) -> bool {
+        let mut is_absent = false;
+        let mut is_incomplete = false;
+        for name in names(hint) {
+            match self.find(name) {
+                Some((_, label)) => {
+                    label.last_lookup.fetch_max(number, Ordering::Relaxed);
+                    is_incomplete |= label.missing_from.is_some();
+                }
+                None => is_absent = true,
+            }
+        }
+
+        let has_room =
+            || self.labels.len() < LABELS_MAX || self.labels.iter().any(|label| label.is_idle(number));
+        is_incomplete || (is_absent && has_room())
+    }
+
+    /// Adds the labels of `hint` as far as there is room. Returns one of them that is incomplete, and the key from
+    /// which [`extend`](Self::extend) has to be called for it.
+    pub(super) fn add_labels(&mut self, hint: &LabelHint, number: u64) -> Option<(usize, Key)> {
+        for name in names(hint) {
+            if self.find(name).is_some() {
+                continue;
+            }
+
+            let added = IndexedLabel {
+                name: name.into(),
+                keys: OrdSet::new(),
+                missing_from: Some(Key::default()),
+                last_lookup: Arc::new(AtomicU64::new(number)),
+            };
+            if self.labels.len() < LABELS_MAX {
+                self.labels.push(added);
+            } else if let Some(idle) = self.labels.iter_mut().find(|label| label.is_idle(number)) {
+                *idle = added;
+            }
+        }
+
+        let mut labels = names(hint).filter_map(|name| self.find(name));
+        labels.find_map(|(position, label)| Some((position, label.missing_from.clone()?)))
+    }
+
+    /// Indexes up to `limit` of `entries`, which are all from the first missing key on.
+    pub(super) fn extend<'a>(
+        &mut self,
+        label: usize,
+        mut entries: impl Iterator<Item = &'a Entry>,
+        limit: usize,
+    ) {
+        let label = &mut self.labels[label];
+        for entry in entries.by_ref().take(limit) {
+            if let Some(value) = value_of(entry.labels(), &label.name) {
+                label.insert(value, entry);
+            }
+        }
+        label.missing_from = entries.next().map(|entry| Arc::clone(entry.shared_key()));
+    }
+
+    /// The lookup with the fewest keys in `range`; `None` if no label of `hint` is indexed.
+    pub(super) fn lookup(&self, hint: &LabelHint, range: &KeyRange) -> Option<LabelLookup> {
+        let mut unlabeled = None;
+        if hint.includes_unlabeled {
+            unlabeled = Some(Part { label: self.complete(UNLABELED)?, value: ValueHash::ANY });
+        }
+
+        let mut lookups = Vec::new();
+        for required in &hint.required {
+            let Some(label) = self.complete(&required.key) else { continue };
+            let values = match &required.values {
+                Some(values) if values.len() <= VALUES_MAX => {
+                    values.iter().map(|value| ValueHash::of(value)).collect()
+                }
+                _ => vec![ValueHash::ANY],
+            };
+            let parts = values.into_iter().map(|value| Part { label, value });
+            lookups.push(LabelLookup(parts.chain(unlabeled).collect()));
+        }
+
+        let shortest = self.shortest(&lookups, range);
+        lookups.into_iter().nth(shortest)
+    }
+
+    /// Position of the lookup whose keys end first. All are counted in step, so that long ones cost no more.
+    fn shortest(&self, lookups: &[LabelLookup], range: &KeyRange) -> usize {
+        if lookups.len() < 2 {
+            return 0;
+        }
+
+        let mut keys: Vec<_> = lookups.iter().map(|lookup| self.keys(lookup, range)).collect();
+        (0..COUNTED_MAX).find_map(|_| keys.iter_mut().position(|keys| keys.next().is_none())).unwrap_or(0)
+    }
+
+    /// Keys of `lookup` in `range`, in order.
+    pub(super) fn keys<'a>(
+        &'a self,
+        lookup: &LabelLookup,
+        range: &KeyRange,
+    ) -> impl Iterator<Item = &'a Key> + use<'a> {
+        let mut parts = Vec::with_capacity(lookup.0.len());
+        if let Some((start, end)) = range.bounds() {
+            let start = start.map(Key::from);
+            let end = end.map(Key::from);
+            parts.extend(lookup.0.iter().map(|part| self.labels[part.label].keys(part.value, &start, &end)));
+        }
+        merged(parts)
+    }
+
+    fn find(&self, name: &str) -> Option<(usize, &IndexedLabel)> {
+        self.labels.iter().enumerate().find(|(_, label)| label.name == name)
+    }
+
+    fn complete(&self, name: &str) -> Option<usize> {
+        let (position, label) = self.find(name)?;
+        if label.missing_from.is_none() { Some(position) } else { None }
+    }
+}
+
+impl IndexedLabel {
+    fn insert(&mut self, value: &str, entry: &Entry) {
+        for value in [ValueHash::ANY, ValueHash::of(value)] {
+            self.keys.insert((value, Arc::clone(entry.shared_key())));
+        }
+    }
+
+    fn remove(&mut self, value: &str, entry: &Entry) {
+        for value in [ValueHash::ANY, ValueHash::of(value)] {
+            self.keys.remove(&(value, Arc::clone(entry.shared_key())));
+        }
+    }
+
+    fn is_idle(&self, lookup: u64) -> bool {
+        lookup.saturating_sub(self.last_lookup.load(Ordering::Relaxed)) > IDLE_LOOKUPS
+    }
+
+    fn keys<'a>(
+        &'a self,
+        value: ValueHash,
+        start: &Bound<Key>,
+        end: &Bound<Key>,
+    ) -> impl Iterator<Item = &'a Key> + use<'a> {
+        let start = match start {
+            Bound::Unbounded => Bound::Included((value, Key::default())),
+            start => start.clone().map(|key| (value, key)),
+        };
+        let end = end.clone().map(|key| (value, key));
+
+        let found = self.keys.range::<_, (ValueHash, Key)>((start, end));
+        found.take_while(move |(found, _)| *found == value).map(|(_, key)| key)
+    }
+}
+
+/// Names of the labels that `hint` can use.
+fn names(hint: &LabelHint) -> impl Iterator<Item = &str> {
+    let unlabeled = if hint.includes_unlabeled { Some(UNLABELED) } else { None };
+    unlabeled.into_iter().chain(hint.required.iter().map(|required| required.key.as_str()))
+}
+
+fn value_of<'a>(labels: Labels<'a>, name: &str) -> Option<&'a str> {
+    if name != UNLABELED {
+        return labels.get(name);
+    }
+    if labels.is_empty() { Some("") } else { None }
+}
+
+/// The keys of sorted parts, in order and each once.
+fn merged<'a>(mut parts: Vec<impl Iterator<Item = &'a Key>>) -> impl Iterator<Item = &'a Key> {
+    let firsts = parts.iter_mut().enumerate().filter_map(|(part, keys)| Some(Reverse((keys.next()?, part))));
+    let mut heads: BinaryHeap<_> = firsts.collect();
+    let mut last = None;
+
+    std::iter::from_fn(move || {
+        loop {
+            let Reverse((key, part)) = heads.pop()?;
+            if let Some(next) = parts[part].next() {
+                heads.push(Reverse((next, part)));
+            }
+            if last.replace(key) != Some(key) {
+                return Some(key);
+            }
+        }
+    })
+}
