@@ -2,9 +2,11 @@
 //! shard, after every 64th use of the shard's nodes. A few large nodes are rarely used that often, and nearly all would
 //! stay in memory. So tiny nodes in all shards are read often enough that sled checks each of them: a sweep.
 
+use parking_lot::Mutex;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Number of sled's shards. Nodes are distributed to them in turn, except for those that replace others.
 const SHARDS: u32 = 256;
@@ -22,8 +24,11 @@ const PACE_KEYS: u32 = SHARDS * NODE_KEYS * 5 / 4;
 /// Value of its keys.
 const NOTHING: &[u8] = &[];
 
-/// Bytes between two sweeps until the first write. A start reads everything, before others need their memory.
-const LOADING_BYTES: u64 = 32 << 20;
+/// A sweep takes milliseconds. So that they don't dominate a start, a snapshot or a replay of history, the next one
+/// waits for this long...
+const SWEEP_INTERVAL: Duration = Duration::from_millis(200);
+/// ...or until this many bytes are cached, even if the limit is lower.
+const BURST_BYTES: u64 = 32 << 20;
 /// Upper limit of the speed at which sled reads from the operating system's cache.
 const BYTES_PER_MICROSECOND: u128 = 4 << 10;
 
@@ -31,10 +36,10 @@ const BYTES_PER_MICROSECOND: u128 = 4 << 10;
 #[derive(Debug)]
 pub(super) struct CacheBound {
     bytes: u64,
-    /// Value of `added` at which the next sweep is due.
-    sweep_at: AtomicU64,
     /// Bytes that sled may have cached since the last sweep.
     added: AtomicU64,
+    /// End of the last sweep; locked during one.
+    swept: Mutex<Instant>,
     probes: OnceLock<Vec<Probe>>,
 }
 
@@ -55,23 +60,29 @@ impl CacheBound {
             probes = OnceLock::from(open_probe_trees(db)?);
         }
 
-        let sweep_at = AtomicU64::new(bytes.max(LOADING_BYTES));
-        Ok(CacheBound { bytes, sweep_at, added: AtomicU64::new(0), probes })
-    }
-
-    /// Ends the start, which may exceed the limit.
-    pub(super) fn end_loading(&self) {
-        self.sweep_at.store(self.bytes, Ordering::Relaxed);
+        Ok(CacheBound { bytes, added: AtomicU64::new(0), swept: Mutex::new(Instant::now()), probes })
     }
 
     /// Records that sled may have cached `bytes` more, and makes it evict nodes when the limit is exceeded.
     pub(super) fn note(&self, db: &sled::Db, bytes: usize) -> sled::Result<()> {
         let bytes = bytes as u64;
-        if self.added.fetch_add(bytes, Ordering::Relaxed) + bytes < self.sweep_at.load(Ordering::Relaxed) {
+        let added = self.added.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if added < self.bytes {
             return Ok(());
         }
-        self.added.store(0, Ordering::Relaxed);
 
+        let Some(mut swept) = self.swept.try_lock() else { return Ok(()) };
+        if added < BURST_BYTES && swept.elapsed() < SWEEP_INTERVAL {
+            return Ok(());
+        }
+
+        self.added.store(0, Ordering::Relaxed);
+        self.sweep(db)?;
+        *swept = Instant::now();
+        Ok(())
+    }
+
+    fn sweep(&self, db: &sled::Db) -> sled::Result<()> {
         let probes = match self.probes.get() {
             Some(probes) => probes,
             None => {
@@ -114,4 +125,48 @@ fn open_pace_tree(db: &sled::Db) -> sled::Result<Vec<Probe>> {
 
     let keys = (0..PACE_KEYS).step_by(NODE_KEYS as usize);
     Ok(keys.map(|key| Probe { tree: pace.clone(), key: key.to_be_bytes() }).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::sled::SEGMENT;
+
+    const CACHE_BYTES: u64 = 256 << 10;
+    /// Enough values for a node in each shard.
+    const VALUES: u32 = SHARDS * 10;
+
+    fn values(db: &sled::Db) -> Vec<sled::IVec> {
+        db.iter().values().map(Result::unwrap).collect()
+    }
+
+    /// How many of `held` sled has still cached. A value that it reads again has another address.
+    fn cached(db: &sled::Db, held: &[sled::IVec]) -> usize {
+        held.iter().zip(values(db)).filter(|(held, value)| held.as_ptr() == value.as_ptr()).count()
+    }
+
+    #[test]
+    fn a_sweep_evicts_nodes_in_all_shards_with_either_kind_of_probes() {
+        for has_probe_trees in [true, false] {
+            let name = format!("pintle-sweep-{has_probe_trees}-{}", std::process::id());
+            let config = sled::Config::new().path(std::env::temp_dir().join(name)).temporary(true);
+            let config = config.flush_every_ms(None).segment_size(SEGMENT).cache_capacity(CACHE_BYTES);
+            let db = config.open().unwrap();
+            let mut bound = CacheBound::new(&db, CACHE_BYTES).unwrap();
+            if !has_probe_trees {
+                bound.probes = OnceLock::new();
+            }
+
+            for key in 0..VALUES {
+                db.insert(key.to_be_bytes(), vec![1; 200]).unwrap();
+            }
+            let held = values(&db);
+            let before = cached(&db, &held);
+
+            bound.note(&db, BURST_BYTES as usize).unwrap();
+
+            let after = cached(&db, &held);
+            assert!(after * 10 < before, "{before} values, then {after}; probe trees: {has_probe_trees}");
+        }
+    }
 }

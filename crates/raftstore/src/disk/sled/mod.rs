@@ -187,7 +187,6 @@ impl Disk for SledDisk {
     }
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
-        self.cache.end_loading();
         self.insert_placeholders(&batch)?;
 
         let mut changes = sled::Batch::default();
@@ -357,6 +356,8 @@ mod tests {
             batch.put([b"b".as_slice(), &number.to_be_bytes()].concat(), vec![number as u8; 10_000]);
             disk.write(batch).unwrap();
         }
+        // As many bytes as always cause a sweep.
+        disk.note_cached(1 << 30).unwrap();
         for number in 0..400u32 {
             let value = disk.get(&[b"b".as_slice(), &number.to_be_bytes()].concat()).unwrap();
             assert_eq!(value, Some(vec![number as u8; 10_000]));
