@@ -2,7 +2,7 @@
 //! has the upgrade of a whole cluster under load.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
-use pintle_tests::member::{Member, Plan};
+use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::time::Duration;
@@ -60,4 +60,52 @@ async fn members_are_upgraded_one_by_one() {
     plan.healthy().await;
     let log = members[0].as_ref().unwrap().log();
     assert!(!log.contains("set aside"), "{log}");
+}
+
+/// The way back stays open while a member limits the cluster version.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_limit_of_the_cluster_version_permits_a_downgrade() {
+    let directory = Directory::new();
+    let Some(old) = released("82dc5ff", &directory) else { return };
+    let plan = Plan::new(1, "limited");
+    let data = directory.path().join("data");
+
+    let member = plan.start_program(&old, 0, &data, &[]);
+    put(&plan, "old".to_owned()).await;
+    member.stop().await;
+
+    let member = plan.start_with(0, &data, &["--max-cluster-version=1"]);
+    wait_for_versions(&plan, 1, 1).await;
+    // Longer than the leader's check interval of one second.
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    put(&plan, "limited".to_owned()).await;
+    wait_for_versions(&plan, 1, 1).await;
+    member.stop().await;
+
+    let member = plan.start_program(&old, 0, &data, &[]);
+    put(&plan, "downgraded".to_owned()).await;
+    member.stop().await;
+
+    let _member = plan.start_with(0, &data, &[]);
+    wait_for_versions(&plan, 2, 2).await;
+    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
+    assert_eq!(found.kvs.len(), 3);
+}
+
+/// Waits until the only member reports this cluster version, and this limit.
+async fn wait_for_versions(plan: &Plan, in_use: u32, max: u32) {
+    plan.healthy().await;
+    loop {
+        let output = good(plan.ctl("endpoint status -w json").await);
+        let statuses: serde_json::Value = serde_json::from_str(&output).unwrap();
+        let status = &statuses[0]["Status"];
+        assert_eq!(status["maxClusterVersion"], max);
+
+        let version = status["clusterVersion"].as_u64().unwrap();
+        assert!(version <= u64::from(in_use), "{output}");
+        if version == u64::from(in_use) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 }

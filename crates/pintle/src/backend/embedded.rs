@@ -11,6 +11,7 @@ use crate::pki::make_directory;
 use crate::storage::{etcd_data_dir, metrics};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::etcd_api::{self, routes};
+use pintle_raftstore::log;
 use pintle_raftstore::node::{self, DataDirError, Node, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_raftstore::raft::RaftTimeouts;
@@ -34,6 +35,9 @@ const TOKEN: &str = "etcd-cluster";
 /// each tick wakes the processor.
 const SINGLE_MEMBER: RaftTimeouts =
     RaftTimeouts { heartbeat: Duration::from_millis(95), election: Duration::from_millis(100) };
+
+/// Without followers, log entries are read only once, to apply them.
+const LOG_CACHE_BYTES: usize = 512 << 10;
 
 /// Name of the Unix socket in the data directory.
 const SOCKET: &str = "etcd.sock";
@@ -168,6 +172,8 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         bounds: ResourceLimits {
             store: MemoryLimits::embedded(),
             cache_bytes: config.cache_bytes,
+            max_cluster_version: config.max_cluster_version,
+            log: log::Options { cached_bytes: LOG_CACHE_BYTES, ..log::Options::default() },
             ..ResourceLimits::default()
         },
         since_epoch: clock::since_epoch,

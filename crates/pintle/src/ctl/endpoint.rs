@@ -6,11 +6,13 @@ use super::cluster::{Cluster, Connection, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, bytes, json};
 use crate::failure::Failure;
+use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{AlarmRequest, RangeRequest, StatusRequest, StatusResponse};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
 
 /// Status of a member, as in etcdctl's JSON output.
 #[derive(Debug, Serialize)]
@@ -38,14 +40,33 @@ struct StatusBody {
     is_learner: bool,
     storage_version: String,
     db_size_quota: i64,
+    #[serde(flatten)]
+    versions: Option<ClusterVersions>,
+}
+
+/// What a member of this release reports in addition to etcd's status.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ClusterVersions {
+    /// Version in use.
+    cluster_version: u32,
+    /// Newest version that the member agrees to.
+    max_cluster_version: u32,
+}
+
+/// Response of a member to a status request.
+struct MemberStatus {
+    endpoint: String,
+    status: StatusResponse,
+    versions: Option<ClusterVersions>,
 }
 
 /// Prints the status of each member.
 pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
     let (mut statuses, mut missing) = (Vec::new(), 0);
     for address in cluster.addresses(all.cluster).await? {
-        match status_of(cluster, &address).await {
-            Ok(response) => statuses.push((address.to_string(), response)),
+        match member_status(cluster, &address).await {
+            Ok(status) => statuses.push(status),
             Err(error) => {
                 missing += 1;
                 eprintln!("Failed to get the status of endpoint {address} ({error})");
@@ -55,7 +76,7 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
     match format {
         Format::Json => json(&statuses.into_iter().map(EndpointStatus::from).collect::<Vec<_>>()),
         Format::Fields => statuses.iter().fold(Fields::default(), status_fields).print(),
-        _ => table(&statuses).print(format),
+        _ => table(&statuses, format).print(format),
     }
     match missing {
         0 => Ok(()),
@@ -65,11 +86,30 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
 
 /// Requests the status of a member.
 pub(super) async fn status_of(cluster: &Cluster, address: &Endpoint) -> Result<StatusResponse, String> {
-    let mut connection = cluster.connect(address).await?;
-    within(connection.timeout(), connection.maintenance.status(StatusRequest {})).await
+    member_status(cluster, address).await.map(|member| member.status)
 }
 
-fn status_fields(fields: Fields, (endpoint, status): &(String, StatusResponse)) -> Fields {
+async fn member_status(cluster: &Cluster, address: &Endpoint) -> Result<MemberStatus, String> {
+    let mut connection = cluster.connect(address).await?;
+    let limit = connection.timeout();
+    let call = async {
+        let response = connection.maintenance.status(StatusRequest {}).await?;
+        let versions = cluster_versions(response.metadata());
+        Ok(response.map(|status| MemberStatus { endpoint: address.to_string(), status, versions }))
+    };
+    within(limit, call).await
+}
+
+/// `None` for etcd and for earlier releases.
+fn cluster_versions(metadata: &MetadataMap) -> Option<ClusterVersions> {
+    let version = |key: &str| metadata.get(key)?.to_str().ok()?.parse().ok();
+    Some(ClusterVersions {
+        cluster_version: version(CLUSTER_VERSION)?,
+        max_cluster_version: version(MAX_CLUSTER_VERSION)?,
+    })
+}
+
+fn status_fields(fields: Fields, MemberStatus { endpoint, status, .. }: &MemberStatus) -> Fields {
     let downgrade = status.downgrade_info.clone().unwrap_or_default();
     fields
         .header(Header::of(status.header.as_ref()))
@@ -90,8 +130,8 @@ fn status_fields(fields: Fields, (endpoint, status): &(String, StatusResponse)) 
         .end()
 }
 
-fn table(statuses: &[(String, StatusResponse)]) -> Table {
-    let mut table = Table::new(&[
+fn table(statuses: &[MemberStatus], format: Format) -> Table {
+    let mut columns = vec![
         "endpoint",
         "ID",
         "version",
@@ -106,12 +146,20 @@ fn table(statuses: &[(String, StatusResponse)]) -> Table {
         "raft index",
         "raft applied index",
         "errors",
-    ]);
-    for (endpoint, status) in statuses {
+    ];
+    // Scripts split the lines of the simple format, which stay as they are in etcdctl.
+    let shows_versions =
+        matches!(format, Format::Table) && statuses.iter().any(|member| member.versions.is_some());
+    if shows_versions {
+        columns.extend(["cluster version", "max cluster version"]);
+    }
+
+    let mut table = Table::new(&columns);
+    for MemberStatus { endpoint, status, versions } in statuses {
         let member = status.header.map_or(0, |header| header.member_id);
         let (size, in_use) = (status.db_size.max(0), status.db_size_in_use.max(0));
         let unused = (size - in_use).max(0).saturating_mul(100).checked_div(size).unwrap_or(0);
-        table.row(vec![
+        let mut row = vec![
             endpoint.clone(),
             format!("{member:x}"),
             status.version.clone(),
@@ -126,13 +174,18 @@ fn table(statuses: &[(String, StatusResponse)]) -> Table {
             status.raft_index.to_string(),
             status.raft_applied_index.to_string(),
             status.errors.join(", "),
-        ]);
+        ];
+        if shows_versions {
+            row.push(versions.map(|versions| versions.cluster_version.to_string()).unwrap_or_default());
+            row.push(versions.map(|versions| versions.max_cluster_version.to_string()).unwrap_or_default());
+        }
+        table.row(row);
     }
     table
 }
 
-impl From<(String, StatusResponse)> for EndpointStatus {
-    fn from((endpoint, status): (String, StatusResponse)) -> EndpointStatus {
+impl From<MemberStatus> for EndpointStatus {
+    fn from(MemberStatus { endpoint, status, versions }: MemberStatus) -> EndpointStatus {
         let status = StatusBody {
             header: Header::of(status.header.as_ref()),
             version: status.version,
@@ -146,6 +199,7 @@ impl From<(String, StatusResponse)> for EndpointStatus {
             is_learner: status.is_learner,
             storage_version: status.storage_version,
             db_size_quota: status.db_size_quota,
+            versions,
         };
         EndpointStatus { endpoint, status }
     }

@@ -133,6 +133,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "embedded-storage-trusted-ca-file",
         "CA bundle that verifies client certificates, which the embedded storage requires (PEM)",
     ),
+    (
+        "embedded-storage-max-cluster-version",
+        "Limit of the embedded storage's cluster version, which keeps a downgrade possible; 0 means no limit",
+    ),
     ("embedded-storage-state-cache-bytes", "Size of the disk cache of the embedded storage, in bytes"),
     (
         "watch-history-bytes",

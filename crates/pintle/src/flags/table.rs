@@ -13,7 +13,7 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 15] = [
+const OWN: [(&str, &str, &str, &str); 16] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "connection-max-age", "duration", "0s"),
@@ -26,6 +26,7 @@ const OWN: [(&str, &str, &str, &str); 15] = [
     // Alternative to `--etcd-servers`.
     ("Etcd", "embedded-storage", "string", ""),
     ("Etcd", "embedded-storage-listen-client-urls", "strings", ""),
+    ("Etcd", "embedded-storage-max-cluster-version", "int", "0"),
     ("Etcd", "embedded-storage-cert-file", "string", ""),
     ("Etcd", "embedded-storage-key-file", "string", ""),
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::flags::FlagValues;
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 /// Media types that kube-apiserver accepts for stored objects.
@@ -73,6 +74,7 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
                 directory: directory.into(),
                 client_urls,
                 cache_bytes,
+                max_cluster_version: errors.take(max_cluster_version(flags)),
                 tls,
             })
         }
@@ -84,6 +86,15 @@ fn cache_bytes(flags: &FlagValues) -> Result<u64, String> {
     const FLAG: &str = "embedded-storage-state-cache-bytes";
     u64::try_from(flags.int(FLAG))
         .map_err(|_| format!("--{FLAG} can not be negative, but is {}", flags.int(FLAG)))
+}
+
+/// `--embedded-storage-max-cluster-version`.
+fn max_cluster_version(flags: &FlagValues) -> Result<Option<NonZeroU32>, String> {
+    const FLAG: &str = "embedded-storage-max-cluster-version";
+    let version = flags.int(FLAG);
+    u32::try_from(version)
+        .map(NonZeroU32::new)
+        .map_err(|_| format!("--{FLAG}: {version} is not a cluster version"))
 }
 
 /// Adds an error for each flag of the embedded storage that needs a directory.
@@ -206,6 +217,7 @@ mod tests {
         assert_eq!(read(&["--embedded-storage=memory"]).unwrap().backend, StorageBackend::Memory);
         let directory = EmbeddedStorage {
             directory: "/data".into(),
+            max_cluster_version: None,
             client_urls: Vec::new(),
             cache_bytes: 4 << 20,
             tls: None,

@@ -18,6 +18,7 @@ pub(crate) use pintle_config::NamedCertificate;
 pub(crate) use pintle_config::StoredAs;
 pub(crate) use pintle_config::TlsVersion;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -185,6 +186,8 @@ pub(crate) struct EmbeddedStorage {
     pub(crate) client_urls: Vec<String>,
     /// Size of the disk cache, in bytes.
     pub(crate) cache_bytes: u64,
+    /// Limit of the cluster version.
+    pub(crate) max_cluster_version: Option<NonZeroU32>,
     /// TLS files of the `https://` URLs; set if there are any.
     pub(crate) tls: Option<ClientUrlTls>,
 }

@@ -16,6 +16,7 @@ use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Limits;
 use pintle_storage::dial::EndpointTarget;
 use std::collections::{BTreeMap, HashMap};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 use tracing::Level;
@@ -99,6 +100,9 @@ pub(crate) struct StorageArgs {
     /// Growth of the Raft log between two snapshots, in bytes; a larger state raises it
     #[arg(long, value_name = "BYTES", default_value_t = 256 << 20)]
     pub(super) snapshot_log_bytes: u64,
+    /// Limit of the cluster version, which keeps a downgrade possible; 0 means no limit
+    #[arg(long, value_name = "VERSION", default_value_t = 0)]
+    pub(super) max_cluster_version: u32,
     /// TLS certificate of the client URLs
     #[arg(long, value_name = "FILE")]
     pub(super) cert_file: Option<PathBuf>,
@@ -215,6 +219,7 @@ impl StorageArgs {
                 log: log::Options { segment_bytes: self.log_segment_bytes, ..log::Options::default() },
                 log_bytes: Some(self.snapshot_log_bytes),
                 compare_every: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
+                max_cluster_version: NonZeroU32::new(self.max_cluster_version),
                 ..ResourceLimits::default()
             },
             since_epoch: clock::since_epoch,

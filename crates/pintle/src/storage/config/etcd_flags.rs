@@ -97,12 +97,12 @@ const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
         &["enable-lease-checkpoint", "enable-lease-checkpoint-persist"],
     ),
     (
-        "the cluster version is raised automatically and never lowered",
+        "the cluster version is never lowered; --max-cluster-version holds it back",
         FlagType::Duration,
         &["downgrade-check-time"],
     ),
     (
-        "the cluster version is raised automatically and never lowered",
+        "the cluster version is never lowered; --max-cluster-version holds it back",
         FlagType::Bool,
         &["next-cluster-version-compatible"],
     ),
