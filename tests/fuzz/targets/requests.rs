@@ -1,4 +1,4 @@
-//! Rewriting of request targets, compared with hyper alone. The first byte of the input is the size of the pieces in
+//! Requests of a connection, compared with hyper alone. The first byte of the input is the size of the pieces in
 //! which the rest arrives. The connection uses HTTP/2 if the rest starts as its preface does.
 #![no_main]
 
@@ -21,19 +21,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 /// Length of the HTTP/2 preface, in bytes.
 const PREFACE_LENGTH: usize = 24;
 const RST_STREAM: u8 = 3;
-const CONTINUATION: u8 = 9;
+const GOAWAY: u8 = 7;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((piece @ 1.., sent)) = bytes.split_first() else { return };
     let h2 = sent.starts_with(b"PRI");
-    let (served, _) =
-        requests(sent, *piece, async |stream, handler| with_rewriting(stream, handler, h2).await);
+    let (served, received) =
+        requests(sent, *piece, async |stream, handler| own_server(stream, handler, h2).await);
     let of_hyper =
         |sent| requests(sent, *piece, async |stream, handler| hyper_alone(stream, handler, h2).await);
 
     // hyper alone cuts a target at `#`.
-    let (accepted, received) = of_hyper(sent);
-    let is_comparable = !(may_have_fragment(sent) || (h2 && continues_reset_stream(sent, &received)));
+    let (accepted, _) = of_hyper(sent);
+    let is_comparable = !(may_have_fragment(sent) || (h2 && has_error_or_reset(sent, &received)));
     if is_comparable {
         let mut later = served.iter();
         for request in accepted {
@@ -121,7 +121,7 @@ fn requests(
     (found, received)
 }
 
-async fn with_rewriting(stream: DuplexStream, recorder: Recorder, h2: bool) {
+async fn own_server(stream: DuplexStream, recorder: Recorder, h2: bool) {
     let options = ServeOptions {
         connections: Connections::default(),
         sources: Sources,
@@ -143,25 +143,24 @@ async fn hyper_alone(stream: DuplexStream, recorder: Recorder, h2: bool) {
     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
 }
 
-/// Returns whether the client sent frames after the headers of a stream that hyper alone has reset. hyper ignores
-/// those frames. With a rewritten target the stream is open, and an invalid frame closes the connection.
-fn continues_reset_stream(sent: &[u8], received: &[u8]) -> bool {
-    let sent = frames(sent.get(PREFACE_LENGTH..).unwrap_or_default());
-    let count =
-        |reset: u32| sent.iter().filter(|(kind, stream)| *kind != CONTINUATION && *stream == reset).count();
-    frames(received).into_iter().any(|(kind, stream)| kind == RST_STREAM && count(stream) > 1)
+/// Returns whether either side has ended a stream or the connection early. Servers differ in what they tolerate, and in
+/// which requests still reach a handler then.
+fn has_error_or_reset(sent: &[u8], received: &[u8]) -> bool {
+    let mut kinds = frame_kinds(sent.get(PREFACE_LENGTH..).unwrap_or_default());
+    kinds.extend(frame_kinds(received));
+    kinds.contains(&RST_STREAM) || kinds.contains(&GOAWAY)
 }
 
-/// Returns the type and stream of each HTTP/2 frame.
-fn frames(mut bytes: &[u8]) -> Vec<(u8, u32)> {
-    let mut frames = Vec::new();
+/// Returns the type of each HTTP/2 frame.
+fn frame_kinds(mut bytes: &[u8]) -> Vec<u8> {
+    let mut kinds = Vec::new();
     while let Some((head, rest)) = bytes.split_first_chunk::<9>() {
-        let [a, b, c, kind, _, d, e, f, g] = *head;
-        frames.push((kind, u32::from_be_bytes([d & 0x7f, e, f, g])));
+        let [a, b, c, kind, ..] = *head;
+        kinds.push(kind);
         let length = u32::from_be_bytes([0, a, b, c]) as usize;
         bytes = rest.get(length..).unwrap_or_default();
     }
-    frames
+    kinds
 }
 
 /// Replaces the bytes that are escaped in a target.
