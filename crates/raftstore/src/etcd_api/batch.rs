@@ -23,10 +23,9 @@ use tracing::Instrument;
 
 /// Maximum size of a request in bytes. It is decoded before it is charged to the memory budget.
 pub(super) const REQUEST_MAX: usize = 64 << 10;
-/// Maximum number of running calls of a stream. Further requests are not read meanwhile.
+/// Maximum number of calls of a stream that run, or whose responses wait for the client. Further requests are not read
+/// meanwhile.
 const CALLS_MAX: usize = 1024;
-/// Maximum number of responses that wait for the client besides those of running calls.
-const REPLIES_MAX: usize = 128;
 
 const TXN: GrpcMethod = GrpcMethod { service: "etcdserverpb.KV", name: "Txn", kind: "unary" };
 const RANGE: GrpcMethod = GrpcMethod { service: "etcdserverpb.KV", name: "Range", kind: "unary" };
@@ -53,7 +52,7 @@ impl Batch for Service {
         }
 
         // A task, so that calls go on while the client does not read: they hold places in the queue of proposals.
-        let (replies, ready) = mpsc::channel(REPLIES_MAX);
+        let (replies, ready) = mpsc::channel(CALLS_MAX);
         let mut task = JoinSet::new();
         task.spawn(calls.serve(requests, replies));
 
@@ -100,11 +99,14 @@ impl Method {
 impl CallStream {
     /// Runs calls until the client has no more or the member stops, and then completes those that were started.
     async fn serve(self, requests: Streaming<CallRequest>, replies: mpsc::Sender<Result<Reply, Status>>) {
-        let served =
-            requests.take_until(self.closing()).try_for_each_concurrent(CALLS_MAX, |request| async {
-                let reply = self.call(request).await;
-                replies.send(Ok(reply)).await.map_err(|_| Status::cancelled("the client has gone"))
-            });
+        let with_room = requests.take_until(self.closing()).and_then(|request| async {
+            let room = replies.reserve().await.map_err(|_| Status::cancelled("the client has gone"))?;
+            Ok((request, room))
+        });
+        let served = with_room.try_for_each_concurrent(None, |(request, room)| async {
+            room.send(Ok(self.call(request).await));
+            Ok(())
+        });
 
         let closed = CallResponse { id: 0, response: Some(call_response::Response::Closed(Marker {})) };
         let last = served.await.map(|()| Reply { response: closed, _memory: None });
