@@ -18,8 +18,8 @@ impl<P: ?Sized> MeasuredPlugin<P> {
         MeasuredPlugin { name, plugin, durations: AdmissionDurations::of_plugin(name, phase) }
     }
 
-    /// Runs the plugin, whose time starts at `clock`. Leaves its end there for the next plugin, which halves the reads of
-    /// the clock.
+    /// Runs the plugin, whose time starts at `clock`. Leaves its end there for the next plugin, which
+    /// halves the reads of the clock.
     ///
     /// # Errors
     /// That of the plugin.

@@ -14,7 +14,7 @@ use pintle_meta::{FieldError, Value, names};
 /// Errors of metadata that the server reports for all kinds, besides those of the kind. `old` is the object
 /// that an update replaces.
 ///
-/// Upstream: rest.BeforeCreate, rest.validateCommonFields
+/// See upstream: rest.BeforeCreate, rest.validateCommonFields
 pub fn common_errors(object: &Value, old: Option<&Value>, namespaced: bool) -> Vec<FieldError> {
     let mut errors = validate(object, namespaced, names::name_is_path_segment);
     match old {
