@@ -13,11 +13,10 @@ use super::recorded_body::RecordedBody;
 use super::request::AuditedRequest;
 use super::response_object::{Encoding, bytes_of, is_whole};
 use bytes::Bytes;
-use http_body_util::BodyExt;
 use pintle_config::{Sources, User};
 use pintle_meta::{Reason, Status};
 use pintle_resources::{AuditAnnotations, AuditContext};
-use pintle_transport::{Response, UpgradedConnection};
+use pintle_transport::{Body, Response, UpgradedConnection};
 use std::sync::Arc;
 
 /// Beginning of a Status.
@@ -112,9 +111,13 @@ impl AuditRecord {
             return response;
         }
 
-        let has_object = self.detail.level == Level::RequestResponse && !self.is_long_running;
+        if self.is_long_running {
+            return response.map(|body| body.keeping(self));
+        }
+
+        let has_object = self.detail.level == Level::RequestResponse;
         let encoding = if has_object { Encoding::of(&response) } else { None };
-        response.map(|body| RecordedBody::new(body, self, encoding).boxed_unsync())
+        response.map(|body| Body::streamed(RecordedBody::new(body, self, encoding)))
     }
 
     /// Records the response to a request that failed before authentication was complete. It has this event

@@ -17,9 +17,9 @@ pub use http_client::{
 };
 pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
-    Body, BodyError, BodyObserver, ClientConnection, DISCARDED_MAX, Handler, Incoming, Listener, LongRunning,
-    LongTarget, ProxiedResponse, Response, ServeOptions, ShutdownPhases, UpgradedConnection,
-    UpgradedConnections, observed, serve, serve_connection, server_tls, watch_files,
+    Body, BodyError, ClientConnection, DISCARDED_MAX, Handler, Incoming, Listener, LongRunning, LongTarget,
+    ProxiedResponse, Response, ServeOptions, ShutdownPhases, UpgradedConnection, UpgradedConnections, serve,
+    serve_connection, server_tls, watch_files,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{

@@ -79,6 +79,11 @@ pub struct Sent {
 }
 
 impl Sent {
+    /// Bytes of the body.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
     /// Counts a part of the body.
     pub fn add_bytes(&self, bytes: usize) {
         self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! The meter of one request.
 
 use super::shard::{Shard, StreamId};
-use super::{Counts, Key, Sent};
+use super::{Counts, Key};
 use crate::RequestUsage;
 use std::sync::Arc;
 
@@ -34,9 +34,9 @@ impl Meter {
         }
     }
 
-    /// The counters of the response.
-    pub fn sent(&self) -> &Sent {
-        &self.usage.sent
+    /// What the request has used.
+    pub fn usage(&self) -> &Arc<RequestUsage> {
+        &self.usage
     }
 }
 

@@ -29,7 +29,7 @@ async fn request_is_charged_when_it_ends() {
     let (meter, usage) = start(&accounts, "alice", "get");
     usage.add_cpu_time(Duration::from_micros(3));
     usage.rejection.set(Rejection::QueueFull).unwrap();
-    meter.sent().add_bytes(40);
+    meter.usage().sent.add_bytes(40);
     assert_eq!(counts(&accounts, MINUTE).await, []);
 
     drop(meter);

@@ -5,12 +5,10 @@ use crate::server::Server;
 use http::header::USER_AGENT;
 use http::{HeaderMap, HeaderName, StatusCode};
 use http_body::Body as _;
-use pintle_flowcontrol::RequestUsage;
 use pintle_flowcontrol::accounts::{Key, Meter};
 use pintle_resources::{Received, RequestInfo, header_text};
-use pintle_transport::{Body, BodyObserver, Response, UpgradedConnection, observed};
+use pintle_transport::{Response, UpgradedConnection};
 use std::borrow::Cow;
-use std::sync::Arc;
 
 const IMPERSONATE_USER: HeaderName = HeaderName::from_static("impersonate-user");
 
@@ -35,10 +33,10 @@ impl Accounting {
         self.0.authenticated(user);
     }
 
-    /// Takes note of the response. The result has to observe its body.
+    /// Takes note of the response. Its body has to count its bytes, and keep the result.
     pub(super) fn responding(mut self, response: &Response) -> Accounting {
         if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
-            self.0.sent().mark_denial();
+            self.0.usage().sent.mark_denial();
         }
 
         let is_upgrade = response.extensions().get::<UpgradedConnection>().is_some();
@@ -49,29 +47,10 @@ impl Accounting {
         self
     }
 
-    /// Goes on until the end of a response that has no other observer.
+    /// Goes on until the end of a response that is not measured.
     pub(super) fn responded(self, response: Response) -> Response {
         let accounting = self.responding(&response);
-        response.map(|body| observed(body, accounting))
-    }
-}
-
-impl BodyObserver for Accounting {
-    fn sending(&mut self, bytes: usize) {
-        self.0.sent().add_bytes(bytes);
-    }
-}
-
-/// Counts the bytes of data that is sent over an upgraded connection, and not as the body of the response.
-pub(super) fn counted(data: Body, usage: &Arc<RequestUsage>) -> Body {
-    observed(data, ByteCounter(Arc::clone(usage)))
-}
-
-struct ByteCounter(Arc<RequestUsage>);
-
-impl BodyObserver for ByteCounter {
-    fn sending(&mut self, bytes: usize) {
-        self.0.sent.add_bytes(bytes);
+        response.map(|body| body.counted_in(accounting.0.usage()).keeping(accounting))
     }
 }
 

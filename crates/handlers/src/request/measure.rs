@@ -10,7 +10,7 @@ use metrics::Gauge;
 use pintle_config::{InFlightGuard, SystemClient};
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_resources::{MeasuredRequest, Received};
-use pintle_transport::{BodyObserver, Response, UpgradedConnection, observed};
+use pintle_transport::{Response, UpgradedConnection};
 use std::sync::Arc;
 
 /// Request without a response.
@@ -54,8 +54,8 @@ impl Measurement {
         }
     }
 
-    /// Keeps the accounting of the request until the end of the response, so that the body needs only one
-    /// observer.
+    /// Keeps the accounting of the request until the end of the response, so that the body keeps only one
+    /// value.
     pub(super) fn with_accounting(self, accounting: Accounting) -> Measurement {
         Measurement { accounting: Some(accounting), ..self }
     }
@@ -79,12 +79,13 @@ impl Measurement {
             gauge.increment(1);
         }
 
-        let open = OpenResponse { measurement: self, code, sent: 0, long_running };
-        if let Some(connection) = response.extensions_mut().remove::<UpgradedConnection>() {
+        let upgraded = response.extensions_mut().remove::<UpgradedConnection>();
+        let open = OpenResponse { measurement: self, code, has_body: upgraded.is_none(), long_running };
+        if let Some(connection) = upgraded {
             connection.keep(Box::new(open));
             return response;
         }
-        response.map(|body| observed(body, open))
+        response.map(|body| body.counted_in(&open.measurement.usage).keeping(open))
     }
 }
 
@@ -92,33 +93,25 @@ impl Measurement {
 struct OpenResponse {
     measurement: Measurement,
     code: u16,
-    /// Bytes of the body.
-    sent: u64,
+    /// False after an upgrade: the bytes that follow are no body.
+    has_body: bool,
     long_running: Option<Gauge>,
 }
 
 impl Drop for OpenResponse {
     fn drop(&mut self) {
         let Measurement { request, usage, client, log_line, .. } = &mut self.measurement;
+        let sent = if self.has_body { usage.sent.bytes() } else { 0 };
         if let Some(endpoint) = request.endpoint.get() {
             let waited = usage.waited(Wait::Webhook) + usage.waited(Wait::Queue);
-            endpoint.finished(self.code, *client, request.arrived.elapsed(), waited, self.sent);
+            endpoint.finished(self.code, *client, request.arrived.elapsed(), waited, sent);
         }
 
         if let Some(gauge) = &self.long_running {
             gauge.decrement(1);
         }
         if let Some(line) = log_line {
-            line.sent = Some(self.sent);
-        }
-    }
-}
-
-impl BodyObserver for OpenResponse {
-    fn sending(&mut self, bytes: usize) {
-        self.sent += bytes as u64;
-        if let Some(accounting) = &mut self.measurement.accounting {
-            accounting.sending(bytes);
+            line.sent = Some(sent);
         }
     }
 }

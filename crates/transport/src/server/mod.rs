@@ -5,13 +5,13 @@
 //! ```
 //! This module does not depend on users or resources.
 
+mod body;
 mod connection;
 mod connection_drain;
 mod handshakes;
 mod http1;
 mod http2;
 mod listener;
-mod observed_body;
 mod plain_http;
 mod request_body;
 mod request_target;
@@ -25,12 +25,12 @@ mod tls_records;
 mod upgraded_connections;
 pub(crate) mod websocket;
 
+pub use body::{Body, BodyError};
 pub use connection::{ClientConnection, Handler, serve_connection};
 pub use listener::{Listener, ServeOptions, serve};
-pub use observed_body::{BodyObserver, observed};
 pub use request_body::{DISCARDED_MAX, Incoming};
 pub use request_target::LongTarget;
-pub use response::{Body, BodyError, LongRunning, ProxiedResponse, Response};
+pub use response::{LongRunning, ProxiedResponse, Response};
 pub use server_tls::{server_tls, watch_files};
 pub use shutdown_phases::ShutdownPhases;
 pub use upgraded_connections::{UpgradedConnection, UpgradedConnections};

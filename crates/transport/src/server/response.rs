@@ -1,31 +1,16 @@
-//! Responses and their bodies, whole or streamed.
+//! Responses: constructors and extensions.
 
+use super::Body;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
 use http_body::Body as _;
-use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full};
 
-/// Boxed, so that whole and streamed bodies have one type.
-pub type Body = UnsyncBoxBody<Bytes, BodyError>;
 /// What the handler of a connection returns.
 pub type Response = http::Response<Body>;
 
-/// Error in the middle of a streamed body. The connection or the HTTP/2 stream is reset, so that the client sees an
-/// incomplete response.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct BodyError(pub String);
-
-impl BodyError {
-    pub(super) fn panicked() -> BodyError {
-        BodyError("the response body panicked".to_owned())
-    }
-}
-
 /// Body that is one frame of known length.
 pub fn whole(bytes: impl Into<Bytes>) -> Body {
-    Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
+    Body::whole(bytes.into())
 }
 
 /// Extension that marks the response of a long-running request (watch, log, exec, proxy).

@@ -16,7 +16,7 @@ use pintle_config::User;
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
 use pintle_resources::{Query, Received, RequestInfo};
-use pintle_transport::{BodyObserver, LongRunning, LongTarget, Response, observed};
+use pintle_transport::{LongRunning, LongTarget, Response};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -104,7 +104,7 @@ pub(super) fn finish(
     if !is_streamed || response.extensions().get::<LongRunning>().is_some() {
         return response;
     }
-    response.map(|body| observed(body, Streaming { _counted: StreamedResponse::new(flow) }))
+    response.map(|body| body.keeping(StreamedResponse::new(flow)))
 }
 
 fn add_uids(schema: &Schema, response: &mut Response) {
@@ -118,12 +118,6 @@ fn add_uids(schema: &Schema, response: &mut Response) {
         }
     }
 }
-
-struct Streaming {
-    _counted: StreamedResponse,
-}
-
-impl BodyObserver for Streaming {}
 
 /// Parses a request again. Few are rejected or dumped, so none keeps a copy of its `RequestInfo` for that.
 pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {

@@ -12,7 +12,6 @@ use crate::server::Server;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderValue, header};
-use http_body_util::BodyExt;
 use pintle_auth::{Authorized, TOKEN_PROTOCOL};
 use pintle_config::cache_status;
 use pintle_meta::{Reason, ResourceVersion, Status};
@@ -79,7 +78,7 @@ pub(super) async fn watch(
 
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");
-            WatchBody { events, cpu: server.cpu.body(flow, usage, true) }.boxed_unsync()
+            Body::streamed(WatchBody { events, cpu: server.cpu.body(flow, usage, true) })
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.
@@ -88,7 +87,7 @@ pub(super) async fn watch(
 
     if websocket::is_wanted(&request.received.head.headers) {
         // These events are not the body of the response.
-        let events = crate::request::accounting::counted(events, &request.received.usage);
+        let events = events.counted_in(&request.received.usage);
         return over_websocket(&server, &request.received.head, format, events);
     }
     Ok(streamed(format.stream_type(), events))

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, header};
 use http_body::{Body as _, Frame, SizeHint};
-use http_body_util::BodyExt;
 use pintle_flowcontrol::memory::{NoMemory, Part, RequestMemory};
 use pintle_meta::{Status, Value};
 use pintle_resources::{Received, RequestInfo};
@@ -140,7 +139,7 @@ pub(crate) fn reserve_for_response(head: &Parts, response: Response) -> Result<R
     if is_whole {
         return Ok(response);
     }
-    Ok(response.map(|body| StreamedList { body, memory, gzip, largest_piece: length }.boxed_unsync()))
+    Ok(response.map(|body| Body::streamed(StreamedList { body, memory, gzip, largest_piece: length })))
 }
 
 fn is_health_check(path: &str) -> bool {

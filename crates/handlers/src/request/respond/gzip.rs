@@ -6,7 +6,6 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use http::{HeaderMap, HeaderValue, header};
 use http_body::{Body as _, Frame};
-use http_body_util::BodyExt;
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
 use std::io::Write;
 use std::pin::Pin;
@@ -31,7 +30,7 @@ pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) ->
     headers.remove(header::CONTENT_LENGTH);
     headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     headers.append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
-    response.map(|body| Gzip::new(body).boxed_unsync())
+    response.map(|body| Body::streamed(Gzip::new(body)))
 }
 
 /// Whether the first `Accept-Encoding` header has a plain `gzip`. Weights are not supported, as in
@@ -102,6 +101,7 @@ impl http_body::Body for Gzip {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use http_body_util::BodyExt;
     use pintle_transport::response::{bytes, whole};
     use std::io::Read;
 

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use http_body::{Body as _, Frame, SizeHint};
-use http_body_util::BodyExt;
 use pintle_flowcontrol::RequestUsage;
 use pintle_flowcontrol::cpu::{BodyCpu, CpuScheduler};
 use pintle_transport::{Body, BodyError, Response};
@@ -33,7 +32,7 @@ pub(crate) fn scheduled(
         return response;
     }
 
-    response.map(|body| ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }.boxed_unsync())
+    response.map(|body| Body::streamed(ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }))
 }
 
 struct ScheduledBody {

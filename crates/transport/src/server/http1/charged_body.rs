@@ -3,7 +3,6 @@
 use crate::server::{Body, BodyError};
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
-use http_body_util::BodyExt;
 use pintle_flowcontrol::memory::RequestMemory;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ struct ChargedBody {
 
 /// Body with the same data. Each piece keeps `memory`, also after the body is dropped: hyper queues pieces.
 pub(super) fn charged(body: Body, memory: Arc<RequestMemory>) -> Body {
-    ChargedBody { body, memory }.boxed_unsync()
+    Body::streamed(ChargedBody { body, memory })
 }
 
 impl http_body::Body for ChargedBody {

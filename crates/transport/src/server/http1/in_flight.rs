@@ -1,6 +1,6 @@
 //! Open requests of one connection, each from its headers to the last byte of its response.
 
-use crate::server::{BodyObserver, LongRunning, Response, observed};
+use crate::server::{LongRunning, Response};
 use http::StatusCode;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -129,7 +129,7 @@ impl OpenRequest {
             }
         }
 
-        response.map(|body| observed(body, self))
+        response.map(|body| body.keeping(self))
     }
 }
 
@@ -142,5 +142,3 @@ impl Drop for OpenRequest {
         }
     }
 }
-
-impl BodyObserver for OpenRequest {}

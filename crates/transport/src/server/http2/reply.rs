@@ -6,7 +6,6 @@ use crate::server::{Body, LongRunning, Response};
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use http_body::Body as _;
-use http_body_util::BodyExt;
 use pintle_flowcontrol::memory::RequestMemory;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -58,7 +57,7 @@ impl Reply {
             Poll::Ready(frame) => frame,
             Poll::Pending => None,
         };
-        reply.rest = Some(ReadAhead::start(first, body, memory.cloned()).boxed_unsync());
+        reply.rest = Some(Body::streamed(ReadAhead::start(first, body, memory.cloned())));
         reply
     }
 }

@@ -6,7 +6,6 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use http::{HeaderValue, header};
 use http_body::{Frame, SizeHint};
-use http_body_util::BodyExt;
 use pintle_meta::Status;
 use pintle_transport::{Body, BodyError, Response};
 use std::pin::Pin;
@@ -45,7 +44,7 @@ pub(super) async fn respond<I: Items>(
     }
 
     let body: Body = if more {
-        StreamedBody::new(first, items).boxed_unsync()
+        Body::streamed(StreamedBody::new(first, items))
     } else {
         pintle_transport::response::whole(first)
     };
@@ -148,6 +147,7 @@ mod tests {
     use super::*;
     use crate::request::respond::compressed;
     use http::HeaderMap;
+    use http_body_util::BodyExt;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -21,7 +21,7 @@ const ERROR_TEXT_MAX: usize = 64 * 1024;
 pub(in crate::request::route) fn streamed(
     body: impl http_body::Body<Data = Bytes, Error: ToString> + Send + 'static,
 ) -> Body {
-    body.map_err(|error| BodyError(error.to_string())).boxed_unsync()
+    Body::streamed(body.map_err(|error| BodyError(error.to_string())))
 }
 
 /// Response to a client whose upgrade the backend rejected: errors are proxied, other status codes are

@@ -6,7 +6,8 @@ mod requests;
 mod responses;
 
 use crate::server::{
-    BodyError, ClientConnection, Handler, Incoming, LongRunning, Response, ServeOptions, serve_connection,
+    Body, BodyError, ClientConnection, Handler, Incoming, LongRunning, Response, ServeOptions,
+    serve_connection,
 };
 use bytes::Bytes;
 use futures_util::stream;
@@ -71,7 +72,7 @@ fn streamed(
     body: impl http_body::Body<Data = Bytes, Error = BodyError> + Send + 'static,
     is_long_running: bool,
 ) -> Response {
-    let mut response = Response::new(body.boxed_unsync());
+    let mut response = Response::new(Body::streamed(body));
     if is_long_running {
         response.extensions_mut().insert(LongRunning);
     }

@@ -5,7 +5,6 @@ use bytes::Bytes;
 use flate2::write::MultiGzDecoder;
 use http::header::{self, HeaderMap};
 use http_body::{Frame, SizeHint};
-use http_body_util::BodyExt;
 use lol_html::send::{Element, HtmlRewriter, Settings};
 use lol_html::{MemorySettings, element};
 use parking_lot::Mutex;
@@ -90,7 +89,7 @@ pub(super) fn rewrite_page(
         ContentEncoding::None => Writer::Plain(page),
         ContentEncoding::Gzip => Writer::Gzip(Box::new(MultiGzDecoder::new(page))),
     };
-    RewrittenBody { body, unread: Bytes::new(), writer: Some(writer), out }.boxed_unsync()
+    Body::streamed(RewrittenBody { body, unread: Bytes::new(), writer: Some(writer), out })
 }
 
 /// Output buffer of the rewriter.
@@ -211,6 +210,7 @@ mod tests {
     use flate2::Compression;
     use flate2::write::GzEncoder;
     use http::HeaderValue;
+    use http_body_util::BodyExt;
     use pintle_transport::response::whole;
 
     const PAGE: &str = "<html><a href='/x'>/x</a><img src=\"/y?a&amp;b\" alt=\"/z\"><p href='/x'></html>";
