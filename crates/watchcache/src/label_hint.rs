@@ -3,7 +3,7 @@
 use pintle_meta::Str;
 use pintle_meta::selector::{LabelOperator, LabelSelector};
 
-/// Labels that every selected object has. A list need not visit other objects.
+/// Labels that every selected object has. A list need not visit other objects, and they wake no watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LabelHint {
     pub(crate) required: Vec<RequiredLabel>,
@@ -39,6 +39,18 @@ impl LabelHint {
         }
 
         if required.is_empty() { None } else { Some(LabelHint { required, includes_unlabeled: false }) }
+    }
+
+    /// Key and value of a label that all selected objects have.
+    pub(crate) fn exact(&self) -> Option<(&Str, &Str)> {
+        if self.includes_unlabeled {
+            return None;
+        }
+
+        self.required.iter().find_map(|label| match label.values.as_deref()? {
+            [value] => Some((&label.key, value)),
+            _ => None,
+        })
     }
 
     /// For resources whose objects get default labels if they are stored without any.

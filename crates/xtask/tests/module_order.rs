@@ -329,7 +329,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["context"],
             &["budget"],
             &["resource"],
-            &["config", "encodings", "event"],
+            &["config", "encodings", "event", "filter"],
             &["current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
         ],
     },

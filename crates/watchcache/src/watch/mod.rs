@@ -20,7 +20,6 @@ mod request;
 mod scan;
 mod watcher;
 
-pub use crate::filter::Filter;
 pub use encoded::EncodedEvent;
 pub use request::{Start, WatchRequest, WatchScope};
 pub use watcher::Watcher;

@@ -19,8 +19,6 @@ pub struct WatchRequest {
     pub filter: Option<Arc<dyn Filter>>,
     /// Identifies the filter among those of the resource. Watchers with the same key share one filter and its results.
     pub filter_key: Option<Str>,
-    /// Key and value of a label that the filter requires. Changes of objects without it do not wake the watcher.
-    pub required_label: Option<(Str, Str)>,
     /// First event to deliver.
     pub start: Start,
 }
@@ -52,13 +50,7 @@ pub enum Start {
 impl WatchRequest {
     /// Watches every object of a resource.
     pub fn new(start: Start) -> WatchRequest {
-        WatchRequest {
-            scope: WatchScope::default(),
-            filter: None,
-            filter_key: None,
-            required_label: None,
-            start,
-        }
+        WatchRequest { scope: WatchScope::default(), filter: None, filter_key: None, start }
     }
 
     /// Limits the watch to a scope.
@@ -87,7 +79,9 @@ impl WatchRequest {
         if let Some((position, value)) = self.scope.field_of(fields) {
             return GroupKey::field(position, value);
         }
-        if let Some((key, value)) = &self.required_label {
+        if let Some(hint) = self.filter.as_deref().and_then(Filter::label_hint)
+            && let Some((key, value)) = hint.exact()
+        {
             return GroupKey::label(namespace.unwrap_or_default(), key, value);
         }
         namespace.map_or(GroupKey::ALL, GroupKey::namespace)

@@ -9,8 +9,10 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
+use pintle_meta::selector::LabelSelector;
 use pintle_watchcache::{
-    Delivery, Entry, EventFormat, Freshness, Start, WatchEvent, WatchRequest, WatchScope, Watcher,
+    Delivery, Entry, EventFormat, Filter, Freshness, LabelHint, Start, WatchEvent, WatchRequest, WatchScope,
+    Watcher,
 };
 use tokio::time::{Instant, advance, interval, sleep};
 
@@ -19,6 +21,29 @@ use crate::random_operations::Random;
 
 fn live() -> WatchRequest {
     WatchRequest::new(Start::Live(Freshness::Any))
+}
+
+/// Selects by the label `app`, and counts its calls.
+struct AppFilter {
+    app: &'static str,
+    calls: Arc<AtomicUsize>,
+}
+
+impl Filter for AppFilter {
+    fn matches(&self, entry: &Entry) -> bool {
+        self.calls.fetch_add(1, Ordering::Relaxed);
+        app_is(self.app)(entry)
+    }
+
+    fn label_hint(&self) -> Option<LabelHint> {
+        LabelHint::of(&LabelSelector::parse(&format!("app={}", self.app)).unwrap())
+    }
+}
+
+/// The request with a shared filter.
+fn with_app(request: WatchRequest, app: &'static str, calls: &Arc<AtomicUsize>) -> WatchRequest {
+    let filter = AppFilter { app, calls: Arc::clone(calls) };
+    WatchRequest { filter_key: Some(app.into()), ..request.filter(filter) }
 }
 
 fn format(media_type: u32) -> EventFormat {
@@ -68,9 +93,7 @@ impl Pair {
         let mut sharing = alone.clone();
         if let Some(app) = random.one(&[None, Some("a"), Some("b")]) {
             alone = alone.filter(app_is(app));
-            sharing = sharing.filter(app_is(app));
-            sharing.filter_key = Some(app.into());
-            sharing.required_label = Some(("app".into(), app.into()));
+            sharing = with_app(sharing, app, &Arc::default());
         }
 
         Pair {
@@ -137,14 +160,7 @@ async fn filter_is_applied_once_and_only_watchers_of_the_label_are_woken() {
     let calls = Arc::new(AtomicUsize::new(0));
     let mut watchers = Vec::new();
     for app in ["a", "a", "a", "b"] {
-        let calls = Arc::clone(&calls);
-        let mut request = live().filter(move |entry: &Entry| {
-            calls.fetch_add(1, Ordering::Relaxed);
-            app_is(app)(entry)
-        });
-        request.filter_key = Some(app.into());
-        request.required_label = Some(("app".into(), app.into()));
-        watchers.push(pods.watch(request).await.unwrap());
+        watchers.push(pods.watch(with_app(live(), app, &calls)).await.unwrap());
     }
 
     let before = fixture.cache.stats().wakeups;

@@ -35,14 +35,6 @@ pub(super) fn filtered(
         return request;
     }
 
-    // With defaults, an object can have a label that is not stored.
-    if endpoint.resource.strategy.label_default().is_none() {
-        request.required_label = labels.requirements().iter().find_map(|label| {
-            let value = labels.exact(label.key())?;
-            Some((Str::from(label.key()), Str::from(value)))
-        });
-    }
-
     let version = endpoint.version().group_version();
     let generation = endpoint.resource.generation;
     request.filter_key =
