@@ -137,6 +137,8 @@ impl BodyCpu {
             Phase::InTurn { end } | Phase::Woken { end } if now < end => return Poll::Ready(end),
             Phase::Idle => Phase::Woken { end },
             _ => {
+                // No shared frame is sent while the body waits.
+                self.phase = Phase::NeedsTurn;
                 let payer = Payer::flow(&self.flow, &self.usage);
                 ready!(self.turns.poll_next(&self.scheduler, payer, Lane::Body, now, context));
                 Phase::InTurn { end }

@@ -318,6 +318,7 @@ async fn watch_needs_turns_only_at_first_and_when_it_is_behind() {
     assert!(gets_polled(&mut watch, true));
     advance(SLICE).await;
     assert!(!gets_polled(&mut watch, true));
+    assert!(!watch.may_send_shared());
 }
 
 #[tokio::test(start_paused = true)]
