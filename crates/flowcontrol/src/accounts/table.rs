@@ -2,7 +2,7 @@
 //! nothing is lost from a sum. Each user has a limited number of rows, and can't push out those of the others.
 
 use super::{Account, Counts, Key};
-use foldhash::{HashMap, HashSet};
+use foldhash::{HashMap, HashMapExt};
 
 /// Field of a row that is the sum of several.
 const OTHER: &str = "(other)";
@@ -108,39 +108,78 @@ impl Table {
 
     fn enforce(&mut self, limit: &Limit, total: Counts) {
         let rows: Vec<(Key, Counts)> = self.rows.drain().collect();
-        let staying = limit.heaviest_groups(&rows, total);
-        let stays: Vec<bool> =
-            rows.iter().map(|(key, _)| staying.contains(&(limit.group)(key.fields()))).collect();
-        drop(staying);
+        let stays = limit.staying_rows(&rows, total);
+
+        // Thousands of kubelets end in one row, whose key is built once.
+        let mut sums: HashMap<Fields<'_>, Counts> = HashMap::default();
+        for ((key, counts), stays) in rows.iter().zip(&stays) {
+            if !stays {
+                sums.entry((limit.sum)(key.fields())).or_default().add(*counts);
+            }
+        }
+        for (fields, counts) in sums {
+            self.rows.entry(Key::of_fields(fields)).or_default().add(counts);
+        }
 
         for ((key, counts), stays) in rows.into_iter().zip(stays) {
-            let key = if stays { key } else { Key::of_fields((limit.sum)(key.fields())) };
-            self.rows.entry(key).or_default().add(counts);
+            if stays {
+                self.rows.entry(key).or_default().add(counts);
+            }
         }
     }
 }
 
+/// Rows that a limit counts as one.
+struct Group<'a> {
+    fields: Fields<'a>,
+    counts: Counts,
+}
+
 impl Limit {
-    fn heaviest_groups<'a>(&self, rows: &'a [(Key, Counts)], total: Counts) -> HashSet<Fields<'a>> {
-        let mut groups: HashMap<Fields<'a>, Counts> = HashMap::default();
+    /// Whether each row is in one of the heaviest groups.
+    fn staying_rows(&self, rows: &[(Key, Counts)], total: Counts) -> Vec<bool> {
+        let mut groups = Vec::with_capacity(rows.len());
+        let mut positions = HashMap::with_capacity(rows.len());
+        let mut group_of_row = Vec::with_capacity(rows.len());
+
         for (key, counts) in rows {
-            groups.entry((self.group)(key.fields())).or_default().add(*counts);
+            let fields = (self.group)(key.fields());
+            let at = *positions.entry(fields).or_insert(groups.len());
+            if at == groups.len() {
+                groups.push(Group { fields, counts: Counts::default() });
+            }
+            groups[at].counts.add(*counts);
+            group_of_row.push(at);
         }
 
-        let mut ranked: Vec<_> =
-            groups.into_iter().map(|(group, counts)| (counts.weight(total), group)).collect();
-        ranked.sort_unstable_by(|a, b| b.0.total_cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
+        let stays = self.staying_groups(&groups, total);
+        group_of_row.into_iter().map(|at| stays[at]).collect()
+    }
 
-        let mut staying = HashSet::default();
+    fn staying_groups(&self, groups: &[Group<'_>], total: Counts) -> Vec<bool> {
+        let mut ranked: Vec<(f64, usize)> =
+            groups.iter().map(|group| group.counts.weight(total)).zip(0..).collect();
+        ranked.sort_unstable_by(|a, b| {
+            b.0.total_cmp(&a.0).then_with(|| groups[a.1].fields.cmp(&groups[b.1].fields))
+        });
+
+        let mut stays = vec![false; groups.len()];
+        let mut staying = 0;
         let mut groups_of_users: HashMap<&str, usize> = HashMap::default();
-        for (_, group) in ranked {
-            let groups_of_user = groups_of_users.entry(group[0]).or_default();
-            if staying.len() < self.groups_max && *groups_of_user < self.groups_of_user_max {
+        for (_, at) in ranked {
+            if staying == self.groups_max {
+                break;
+            }
+
+            let [user, ..] = groups[at].fields;
+            let groups_of_user = groups_of_users.entry(user).or_default();
+            if *groups_of_user < self.groups_of_user_max {
                 *groups_of_user += 1;
-                staying.insert(group);
+                staying += 1;
+                stays[at] = true;
             }
         }
-        staying
+        stays
     }
 }
 

@@ -2,12 +2,16 @@
 //!
 //! A file that is missing or unreadable says nothing: which ones exist depends on the kernel and the container.
 
-use std::fs;
+use std::fs::File;
+use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
 /// Files of a cgroup with a limit: the two of v2, and that of v1. Above `memory.high`, the kernel stalls the
 /// process.
 const LIMIT_FILES: [&str; 3] = ["memory.max", "memory.high", "memory.limit_in_bytes"];
+
+/// Size that the files fit in which are read often, in bytes.
+const USUAL_FILE_SIZE: usize = 4096;
 
 /// What the system says about the memory of this process.
 #[derive(Debug)]
@@ -99,7 +103,12 @@ fn has_memory(names: &str) -> bool {
 }
 
 fn read(file: &Path) -> String {
-    fs::read_to_string(file).unwrap_or_default()
+    // These files report no size, so a buffer that begins empty would be filled in many small reads.
+    let mut text = String::with_capacity(USUAL_FILE_SIZE);
+    match File::open(file).and_then(|mut file| file.read_to_string(&mut text)) {
+        Ok(_) => text,
+        Err(_) => String::new(),
+    }
 }
 
 /// `None` for `max`.
@@ -123,6 +132,7 @@ fn kibibytes(text: &str, name: &str) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     const V1: &str = "31 25 0:27 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n\
                       32 25 0:28 ROOT /sys/fs/cgroup/memory rw shared:9 - cgroup cgroup rw,memory\n\
