@@ -16,7 +16,11 @@ impl ResourceView {
     /// # Errors
     /// [`Storage`](Error::Storage).
     pub async fn current_revision(&self) -> Result<Revision> {
-        Ok(self.context.current_revision.revision().await?)
+        match self.context.storage.revision_now() {
+            Some(revision) => Ok(revision),
+            // Boxed, because this future is a part of every request.
+            None => Ok(Box::pin(self.context.current_revision.revision()).await?),
+        }
     }
 
     /// Waits until the cache has loaded the resource, and has every change up to `revision`.
@@ -86,7 +90,7 @@ impl ResourceView {
     /// Waits until the cache contains every write acknowledged before the call. Returns false if it does not within
     /// `wait`; then storage must be read.
     pub(super) async fn wait_until_consistent(&self, wait: Duration) -> Result<bool> {
-        let revision = self.context.current_revision.revision().await?;
+        let revision = self.current_revision().await?;
         if self.has_reached(revision) {
             return Ok(true);
         }

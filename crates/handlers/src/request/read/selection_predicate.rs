@@ -1,5 +1,5 @@
-//! Label and field selectors for cached entries. Labels and indexed fields are scanned, names come from the
-//! key, other fields are extracted from an object once.
+//! Label and field selectors for cached entries. Labels, indexed fields and strings of stored messages are
+//! scanned, names come from the key, other fields are extracted from an object once.
 //!
 //! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
 //! error, as in kube-apiserver, instead of leaving it out.
@@ -9,9 +9,10 @@ use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Str, Value};
 use pintle_resources::ResourceEndpoint;
-use pintle_schema::form;
 use pintle_schema::resource::Version;
+use pintle_schema::serve::StoredObject;
 use pintle_schema::strategy::LabelDefault;
+use pintle_schema::{Type, form, protobuf};
 use pintle_watchcache::{
     Entry, Filter, IndexedField, LabelHint, ResourceView, SelectableFieldsId, WatchScope,
 };
@@ -25,6 +26,8 @@ pub(crate) struct SelectionPredicate {
     labels: LabelSelector,
     fields: FieldSelector,
     indexed: Arc<[IndexedField]>,
+    /// Further fields of the selector that can be read from a message that has all defaults.
+    scanned: Vec<IndexedField>,
     fields_id: SelectableFieldsId,
 }
 
@@ -40,13 +43,44 @@ impl SelectionPredicate {
         let fields_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
 
-        SelectionPredicate {
+        let mut predicate = SelectionPredicate {
             endpoint: endpoint.clone(),
             labels: options.labels.clone(),
             fields: options.fields.clone(),
             indexed: view.fields(),
+            scanned: Vec::new(),
             fields_id,
+        };
+        predicate.scanned = predicate.scanned_fields();
+        predicate
+    }
+
+    /// Fields that the selector names, and that are plain strings in a protobuf message.
+    fn scanned_fields(&self) -> Vec<IndexedField> {
+        let mut scanned: Vec<IndexedField> = Vec::new();
+        for selectable in &self.endpoint.version().selectable_fields {
+            let name = &selectable.field;
+            let is_named =
+                self.fields.requirements().iter().any(|required| required.field == selectable.label);
+            if !is_named
+                || name.starts_with("metadata.")
+                || self.indexed.iter().any(|field| field.name == *name)
+            {
+                continue;
+            }
+
+            // The strategy decides by the name alone which fields it computes.
+            let is_computed = self.endpoint.resource.strategy.selectable_field(&Value::map(), name).is_some();
+            let schema = &field_version(&self.endpoint).schema;
+            let json: Vec<Str> = name.split('.').map(Str::from).collect();
+            if !is_computed
+                && matches!(schema.type_at(&json), Some(Type::String))
+                && let Some(protobuf) = protobuf::numbers(schema, &json)
+            {
+                scanned.push(IndexedField { name: name.clone(), json, protobuf });
+            }
         }
+        scanned
     }
 
     /// Whether every object matches.
@@ -144,10 +178,26 @@ impl SelectionPredicate {
             label => self.member(label),
         };
 
-        match self.indexed.iter().find(|indexed| indexed.name == *path) {
-            Some(indexed) => Some(indexed.value(entry)),
-            None => self.text(stored, entry, path),
+        if let Some(indexed) = self.indexed.iter().find(|indexed| indexed.name == *path) {
+            return Some(indexed.value(entry));
         }
+        match self.scanned.iter().find(|scanned| scanned.name == *path) {
+            Some(scanned) if self.is_served_as_stored(entry) => Some(scanned.value(entry)),
+            _ => self.text(stored, entry, path),
+        }
+    }
+
+    /// Whether the entry is a protobuf message that decoding would not change.
+    fn is_served_as_stored(&self, entry: &Entry) -> bool {
+        let Ok(bytes) = entry.value() else { return false };
+        let object = StoredObject {
+            resource: &self.endpoint.resource,
+            version: field_version(&self.endpoint),
+            bytes,
+            revision: entry.mod_revision().get(),
+            verdict: entry.verdict(),
+        };
+        object.message().is_some()
     }
 
     /// Path of the field that a field label selects by.
