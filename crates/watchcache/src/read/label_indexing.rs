@@ -10,8 +10,8 @@ use crate::label_hint::LabelHint;
 /// Most objects in a range that is read without an index.
 const SCANNED_MAX: usize = 128;
 
-/// Objects that are indexed at a time, while no change can be published.
-const STEP: usize = 128;
+/// Bytes of objects that are indexed at a time, while no change can be published.
+const STEP_BYTES: usize = 64 << 10;
 
 impl ResourceView {
     /// Indexes the labels of `hint`, unless `range` is small. Concurrent callers share the work, and the next one
@@ -22,7 +22,7 @@ impl ResourceView {
             state.map.note_label_lookup(hint, lookup) && state.map.range(range).nth(SCANNED_MAX).is_some()
         });
 
-        while is_needed && self.resource.index_labels(hint, lookup, STEP) {
+        while is_needed && self.resource.index_labels(hint, lookup, STEP_BYTES) {
             tokio::task::yield_now().await;
         }
     }

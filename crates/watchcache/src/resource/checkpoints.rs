@@ -27,6 +27,8 @@ pub(crate) struct Checkpoints {
     checkpoints: VecDeque<Checkpoint>,
     /// Changes since the last checkpoint.
     changes: usize,
+    /// Writes to the index of labels up to the last checkpoint.
+    label_writes: usize,
     last: Instant,
     bytes: usize,
 }
@@ -41,7 +43,13 @@ struct Checkpoint {
 
 impl Checkpoints {
     pub(crate) fn new() -> Checkpoints {
-        Checkpoints { checkpoints: VecDeque::new(), changes: 0, last: Instant::now(), bytes: 0 }
+        Checkpoints {
+            checkpoints: VecDeque::new(),
+            changes: 0,
+            label_writes: 0,
+            last: Instant::now(),
+            bytes: 0,
+        }
     }
 
     /// Whether a checkpoint must be made before the next change.
@@ -56,10 +64,16 @@ impl Checkpoints {
 
     /// Adds a checkpoint of the map as of `revision`.
     pub(crate) fn keep(&mut self, revision: Revision, map: &EntryMap, now: Instant) {
-        let bytes = (self.changes * NODES_OF_A_CHANGE).min(map.len() * NODES_OF_AN_ENTRY) + NODES_OF_A_CHANGE;
+        let labels = map.label_index_stats();
+        let label_writes = labels.writes.saturating_sub(self.label_writes);
+        let bytes = copied_bytes(self.changes, map.len())
+            + copied_bytes(label_writes, labels.keys)
+            + NODES_OF_A_CHANGE;
+
         self.checkpoints.push_back(Checkpoint { revision, map: map.clone(), bytes });
         self.bytes += bytes;
         self.changes = 0;
+        self.label_writes = labels.writes;
         self.last = now;
     }
 
@@ -101,4 +115,9 @@ impl Checkpoints {
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
+}
+
+/// Bytes of nodes that `changes` copy in a tree with this number of entries, estimated.
+fn copied_bytes(changes: usize, entries: usize) -> usize {
+    (changes * NODES_OF_A_CHANGE).min(entries * NODES_OF_AN_ENTRY)
 }

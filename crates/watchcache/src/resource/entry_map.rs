@@ -9,7 +9,7 @@ use pintle_meta::Str;
 use pintle_storage::KeyRange;
 
 use super::field_index::FieldIndex;
-use super::label_index::{LabelIndex, LabelLookup};
+use super::label_index::{LabelIndex, LabelIndexStats, LabelLookup};
 use crate::entry::{Entry, IndexedField};
 use crate::label_hint::LabelHint;
 
@@ -109,12 +109,16 @@ impl EntryMap {
         self.labels.note_lookup(hint, lookup)
     }
 
-    /// Adds up to `limit` entries to the index of a label of `hint`. Returns false if there was nothing to do.
-    pub(super) fn index_labels(&mut self, hint: &LabelHint, lookup: u64, limit: usize) -> bool {
+    /// Adds about `bytes` of entries to the index of a label of `hint`. Returns false if there was nothing to do.
+    pub(super) fn index_labels(&mut self, hint: &LabelHint, lookup: u64, bytes: usize) -> bool {
         let Some((label, first)) = self.labels.add_labels(hint, lookup) else { return false };
         let missing = self.entries.range::<_, [u8]>((Bound::Included(&*first), Bound::Unbounded));
-        self.labels.extend(label, missing.map(|(_, entry)| &**entry), limit);
+        self.labels.extend(label, missing.map(|(_, entry)| &**entry), bytes);
         true
+    }
+
+    pub(super) fn label_index_stats(&self) -> LabelIndexStats {
+        self.labels.stats()
     }
 
     /// Number of entries in a range. Takes time proportional to it, unless the range has all.

@@ -39,6 +39,8 @@ type Key = Arc<[u8]>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct LabelIndex {
     labels: Vec<IndexedLabel>,
+    /// Insertions and removals by changes of objects.
+    writes: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -61,6 +63,13 @@ impl ValueHash {
     fn of(value: &str) -> ValueHash {
         ValueHash(FixedState::default().hash_one(value).max(1))
     }
+}
+
+/// Counts from which the memory of a checkpoint is estimated.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LabelIndexStats {
+    pub(super) keys: usize,
+    pub(super) writes: usize,
 }
 
 /// Parts of an index that together have all objects that a selector can match.
@@ -86,9 +95,11 @@ impl LabelIndex {
 
             if let Some((value, entry)) = old.zip(before) {
                 label.remove(value, entry);
+                self.writes += 2;
             }
             if let Some((value, entry)) = new.zip(after) {
                 label.insert(value, entry);
+                self.writes += 2;
             }
         }
     }
@@ -137,20 +148,31 @@ impl LabelIndex {
         labels.find_map(|(position, label)| Some((position, label.missing_from.clone()?)))
     }
 
-    /// Indexes up to `limit` of `entries`, which are all from the first missing key on.
+    /// Indexes the first of `entries`, which are all from the first missing key on, up to about `bytes` of them.
     pub(super) fn extend<'a>(
         &mut self,
         label: usize,
         mut entries: impl Iterator<Item = &'a Entry>,
-        limit: usize,
+        bytes: usize,
     ) {
         let label = &mut self.labels[label];
-        for entry in entries.by_ref().take(limit) {
+        let mut visited = 0;
+        for entry in entries.by_ref() {
             if let Some(value) = value_of(entry.labels(), &label.name) {
                 label.insert(value, entry);
             }
+
+            visited += entry.size();
+            if visited >= bytes {
+                break;
+            }
         }
         label.missing_from = entries.next().map(|entry| Arc::clone(entry.shared_key()));
+    }
+
+    /// Size of the index, and how often objects have changed it.
+    pub(super) fn stats(&self) -> LabelIndexStats {
+        LabelIndexStats { keys: self.labels.iter().map(|label| label.keys.len()).sum(), writes: self.writes }
     }
 
     /// The lookup with the fewest keys in `range`; `None` if no label of `hint` is indexed.

@@ -134,9 +134,9 @@ impl ResourceCache {
         });
     }
 
-    /// Adds up to `limit` objects to the index of a label of `hint`. Returns false if there was nothing to do.
-    pub(crate) fn index_labels(&self, hint: &LabelHint, lookup: u64, limit: usize) -> bool {
-        self.update(|state, _| state.map.index_labels(hint, lookup, limit))
+    /// Adds about `bytes` of objects to the index of a label of `hint`. Returns false if there was nothing to do.
+    pub(crate) fn index_labels(&self, hint: &LabelHint, lookup: u64, bytes: usize) -> bool {
+        self.update(|state, _| state.map.index_labels(hint, lookup, bytes))
     }
 
     /// Ends all watches.
