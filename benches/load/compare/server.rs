@@ -93,6 +93,8 @@ impl Server {
         operation: Operation,
         args: &CompareArgs,
     ) -> Result<f64, Failure> {
+        // Connections that were idle during other rows may have been closed.
+        self.pool = Pool::open(&self.endpoint, CONNECTIONS).await?;
         let mut workers = self.workers(operation, args).await?;
         let each = ((operation.requests() as f64 * args.scale) as usize).div_ceil(workers.len()).max(1);
 

@@ -61,6 +61,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         }
         Run::Benchmarks => stages.run("benchmarks", "see docs/reference/performance.md", || {
             build()?;
+            program::run(&mut cargo(&["compare", "target/release/pintle"]))?;
             program::run(&mut cargo(&["api-bench"]))?;
             program::run(&mut cargo(&["flood-bench", "--servers=pintle"]))?;
             program::run(&mut cargo(&["storage-bench"]))?;

@@ -1,6 +1,7 @@
 //! Developer commands: `cargo xtask --help`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod benchmarks;
 mod catalog;
 mod conform;
 mod failure;

@@ -2,10 +2,11 @@
 //!
 //! ```text
 //! format > features > lint and build > catalog > wire > tests > conform > releases > simulate > chaos
-//!        > benchmarks > install                                              stops at the first failure
+//!        > benchmarks > instructions > install                               stops at the first failure
 //! ```
 
 use crate::Outcome;
+use crate::benchmarks;
 use crate::catalog;
 use crate::conform;
 use crate::failure::Failure;
@@ -74,28 +75,8 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
         program::run(Command::new(&chaos).args(short))?;
         program::run(Command::new(&chaos).args(["control-plane", "--apiservers", "2"]).args(short))
     })?;
-    stages.run("benchmarks", "run the printed command", || {
-        let mut command = Command::new(program::built("api-bench")?);
-        program::run(
-            command.args(["--rows", "get,create", "--seconds", "1", "--pintle"]).arg(program::server()?),
-        )?;
-        let mut command = Command::new(program::built("flood-bench")?);
-        command.args(["--servers=pintle-embedded", "--clients=2", "--pods=3"]);
-        program::run(
-            command.args(["--seconds=0", "--settle-seconds=0", "--pintle"]).arg(program::server()?),
-        )?;
-        let mut command = Command::new(program::built("storage-bench")?);
-        program::run(command.args([
-            "--rows",
-            "put-1,get-1",
-            "--seconds",
-            "1",
-            "--repeats",
-            "1",
-            "--only",
-            "pintle",
-        ]))
-    })?;
+    stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
+    stages.run("instructions", "run the printed command", benchmarks::count_instructions)?;
     stages.run(
         "install",
         "run the printed command; dependencies may need an exact version",

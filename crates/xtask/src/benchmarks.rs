@@ -1,0 +1,53 @@
+//! The stages of `cargo verify` that run benchmarks, with debug builds.
+
+use crate::Outcome;
+use crate::failure::Failure;
+use crate::program::{self, exists};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+/// The rows whose instructions are counted, with their usual counts on x86-64.
+const BASELINE: &str = "benches/instructions.txt";
+
+/// Runs each benchmark just long enough to show that it works.
+pub(crate) fn run_briefly() -> Outcome {
+    let server = program::server()?;
+
+    let mut api = benchmark("api-bench", "--rows=get,create --seconds=1")?;
+    program::run(api.arg("--pintle").arg(&server))?;
+
+    let flags = "--servers=pintle-embedded --clients=2 --pods=3 --seconds=0 --settle-seconds=0";
+    program::run(benchmark("flood-bench", flags)?.arg("--pintle").arg(&server))?;
+
+    let flags = "compare --scale=0.001 --rounds=1 --clients=2 --watchers=2 --pods=3";
+    program::run(benchmark("pintle-load", flags)?.arg(&server))?;
+
+    program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
+}
+
+/// Fails if a row has become more expensive. Unlike times, instructions hardly depend on the machine and its load.
+pub(crate) fn count_instructions() -> Outcome {
+    if !cfg!(target_arch = "x86_64") {
+        println!("SKIPPED: the counts in {BASELINE} are for x86-64");
+        return Ok(());
+    }
+    if !exists("valgrind", "--version") {
+        return Err(Failure::Missing("valgrind (Debian: apt-get install valgrind)".to_owned()));
+    }
+
+    let baseline = fs::read_to_string(BASELINE).map_err(|error| Failure::file(Path::new(BASELINE), error))?;
+    let lines = baseline.lines().filter(|line| !line.starts_with('#'));
+    let rows: Vec<&str> = lines.filter_map(|line| line.split_whitespace().next()).collect();
+
+    // A single client makes the batches of storage the same in each run.
+    let flags = "compare --instructions --scale=0.001 --rounds=2 --clients=1 --watchers=96 --pods=20";
+    let mut compare = benchmark("pintle-load", flags)?;
+    program::run(compare.args(["--baseline", BASELINE, "--rows", &rows.join(",")]).arg(program::server()?))
+}
+
+fn benchmark(name: &str, flags: &str) -> Result<Command, Failure> {
+    let mut command = Command::new(program::built(name)?);
+    command.args(flags.split(' '));
+    Ok(command)
+}
