@@ -10,7 +10,7 @@ use rustix::io::retry_on_intr;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -34,7 +34,8 @@ pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
 
     if let Ok(file) = opened
         && is_worth_pacing(&file)
-        && let Err(error) = free_in_background(file)
+        && let Some(directory) = path.parent()
+        && let Err(error) = free_in_background(file, directory.to_owned())
     {
         tracing::debug!(%error, "can't start a thread; a removed file is freed at once");
     }
@@ -59,21 +60,24 @@ fn is_worth_pacing(file: &File) -> bool {
     is_large && has_space
 }
 
-fn free_in_background(file: File) -> io::Result<JoinHandle<()>> {
+fn free_in_background(file: File, directory: PathBuf) -> io::Result<JoinHandle<()>> {
     std::thread::Builder::new().name("free-file".to_owned()).spawn(move || {
-        if let Err(error) = free_in_steps(&file) {
+        if let Err(error) = free_in_steps(&file, &directory) {
             tracing::debug!(%error, "can't truncate a removed file; it is freed at once");
         }
     })
 }
 
-/// Waits until nobody uses the file, then truncates it, unless it has another name.
-fn free_in_steps(file: &File) -> io::Result<()> {
+/// Waits until nobody uses a file that was removed from `directory`, then truncates it, unless it has another name.
+fn free_in_steps(file: &File, directory: &Path) -> io::Result<()> {
     retry_on_intr(|| flock(file, FlockOperation::LockExclusive))?;
     let metadata = file.metadata()?;
     if metadata.nlink() > 0 {
         return Ok(());
     }
+
+    // Otherwise a power loss could bring back its name without its content.
+    sync_directory(directory)?;
 
     let _one_at_a_time = FREEING.lock();
     let mut size = metadata.len();
@@ -83,6 +87,16 @@ fn free_in_steps(file: &File) -> io::Result<()> {
         std::thread::sleep(PAUSE);
     }
     Ok(())
+}
+
+/// Syncs a directory or, if that was removed, too, its parent.
+fn sync_directory(directory: &Path) -> io::Result<()> {
+    match (File::open(directory), directory.parent()) {
+        (Err(error), Some(parent)) if error.kind() == io::ErrorKind::NotFound => {
+            File::open(parent)?.sync_all()
+        }
+        (opened, _) => opened?.sync_all(),
+    }
 }
 
 #[cfg(test)]
@@ -105,7 +119,7 @@ mod tests {
         let removed = File::options().write(true).open(directory.join("a")).unwrap();
         fs::remove_dir_all(&directory).unwrap();
 
-        let freeing = free_in_background(removed.try_clone().unwrap()).unwrap();
+        let freeing = free_in_background(removed.try_clone().unwrap(), directory).unwrap();
         for file in [created, opened] {
             assert!(flock(&removed, FlockOperation::NonBlockingLockExclusive).is_err());
             assert_eq!(file.size().unwrap(), 2 * STEP + 1);
@@ -124,7 +138,7 @@ mod tests {
         let removed = File::options().write(true).open(directory.join("a")).unwrap();
         fs::remove_file(directory.join("a")).unwrap();
 
-        free_in_steps(&removed).unwrap();
+        free_in_steps(&removed, &directory).unwrap();
 
         assert_eq!(fs::read(directory.join("b")).unwrap(), b"content");
         fs::remove_dir_all(&directory).unwrap();
