@@ -25,8 +25,8 @@ const PACE_KEYS: u32 = SHARDS * NODE_KEYS * 5 / 4;
 const NOTHING: &[u8] = &[];
 
 /// A sweep takes milliseconds. So that they don't dominate a start, a snapshot or a replay of history, the next one
-/// waits for this long...
-const SWEEP_INTERVAL: Duration = Duration::from_millis(200);
+/// waits for this many times as long as the last one took...
+const REST_FACTOR: u32 = 25;
 /// ...or until this many bytes are cached, even if the limit is lower.
 const BURST_BYTES: u64 = 32 << 20;
 /// Upper limit of the speed at which sled reads from the operating system's cache.
@@ -38,8 +38,8 @@ pub(super) struct CacheBound {
     bytes: u64,
     /// Bytes that sled may have cached since the last sweep.
     added: AtomicU64,
-    /// End of the last sweep; locked during one.
-    swept: Mutex<Instant>,
+    /// End of the rest after the last sweep; locked during one.
+    rest_ends: Mutex<Instant>,
     probes: OnceLock<Vec<Probe>>,
 }
 
@@ -60,7 +60,7 @@ impl CacheBound {
             probes = OnceLock::from(open_probe_trees(db)?);
         }
 
-        Ok(CacheBound { bytes, added: AtomicU64::new(0), swept: Mutex::new(Instant::now()), probes })
+        Ok(CacheBound { bytes, added: AtomicU64::new(0), rest_ends: Mutex::new(Instant::now()), probes })
     }
 
     /// Records that sled may have cached `bytes` more, and makes it evict nodes when the limit is exceeded.
@@ -71,14 +71,15 @@ impl CacheBound {
             return Ok(());
         }
 
-        let Some(mut swept) = self.swept.try_lock() else { return Ok(()) };
-        if added < BURST_BYTES && swept.elapsed() < SWEEP_INTERVAL {
+        let Some(mut rest_ends) = self.rest_ends.try_lock() else { return Ok(()) };
+        let began = Instant::now();
+        if added < BURST_BYTES && began < *rest_ends {
             return Ok(());
         }
 
         self.added.store(0, Ordering::Relaxed);
         self.sweep(db)?;
-        *swept = Instant::now();
+        *rest_ends = Instant::now() + began.elapsed() * REST_FACTOR;
         Ok(())
     }
 
