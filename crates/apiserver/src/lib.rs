@@ -3,6 +3,9 @@
 //! [`run`] puts the stages together and serves them; `background/` has the loops that run beside requests. Nothing here
 //! depends on consensus or disks.
 
+// The proof that the future of a controller is `Send` passes through all stages of a write.
+#![recursion_limit = "256"]
+
 mod background;
 mod inspect;
 mod run;
