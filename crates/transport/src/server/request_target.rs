@@ -49,6 +49,11 @@ impl TooLarge {
 
 /// Parses the target of an HTTP/2 request; `None` if it is invalid. A long one is added to `extensions`.
 pub(super) fn parse(sent: Bytes, extensions: &mut Extensions) -> Option<PathAndQuery> {
+    // `PathAndQuery` accepts a query alone, and sees nothing of a long target.
+    if !sent.starts_with(b"/") && sent != "*" {
+        return None;
+    }
+
     let target = match escaped(&sent) {
         Cow::Borrowed(_) => sent,
         Cow::Owned(escaped) => escaped.into(),
@@ -57,6 +62,10 @@ pub(super) fn parse(sent: Bytes, extensions: &mut Extensions) -> Option<PathAndQ
         return PathAndQuery::from_maybe_shared(target).ok();
     }
 
+    // It is the only control character that `HeaderValue` accepts.
+    if target.contains(&b'\t') {
+        return None;
+    }
     extensions.insert(LongTarget(HeaderValue::from_maybe_shared(target).ok()?));
     Some(PathAndQuery::from_static("/"))
 }
@@ -116,6 +125,19 @@ mod tests {
         ] {
             assert_eq!(escaped(target.as_bytes()), want.as_bytes());
             assert!(want.parse::<http::Uri>().is_ok());
+        }
+    }
+
+    #[test]
+    fn target_of_any_length_is_an_absolute_path_without_control_characters() {
+        let is_valid = |target: String| parse(target.into(), &mut Extensions::new()).is_some();
+        assert!(is_valid("*".to_owned()));
+
+        for rest in [String::new(), "x".repeat(URI_MAX)] {
+            assert!(is_valid(format!("/api?{rest}")));
+            for start in ["api?", "?a", "*?", "https://a/", "/api?\t", "/api?\n"] {
+                assert!(!is_valid(format!("{start}{rest}")), "{start:?} and {} bytes", rest.len());
+            }
         }
     }
 
