@@ -88,7 +88,11 @@ pub(super) fn head_memory<B>(request: &http::Request<B>) -> Result<usize, TooLar
 
     let query = long_target.or(request.uri().query().map(str::len));
     let selectors = SELECTOR_FACTOR * query.unwrap_or(0).saturating_sub(SHORT_TARGET);
-    Ok(size + HEADER_BYTES * request.headers().len() + selectors)
+
+    // Over HTTP/2, each of these can be as long as a header.
+    let method = request.method().as_str().len();
+    let authority = request.uri().authority().map_or(0, |authority| authority.as_str().len());
+    Ok(size + method + authority + HEADER_BYTES * request.headers().len() + selectors)
 }
 
 /// Escapes the characters that `http::Uri` rejects or at which it cuts the target.
@@ -139,6 +143,13 @@ mod tests {
                 assert!(!is_valid(format!("{start}{rest}")), "{start:?} and {} bytes", rest.len());
             }
         }
+    }
+
+    #[test]
+    fn method_and_authority_count_as_memory() {
+        let long = "A".repeat(50_000);
+        let request = http::Request::builder().method(long.as_str()).uri(format!("https://{long}/"));
+        assert!(head_memory(&request.body(()).unwrap()).unwrap() > 2 * long.len());
     }
 
     #[test]
