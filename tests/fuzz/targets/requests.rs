@@ -69,7 +69,12 @@ struct Recorder(Arc<Mutex<Vec<Request>>>);
 
 impl Recorder {
     async fn record(self, request: http::Request<impl Body>) -> Response {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        // hyper alone does not join them.
+        if head.version == http::Version::HTTP_2 {
+            head.headers.remove(http::header::COOKIE);
+        }
+
         let target = percent_encoding::percent_decode_str(&head.uri.to_string()).collect();
         if let Ok(body) = body.collect().await {
             self.0.lock().push(Request {

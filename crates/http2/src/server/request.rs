@@ -3,7 +3,7 @@
 use super::decoder::{Entry, Header};
 use crate::Malformed;
 use bytes::Bytes;
-use http::header::CONTENT_LENGTH;
+use http::header::{CONTENT_LENGTH, COOKIE};
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, Method};
 use std::borrow::Cow;
@@ -90,7 +90,7 @@ impl Fields {
             return Ok(Err(HeadTooLarge));
         }
 
-        let Fields { method, scheme, authority, path, headers, .. } = self;
+        let Fields { method, scheme, authority, path, mut headers, .. } = self;
         let method = method.ok_or(Malformed)?;
         let has_target = if method == Method::CONNECT {
             authority.is_some() && scheme.is_none() && path.is_none()
@@ -103,6 +103,8 @@ impl Fields {
         if !has_target || lacks_body {
             return Err(Malformed);
         }
+
+        join_cookies(&mut headers)?;
         Ok(Ok(RequestHead { method, scheme, authority, path, headers, content_length, has_body }))
     }
 
@@ -113,6 +115,18 @@ impl Fields {
         }
         Ok(if self.is_too_large { None } else { Some(self.headers) })
     }
+}
+
+/// Browsers send a field for each cookie, and a backend with HTTP/1.1 expects one (RFC 9113, section 8.2.3).
+fn join_cookies(headers: &mut HeaderMap) -> Result<(), Malformed> {
+    let cookies: Vec<&[u8]> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+    if cookies.len() < 2 {
+        return Ok(());
+    }
+
+    let joined = HeaderValue::try_from(cookies.join(&b"; "[..])).map_err(|_| Malformed)?;
+    headers.try_insert(COOKIE, joined).map_err(|_| Malformed)?;
+    Ok(())
 }
 
 /// Returns the number that all Content-Length headers have.

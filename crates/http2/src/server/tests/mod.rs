@@ -169,6 +169,16 @@ fn request_with_padding_priority_and_trailers_arrives_in_pieces_of_any_size() {
 }
 
 #[test]
+fn cookies_are_joined() {
+    let mut server = Server::new();
+    server.receive(&upload(1, &[("cookie", "a=1"), ("x", "y"), ("cookie", "b=2; c=3")])).unwrap();
+
+    let headers = &server.recorder(1).head.as_ref().unwrap().headers;
+    assert_eq!(headers["cookie"], "a=1; b=2; c=3");
+    assert_eq!(headers.len(), 2);
+}
+
+#[test]
 fn ping_and_settings_are_acknowledged() {
     let mut server = Server::new();
     assert_eq!(server.exchange(&frame(PING, 0, 0, b"12345678")), frame(PING, ACK, 0, b"12345678"));
