@@ -11,10 +11,30 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Weak};
 use tokio::sync::Notify;
 
-/// Bytes of a connection without requests: its task, and the buffers of TLS and HTTP.
-const CONNECTION_BYTES: usize = 64 * 1024;
-/// Bytes of buffers that [`CONNECTION_BYTES`] includes.
-const INCLUDED_BUFFERS: usize = 32 * 1024;
+/// Bytes of a connection without requests and [`Buffers`]: its task, and the state of TLS and HTTP.
+const CONNECTION_BYTES: usize = 24 * 1024;
+/// Bytes of [`Buffers::incomplete`] that are never rejected: an upload must not cost a client its connection.
+const INCOMPLETE_ALLOWANCE: usize = 32 * 1024;
+
+/// Sizes of the buffers of a connection, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Buffers {
+    /// Buffers that the server bounds, such as those of its output.
+    pub bounded: usize,
+    /// Frames and headers of which a part has arrived. They grow with what the client sends.
+    pub incomplete: usize,
+}
+
+impl Buffers {
+    /// Estimate for a TLS handshake, and for a protocol whose library keeps buffers. Each connection starts
+    /// with it.
+    pub const ESTIMATED: Buffers = Buffers { bounded: 40 * 1024, incomplete: 0 };
+
+    /// Charge of a connection that has these buffers.
+    fn charge(self) -> usize {
+        CONNECTION_BYTES + self.bounded + self.incomplete
+    }
+}
 
 /// Connections that can be closed, by number: the oldest first.
 #[derive(Debug, Default)]
@@ -54,11 +74,11 @@ impl MemoryBudget {
         }
 
         let mut charge = Charge::new(Arc::clone(&self.new_connections));
-        charge.set(self, CONNECTION_BYTES);
+        charge.set(self, Buffers::ESTIMATED.charge());
         let memory = Arc::new(ConnectionMemory {
             budget: Arc::clone(self),
+            held: AtomicUsize::new(charge.bytes()),
             charge: Mutex::new(charge),
-            held: AtomicUsize::new(CONNECTION_BYTES),
             activity: Activity::default(),
             is_closed: AtomicBool::new(false),
             closing: Notify::new(),
@@ -86,16 +106,16 @@ impl Drop for OpenConnection {
 }
 
 impl ConnectionMemory {
-    /// Sets the size of the buffers that grow with what the client sends, such as incomplete headers.
+    /// Sets the sizes of the buffers.
     ///
     /// # Errors
-    /// If they have grown, and there is no room. The connection has to be closed.
-    pub fn set_buffers(&self, bytes: usize) -> Result<(), NoMemory> {
-        let bytes = CONNECTION_BYTES + bytes.saturating_sub(INCLUDED_BUFFERS);
+    /// If they have grown with large incomplete headers, and there is no room. The connection has to be closed.
+    pub fn set_buffers(&self, buffers: Buffers) -> Result<(), NoMemory> {
+        let bytes = buffers.charge();
         let mut charge = self.charge.lock();
         let before = charge.bytes();
 
-        if bytes > before {
+        if bytes > before && buffers.incomplete > INCOMPLETE_ALLOWANCE {
             let flow = Arc::clone(charge.flow());
             charge.try_set(&self.budget, &flow, bytes).inspect_err(|_| self.close())?;
         } else {
@@ -130,7 +150,7 @@ impl ConnectionMemory {
     /// Part of the charges that is no reservation: its memory was allocated when the connection and its
     /// requests began.
     pub(super) fn allocated(&self) -> usize {
-        CONNECTION_BYTES - INCLUDED_BUFFERS + GRANULE * self.activity.open_requests.load(Relaxed)
+        CONNECTION_BYTES + GRANULE * self.activity.open_requests.load(Relaxed)
     }
 
     pub(super) fn flow(&self) -> Arc<Flow> {

@@ -25,6 +25,6 @@ mod system;
 mod tests;
 
 pub use budget::{MemoryAccount, MemoryBudget, NoMemory};
-pub use connection::{ConnectionMemory, OpenConnection};
+pub use connection::{Buffers, ConnectionMemory, OpenConnection};
 pub use monitor::MemoryMonitor;
 pub use request::{Part, RequestMemory};

@@ -1,7 +1,6 @@
 //! Closes connections to free memory that rejections can't: a client may keep it for as long as it likes.
 //!
-//! The unit is the connection, because only closing it frees a response that HTTP/2 has queued, and the
-//! buffers of TLS and of the kernel.
+//! The unit is the connection, because only closing it frees the buffers of TLS and of the kernel.
 
 use super::budget::MemoryBudget;
 use super::connection::ConnectionMemory;

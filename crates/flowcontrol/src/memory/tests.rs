@@ -220,13 +220,26 @@ fn large_buffers_leave_room_for_new_connections() {
     let mut connections = Vec::new();
     loop {
         let connection = budget.connect().unwrap();
-        if connection.memory().set_buffers(4 * MIB).is_err() {
+        if connection.memory().set_buffers(Buffers { bounded: 0, incomplete: 4 * MIB }).is_err() {
             assert!(connection.memory().is_closed());
             break;
         }
         connections.push(connection);
     }
     assert!(budget.used() < CAPACITY);
+}
+
+#[test]
+fn output_and_an_incomplete_frame_are_charged_also_without_room() {
+    let budget = budget();
+    let clients = flood(&budget, &flow("heavy"));
+    let used = budget.used();
+    budget.resize(used / 2, MARGIN);
+
+    let buffers = Buffers { bounded: MIB, incomplete: 16 * 1024 };
+    assert_eq!(clients[0].connection.memory().set_buffers(buffers), Ok(()));
+    assert!(budget.used() > used + MIB / 2);
+    assert!(!clients[0].is_closed());
 }
 
 #[test]

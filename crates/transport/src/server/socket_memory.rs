@@ -1,6 +1,6 @@
-//! Memory of a connection: during its TLS handshake, for incomplete headers, and for unsent data in the kernel.
+//! Memory of a connection: during its TLS handshake, for its buffers, and for unsent data in the kernel.
 
-use pintle_flowcontrol::memory::{ConnectionMemory, MemoryBudget, NoMemory};
+use pintle_flowcontrol::memory::{Buffers, ConnectionMemory, MemoryBudget, NoMemory};
 use std::io;
 use std::sync::Arc;
 use tokio::net::TcpStream;
@@ -10,30 +10,30 @@ use tokio::net::TcpStream;
 #[cfg(target_os = "linux")]
 const UNSENT_MAX: u32 = 256 * 1024;
 
-/// Buffers are charged in steps of this many bytes.
+/// Incomplete frames and headers are charged in steps of this many bytes.
 const CHARGE_STEP: usize = 16 * 1024;
 
-/// Charge for the buffers of a connection that grow with what its client sends.
+/// Charge for the buffers of a connection.
 #[derive(Debug)]
 pub(super) struct BufferCharge {
     memory: Arc<ConnectionMemory>,
-    charged: usize,
+    charged: Buffers,
 }
 
 impl BufferCharge {
     pub(super) fn new(memory: Arc<ConnectionMemory>) -> BufferCharge {
-        BufferCharge { memory, charged: 0 }
+        BufferCharge { memory, charged: Buffers::ESTIMATED }
     }
 
-    /// Records that the buffers have `buffered` bytes.
+    /// Records the sizes of the buffers.
     ///
     /// # Errors
-    /// If they have grown, and there is no room. The connection has to be closed.
-    pub(super) fn set(&mut self, buffered: usize) -> Result<(), NoMemory> {
-        let bytes = buffered - buffered % CHARGE_STEP;
-        if bytes != self.charged {
-            self.memory.set_buffers(bytes)?;
-            self.charged = bytes;
+    /// If incomplete headers have grown, and there is no room. The connection has to be closed.
+    pub(super) fn set(&mut self, mut buffers: Buffers) -> Result<(), NoMemory> {
+        buffers.incomplete -= buffers.incomplete % CHARGE_STEP;
+        if buffers != self.charged {
+            self.memory.set_buffers(buffers)?;
+            self.charged = buffers;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use super::in_flight::InFlightRequests;
 use super::request_lines::{HEADER, RequestLines};
 use crate::server::request_target::{LongTarget, TooLarge};
 use crate::server::socket_memory::{BufferCharge, out_of_memory};
-use pintle_flowcontrol::memory::ConnectionMemory;
+use pintle_flowcontrol::memory::{Buffers, ConnectionMemory};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -75,7 +75,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
         let this = self.get_mut();
         let before = buffer.filled().len();
         while this.ready.is_empty() {
-            this.buffers.set(this.lines.buffered()).map_err(out_of_memory)?;
+            let buffers = Buffers { incomplete: this.lines.buffered(), ..Buffers::ESTIMATED };
+            this.buffers.set(buffers).map_err(out_of_memory)?;
+
             ready!(Pin::new(&mut this.stream).poll_read(cx, buffer))?;
             let read = &buffer.filled()[before..];
             if read.is_empty() {

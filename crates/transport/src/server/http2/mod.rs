@@ -30,7 +30,7 @@ use super::request_target::HEAD_MAX;
 use super::socket_memory::BufferCharge;
 use super::{ClientConnection, Handler, ServeOptions};
 use exchange::Exchange;
-use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
+use pintle_flowcontrol::memory::{Buffers, ConnectionMemory, NoMemory};
 use pintle_http2::{ConnectionError, ServerConnection, Settings};
 use requests::Requests;
 use run_queue::RunQueue;
@@ -188,7 +188,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
         if outcome.has_long_running {
             self.socket.allow_pause();
         }
-        Ok(self.socket.write(&mut self.protocol, cx)?)
+        self.socket.write(&mut self.protocol, cx)?;
+
+        let unsent = self.socket.unflushed() + self.protocol.output().len();
+        Ok(self.buffers.set(Buffers { bounded: unsent, incomplete: self.protocol.buffered() })?)
     }
 
     fn take_wakeups(&mut self) {
@@ -209,9 +212,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
         input.resize(READ_MAX, 0);
         let received = self.receive(&mut input);
         INPUT.set(input);
-
-        received?;
-        Ok(self.buffers.set(self.protocol.buffered())?)
+        received
     }
 
     fn receive(&mut self, input: &mut [u8]) -> Result<(), Error> {

@@ -28,6 +28,8 @@ pub(super) struct Socket<S> {
     stall_timer: Option<Pin<Box<Sleep>>>,
     /// Length of the output when the stream became blocked.
     blocked_length: usize,
+    /// Bytes that the stream has taken since its last flush.
+    unflushed: usize,
     /// Whether data of a long-running response may be unsent.
     may_pause: bool,
     unsent_changes: Arc<UnsentChanges>,
@@ -51,6 +53,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
             input: Input::Readable,
             stall_timer: None,
             blocked_length: 0,
+            unflushed: 0,
             may_pause: false,
             unsent_changes,
         }
@@ -76,6 +79,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
     /// Returns whether earlier output waits for the client.
     pub(super) fn is_blocked(&self) -> bool {
         self.stall_timer.is_some()
+    }
+
+    /// Bytes of earlier output that TLS may still hold.
+    pub(super) fn unflushed(&self) -> usize {
+        self.unflushed
     }
 
     /// Lets the client take any time to read the current output.
@@ -140,7 +148,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
     ) -> Poll<io::Result<()>> {
         // TLS would take more, and hide from the connection how much waits.
         if self.is_blocked() {
-            ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
+            ready!(self.poll_flush(cx))?;
         }
 
         while !protocol.output().is_empty() {
@@ -149,12 +157,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
             protocol.consume_output(length);
+            self.unflushed += length;
 
             if let Some(timer) = &mut self.stall_timer {
                 timer.as_mut().reset(Instant::now() + STALL_TIMEOUT);
             }
         }
-        Pin::new(&mut self.stream).poll_flush(cx)
+        self.poll_flush(cx)
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
+        self.unflushed = 0;
+        Poll::Ready(Ok(()))
     }
 
     /// Sends `output` and closes this side. Then discards input until the client closes its side: unread data

@@ -202,3 +202,22 @@ async fn data_that_waits_for_the_client_is_bounded_and_charged() {
     let charged = server.options.memory.used() - before;
     assert!((1_100_000..1_300_000).contains(&charged), "{charged}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn output_is_charged_only_while_it_waits() {
+    const LENGTH: usize = SOCKET_BYTES + 20_000;
+    let (mut server, mut client) = RawClient::connect().await;
+    settle().await;
+    let idle = server.options.memory.used();
+    assert!(idle < 32 * 1024, "{idle}");
+
+    client.get(1).await;
+    server.call().await.respond(response::bytes(200, "a/b", vec![0; LENGTH]));
+    settle().await;
+    assert!(server.options.phases.requests.is_empty(), "all of the response is in the output");
+    assert!(server.options.memory.used() >= idle + LENGTH - SOCKET_BYTES);
+
+    client.0.read_exact(&mut vec![0; LENGTH]).await.unwrap();
+    settle().await;
+    assert_eq!(server.options.memory.used(), idle);
+}
