@@ -169,7 +169,11 @@ impl Header {
     fn parse(kind: HeaderKind, value: Bytes) -> Header {
         let parsed = match &kind {
             HeaderKind::Method => Method::from_bytes(&value).ok().map(Header::Method),
-            HeaderKind::Scheme => Scheme::try_from(&*value).ok().map(Header::Scheme),
+            HeaderKind::Scheme if value == "https" => Some(Header::Scheme(Scheme::HTTPS)),
+            HeaderKind::Scheme if value == "http" => Some(Header::Scheme(Scheme::HTTP)),
+            HeaderKind::Scheme => None,
+            // It must not have a user (RFC 9113, section 8.3.1).
+            HeaderKind::Authority if value.contains(&b'@') => None,
             HeaderKind::Authority => Authority::from_maybe_shared(value).ok().map(Header::Authority),
             HeaderKind::Path if value.is_empty() => None,
             HeaderKind::Path => Some(Header::Path(value)),
@@ -201,6 +205,8 @@ impl HeaderKind {
             b":scheme" => HeaderKind::Scheme,
             b":authority" => HeaderKind::Authority,
             b":path" => HeaderKind::Path,
+            // `from_lowercase` accepts it, although a name in HTTP/1.1 can't have it.
+            _ if name.contains(&b'"') => HeaderKind::Invalid,
             _ => match HeaderName::from_lowercase(name) {
                 Ok(name) if !is_connection_specific(&name) => HeaderKind::Regular(name),
                 _ => HeaderKind::Invalid,
