@@ -1,6 +1,7 @@
 //! Calls on the stream that our own members offer: which ones use it, and what becomes of them when it ends.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn};
@@ -50,6 +51,21 @@ async fn the_stream_is_not_opened_unless_it_is_offered() {
     let client = fake.client();
     client.txn(write()).await.expect("it is a unary call");
     assert!(fake.batches.is_empty());
+}
+
+#[tokio::test]
+async fn the_stream_is_not_opened_through_an_http_proxy() {
+    for header in ["server", "via"] {
+        let fake = Fake::start();
+        fake.script.offers_batch.store(true, Ordering::SeqCst);
+        *fake.script.proxy_header.lock() = Some(header);
+
+        let client = fake.client();
+        for _ in 0..2 {
+            client.txn(write()).await.expect("it is a unary call");
+        }
+        assert!(fake.batches.is_empty(), "{header}");
+    }
 }
 
 #[tokio::test]
@@ -117,8 +133,11 @@ async fn a_write_is_unknown_and_a_read_is_repeated_after_any_other_end() {
 }
 
 #[tokio::test]
-async fn a_stream_that_has_ended_is_opened_again() {
-    let (mut fake, _client, stream) = opened().await;
-    drop(stream);
+async fn a_new_connection_has_a_new_stream() {
+    let mut fake = Fake::start_retiring(Duration::from_millis(200));
+    fake.script.offers_batch.store(true, Ordering::SeqCst);
+    let _client = fake.client();
+
+    drop(fake.batches.next().await);
     fake.batches.next().await;
 }

@@ -47,6 +47,8 @@ pub(crate) struct Scripts {
     pub(crate) txn: Script<wire::TxnRequest, wire::TxnResponse>,
     pub(crate) version: Mutex<&'static str>,
     pub(crate) offers_batch: AtomicBool,
+    /// Header that a proxy adds to status responses.
+    pub(crate) proxy_header: Mutex<Option<&'static str>>,
     /// Revision in status responses.
     pub(crate) revision: AtomicI64,
     pub(crate) ranges: AtomicUsize,
@@ -223,6 +225,7 @@ impl Default for Scripts {
             txn: Mutex::new(Arc::new(txn)),
             version: Mutex::new("3.6.0"),
             offers_batch: AtomicBool::new(false),
+            proxy_header: Mutex::new(None),
             revision: AtomicI64::new(7),
             ranges: AtomicUsize::new(0),
             txns: AtomicUsize::new(0),
@@ -404,6 +407,9 @@ impl Maintenance for Member {
         });
         if self.script.offers_batch.load(Ordering::SeqCst) {
             response.metadata_mut().insert(OFFERED, MetadataValue::from_static("true"));
+        }
+        if let Some(name) = *self.script.proxy_header.lock() {
+            response.metadata_mut().insert(name, MetadataValue::from_static("proxy"));
         }
         Ok(response)
     }

@@ -11,7 +11,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::stream::{self, Stream, StreamExt};
 use parking_lot::Mutex;
@@ -21,7 +20,6 @@ use pintle_wire::pintle::batch::call_request::Request;
 use pintle_wire::pintle::batch::call_response::Response;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::sleep;
 use tonic::{Code, Status, Streaming};
 
 use crate::Batcher;
@@ -32,8 +30,6 @@ use crate::trace;
 /// Most calls without a response on a stream, including those whose callers have given up. Members run as many at
 /// once.
 const CALLS_MAX: usize = 1024;
-/// Delay before a stream that has ended is opened again.
-const REOPEN_AFTER: Duration = Duration::from_secs(1);
 
 /// The stream of a session.
 #[derive(Default)]
@@ -42,10 +38,10 @@ pub(in crate::etcd) struct CallStream(Mutex<Phase>);
 #[derive(Default)]
 enum Phase {
     #[default]
-    Closed,
+    NotOpened,
     Open(Arc<Calls>),
-    /// The session has ended.
-    Retired,
+    /// The stream or the session has ended.
+    Closed,
 }
 
 /// The calls of one gRPC stream.
@@ -90,31 +86,29 @@ impl CallStream {
 
         let calls = match &*self.0.lock() {
             Phase::Open(calls) => Arc::clone(calls),
-            Phase::Closed | Phase::Retired => return None,
+            Phase::NotOpened | Phase::Closed => return None,
         };
         let slot = Arc::clone(&calls.slots).try_acquire_owned().ok()?;
         Some(CallSlot { calls, slot })
     }
 
-    /// Keeps a stream open until the session or its connection ends.
-    pub(super) async fn keep_open(self: Arc<Self>, client: BatchClient<Transport>, transport: Transport) {
-        while !transport.is_closed() && !matches!(*self.0.lock(), Phase::Retired) {
-            if let Err(status) = self.serve(client.clone()).await {
-                tracing::debug!(%status, "etcd call stream ended; using unary calls until it is open again");
-            }
-            sleep(REOPEN_AFTER).await;
+    /// Opens the stream, and serves it until it ends. A member ends it only when it stops. So it is not opened again:
+    /// whatever else has ended it would go on failing writes.
+    pub(super) async fn run(self: Arc<Self>, client: BatchClient<Transport>) {
+        if let Err(status) = self.serve(client).await {
+            tracing::debug!(%status, "etcd call stream ended; using unary calls on this connection");
         }
     }
 
     /// Closes the request side for good. The member still responds to the calls that it has.
-    pub(super) fn retire(&self) {
-        let before = std::mem::replace(&mut *self.0.lock(), Phase::Retired);
+    pub(super) fn close(&self) {
+        let before = std::mem::replace(&mut *self.0.lock(), Phase::Closed);
         if let Phase::Open(calls) = before {
             calls.stop_sending();
         }
     }
 
-    /// Opens a stream, and passes its responses to the callers until it ends.
+    /// Passes the responses to the callers.
     async fn serve(&self, mut client: BatchClient<Transport>) -> Result<(), Status> {
         let ending = EndWhenDropped { stream: self, calls: Arc::new(Calls::new()) };
         let calls = &ending.calls;
@@ -126,13 +120,13 @@ impl CallStream {
             return Err(Status::internal("the first response does not open the stream"));
         };
         match &mut *self.0.lock() {
-            Phase::Retired => return Ok(()),
+            Phase::Closed => return Ok(()),
             phase => *phase = Phase::Open(Arc::clone(calls)),
         }
 
         if receive(calls, &mut responses).await? == End::Announced {
             // First, so that the callers do not come back to this stream.
-            self.mark_closed();
+            self.close();
             for caller in calls.end() {
                 caller.not_started();
             }
@@ -140,13 +134,6 @@ impl CallStream {
             responses.message().await?;
         }
         Ok(())
-    }
-
-    fn mark_closed(&self) {
-        let mut phase = self.0.lock();
-        if matches!(*phase, Phase::Open(_)) {
-            *phase = Phase::Closed;
-        }
     }
 }
 
@@ -249,7 +236,7 @@ struct EndWhenDropped<'a> {
 
 impl Drop for EndWhenDropped<'_> {
     fn drop(&mut self) {
-        self.stream.mark_closed();
+        self.stream.close();
         drop(self.calls.end());
     }
 }

@@ -12,6 +12,7 @@ use pintle_wire::pintle::batch::batch_client::BatchClient;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
+use tonic::metadata::MetadataMap;
 
 use super::lag;
 use super::member::{Member, SUSPECT_TIME};
@@ -88,7 +89,7 @@ async fn connect(
         if has_batch {
             let client = BatchClient::with_origin(transport.clone(), member.address.origin.clone())
                 .max_decoding_message_size(pool.session_options.response_bytes);
-            call_streams.spawn(Arc::clone(&session.calls).keep_open(client, transport.clone()));
+            call_streams.spawn(Arc::clone(&session.calls).run(client));
         }
 
         member.state.lock().progress = Some(progress);
@@ -117,7 +118,7 @@ async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box
     let mut maintenance = MaintenanceClient::with_origin(transport.clone(), member.address.origin.clone());
     let (offer, learner, leader) = match maintenance.status(StatusRequest {}).await {
         Ok(response) => {
-            let has_batch = response.metadata().contains_key(batch::OFFERED);
+            let has_batch = offers_batch(response.metadata());
             let status = response.into_inner();
             (Offer { version: status.version, has_batch }, status.is_learner, status.leader)
         }
@@ -132,4 +133,11 @@ async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box
     state.learner = learner;
     state.suspect_until = (leader == 0).then(|| Instant::now() + SUSPECT_TIME);
     Ok(offer)
+}
+
+/// Whether the metadata of a status response offers the stream for calls, and has no sign of an HTTP proxy. Those limit
+/// the size and duration of a request, so they would cut the stream while it carries writes.
+fn offers_batch(metadata: &MetadataMap) -> bool {
+    let is_proxied = metadata.contains_key("server") || metadata.contains_key("via");
+    metadata.contains_key(batch::OFFERED) && !is_proxied
 }

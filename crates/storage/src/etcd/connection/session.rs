@@ -84,7 +84,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.calls.retire();
+        self.calls.close();
     }
 }
 
