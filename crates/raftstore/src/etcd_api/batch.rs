@@ -11,6 +11,7 @@ use crate::request_span::request_span;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::HeaderMap;
+use pintle_flowcontrol::memory::Part;
 use pintle_wire::GrpcMethod;
 use pintle_wire::pintle::batch::batch_server::Batch;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker, call_request, call_response};
@@ -165,7 +166,13 @@ impl CallStream {
         match request {
             call_request::Request::Txn(request) => {
                 self.service.check_admission(self.wants_leader)?;
-                Ok(call_response::Response::Txn(self.service.node.txn(request).await?))
+                let response = self.service.node.txn(request).await?;
+
+                // It may wait for a client that does not read. A write can no longer be rejected.
+                if let Some(call) = memory {
+                    call.memory.set(Part::Response, response.encoded_len());
+                }
+                Ok(call_response::Response::Txn(response))
             }
             call_request::Request::Range(request) => {
                 let response = self.service.read_range(&request, self.wants_leader, memory.as_ref()).await?;

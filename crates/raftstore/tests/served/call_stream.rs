@@ -1,7 +1,10 @@
 //! The stream that carries many calls: the same results as unary calls, and a last message that can be trusted.
 
-use super::members::Members;
+use super::members::{Members, socket, taken};
 use futures_util::{Stream, StreamExt, stream};
+use pintle_flowcontrol::memory::MemoryBudget;
+use pintle_raftstore::etcd_api;
+use pintle_raftstore::serve::serve;
 use pintle_storage::dial::{Endpoint, Transport, dial};
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op};
@@ -10,7 +13,10 @@ use pintle_wire::pintle::batch::call_request::Request;
 use pintle_wire::pintle::batch::call_response::Response;
 use pintle_wire::pintle::batch::{CallRequest, CallResponse, Failure, Marker};
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status, Streaming};
 
 struct Connection {
@@ -22,7 +28,11 @@ struct Connection {
 impl Connection {
     async fn open(members: &Members) -> Connection {
         members.leader().await;
-        let endpoint = Endpoint::parse(&members.client_urls()[0]).unwrap();
+        Connection::open_at(&members.client_urls()[0]).await
+    }
+
+    async fn open_at(url: &str) -> Connection {
+        let endpoint = Endpoint::parse(url).unwrap();
         let (transport, connection) = dial(&endpoint, None).await.unwrap();
         let mut driver = JoinSet::new();
         driver.spawn(async { connection.await.is_ok() });
@@ -111,6 +121,35 @@ async fn an_unknown_call_fails_alone_and_an_oversized_one_ends_the_stream() {
     let mut responses = connection.stream(stream::iter([oversized])).await;
     assert_eq!(responses.message().await.unwrap_err().code(), Code::OutOfRange);
     assert_eq!(members.node(0).revision(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
+    const VALUE_BYTES: usize = 256 << 10;
+    const CALLS: usize = 256;
+
+    let members = Members::start_single().await;
+    let large = PutRequest { key: "k".into(), value: vec![0; VALUE_BYTES].into(), ..PutRequest::default() };
+    members.node(0).put(large).await.unwrap();
+
+    let budget = Arc::new(MemoryBudget::default());
+    let listener = socket("http").await.with_memory_budget(Arc::clone(&budget));
+    let url = listener.url.clone();
+    let options = etcd_api::Options { progress_every: Duration::from_secs(1) };
+    let routes = etcd_api::routes(members.node(0).clone(), options);
+    let mut serving = JoinSet::new();
+    serving.spawn(serve(listener, None, routes, CancellationToken::new()));
+    taken(&url).await;
+
+    let mut connection = Connection::open_at(&url).await;
+    let read = txn(request_op::Request::RequestRange(get("k", 0)));
+    let calls = (0..).map(move |id| CallRequest { id, request: Some(read.clone()) }).take(CALLS);
+    let _unread = connection.stream(stream::iter(calls)).await;
+
+    // The client's window takes a few of them.
+    while budget.used() < CALLS / 2 * VALUE_BYTES {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -256,7 +256,7 @@ impl Members {
 }
 
 /// Waits until the socket is listened on.
-async fn taken(url: &str) {
+pub(crate) async fn taken(url: &str) {
     let (_, address) = url.split_once("://").unwrap();
     for _ in 0..1000 {
         if tokio::net::TcpStream::connect(address).await.is_ok() {
