@@ -115,7 +115,7 @@ impl Level {
             ChangeKind::Modified => &mut self.modified,
             ChangeKind::Added => &mut self.added,
         };
-        push(nodes, Node::member(element));
+        nodes.push(Node::member(element));
     }
 
     /// Compares the values at `element`.
@@ -129,11 +129,11 @@ impl Level {
             (Some(before), Some(after)) => return self.both(element, field_type, before, after),
             (None, Some(added)) => {
                 let below = fields_below(field_type, added, self.new_document == NewDocument::Merged)?;
-                push(&mut self.added, Node { element, member: true, below });
+                self.added.push(Node { element, member: true, below });
             }
             (Some(removed), None) => {
                 let below = fields_below(field_type, removed, false)?;
-                push(&mut self.removed, Node { element, member: true, below });
+                self.removed.push(Node { element, member: true, below });
             }
             (None, None) => {}
         }
@@ -160,7 +160,7 @@ impl Level {
             [(removed, &mut self.removed), (modified, &mut self.modified), (added, &mut self.added)]
         {
             if !found.is_empty() {
-                push(nodes, Node { element: element.clone(), member: false, below: found });
+                nodes.push(Node { element: element.clone(), member: false, below: found });
             }
         }
         Ok(())
@@ -275,14 +275,6 @@ impl Level {
         }
         Ok(())
     }
-}
-
-/// Adds a node to those of a level. Room for a small struct is cheaper than growing.
-fn push(nodes: &mut Vec<Node>, node: Node) {
-    if nodes.is_empty() {
-        nodes.reserve(16);
-    }
-    nodes.push(node);
 }
 
 /// Fields below a value that only one of the documents has. With `keeps_unprinted`, those that Go omits count too.

@@ -235,6 +235,9 @@ impl Node {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::managed_fields::Comparison;
+    use crate::managed_fields::tests::kind;
+    use pintle_meta::value::parse;
 
     #[test]
     fn set_operations() {
@@ -254,6 +257,23 @@ mod tests {
         let mut paths = Vec::new();
         set.each_path(&mut |path| paths.push(path.iter().map(ToString::to_string).collect::<String>()));
         assert_eq!(paths, [".a", ".b", ".a.z", ".a.b.c"]);
+    }
+
+    /// A document can have a level for every six bytes, and the memory budget allows little for each.
+    #[test]
+    fn levels_of_a_comparison_have_little_spare_room() {
+        let document = |size: i64| {
+            let json = format!(r#"{{"spec":{{"items":[{{"name":"a","size":{size}}}]}}}}"#);
+            parse(json.as_bytes()).unwrap()
+        };
+        let comparison = Comparison::of(&kind(), &document(1), &document(2)).unwrap();
+
+        let mut level = &comparison.modified;
+        assert!(!level.is_empty());
+        while let [node] = level.nodes() {
+            assert!(level.nodes.capacity() <= 4);
+            level = &node.below;
+        }
     }
 
     #[test]
