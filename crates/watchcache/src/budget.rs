@@ -1,16 +1,20 @@
-//! Memory budget of all ring buffers, and of all checkpoints. While a budget lasts, every resource keeps all of its
-//! own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy resource does not take
-//! the history of a quiet one.
+//! Memory budgets of all ring buffers, of all encoded events, and of all checkpoints. While a budget lasts, every
+//! resource keeps all of its own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy
+//! resource does not take the history of a quiet one.
 
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use tokio::time::Instant;
 
 use crate::resource::{ResourceCache, Usage};
 
 /// The smallest part of a budget that is freed at a time (1/128), so that a full budget does not trigger a search with
 /// every change.
 const STEP: usize = 128;
+
+/// Budget of the encoded events of all resources, in bytes.
+const ENCODED_BYTES: usize = 8 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Budget {
@@ -44,10 +48,16 @@ impl Budget {
         self.resources.read().iter().for_each(|resource| look(resource));
     }
 
-    /// Trims resources until both budgets are kept. Call it after changes were published.
+    /// Trims resources until all budgets are kept. Call it after changes were published.
     pub(crate) fn keep(&self) {
         if self.usage.ring.get() > self.ring_bytes {
             self.keep_to(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
+        }
+        if self.usage.encoded.get() > ENCODED_BYTES {
+            // Quiet resources still have old ones, which only a change of their own would drop.
+            let now = Instant::now();
+            self.each(|resource| resource.drop_old_encoded(now));
+            self.keep_to(ENCODED_BYTES, ResourceCache::encoded_bytes, ResourceCache::shrink_encoded);
         }
         if self.usage.checkpoints.get() > self.checkpoint_bytes {
             self.keep_to(

@@ -38,6 +38,6 @@ pub struct Stats {
     pub wakeups: u64,
     /// Encoded objects.
     pub encodings: usize,
-    /// Bytes of encoded objects.
+    /// Bytes of encoded objects and watch events.
     pub encodings_bytes: usize,
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::RwLock;
 use pintle_storage::Revision;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::change::Change;
 use super::checkpoints::Checkpoints;
@@ -115,7 +116,7 @@ impl ResourceCache {
         let result = {
             let mut state = self.state.write();
             let result = update(&mut state, &mut woken);
-            self.set_usage(state.ring.bytes(), state.checkpoints.bytes());
+            self.set_usage(state.ring.change_bytes(), state.ring.encoded_bytes(), state.checkpoints.bytes());
             result
         };
         self.wakeups.fetch_add(woken.len() as u64, Ordering::Relaxed);
@@ -160,6 +161,18 @@ impl ResourceCache {
         });
     }
 
+    /// Drops the encoded events that no watcher is likely to need.
+    pub(crate) fn drop_old_encoded(&self, now: Instant) {
+        if self.encoded_bytes() > 0 {
+            self.update(|state, _| state.ring.drop_old_encoded(now));
+        }
+    }
+
+    /// Drops the oldest encoded events until about `bytes` are freed.
+    pub(crate) fn shrink_encoded(&self, bytes: usize) {
+        self.update(|state, _| state.ring.shrink_encoded(bytes));
+    }
+
     /// Drops the oldest checkpoints until about `bytes` are freed.
     pub(crate) fn shrink_checkpoints(&self, bytes: usize) {
         self.update(|state, _| state.checkpoints.shrink(bytes));
@@ -169,12 +182,17 @@ impl ResourceCache {
         self.usage.ring.get()
     }
 
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        self.usage.encoded.get()
+    }
+
     pub(crate) fn checkpoint_bytes(&self) -> usize {
         self.usage.checkpoints.get()
     }
 
-    fn set_usage(&self, ring_bytes: usize, checkpoint_bytes: usize) {
+    fn set_usage(&self, ring_bytes: usize, encoded_bytes: usize, checkpoint_bytes: usize) {
         self.usage.ring.set(ring_bytes, &self.total_usage.ring);
+        self.usage.encoded.set(encoded_bytes, &self.total_usage.encoded);
         self.usage.checkpoints.set(checkpoint_bytes, &self.total_usage.checkpoints);
     }
 
@@ -211,7 +229,8 @@ impl ResourceCache {
         stats.entries += state.map.len();
         stats.entry_bytes += state.map.bytes();
         stats.changes += state.ring.len();
-        stats.ring_bytes += state.ring.bytes();
+        stats.ring_bytes += state.ring.change_bytes();
+        stats.encodings_bytes += state.ring.encoded_bytes();
         stats.checkpoints += state.checkpoints.len();
         stats.checkpoint_bytes += state.checkpoints.bytes();
         stats.watchers += watchers;
@@ -222,7 +241,7 @@ impl ResourceCache {
 
 impl Drop for ResourceCache {
     fn drop(&mut self) {
-        self.set_usage(0, 0);
+        self.set_usage(0, 0, 0);
     }
 }
 

@@ -1,7 +1,8 @@
 //! Ring buffer of a resource: its recent changes in order, shared by all watchers. The oldest are dropped when all ring
 //! buffers together exceed their memory budget.
 //!
-//! A change also keeps its encoded events, for as long as other watchers are likely to need them.
+//! A change also keeps its encoded events, for as long as other watchers are likely to need them. They have a
+//! budget of their own, so that they take no room from the changes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use crate::event::{EventFormat, EventKind};
 
 /// Most bytes of encoded events. The newest one is kept whatever its size.
 const ENCODED_BYTES_MAX: usize = 4 << 20;
-/// Age from which an encoded event is dropped at the next change. A watcher that comes later encodes it again.
+/// Age from which an encoded event may be dropped. A watcher that comes later encodes it again.
 const ENCODED_AGE_MAX: Duration = Duration::from_secs(2);
 /// Estimated size of an encoded event without its bytes.
 const ENCODED_OVERHEAD: usize = 160;
@@ -100,9 +101,9 @@ impl Ring {
 
     /// Drops the oldest changes, always whole revisions, until `bytes` are freed.
     pub(crate) fn shrink(&mut self, bytes: usize) {
-        let target = self.bytes().saturating_sub(bytes);
+        let target = self.change_bytes.saturating_sub(bytes);
         while let Some(Slot { change, events }) = self.slots.front() {
-            if self.bytes() <= target && change.revision > self.floor {
+            if self.change_bytes <= target && change.revision > self.floor {
                 return;
             }
             self.floor = change.revision;
@@ -159,7 +160,16 @@ impl Ring {
         events.push(event);
     }
 
-    fn drop_old_encoded(&mut self, now: Instant) {
+    /// Drops the oldest encoded events until `bytes` are freed.
+    pub(super) fn shrink_encoded(&mut self, bytes: usize) {
+        let target = self.encoded_bytes.saturating_sub(bytes);
+        while self.encoded_bytes > target {
+            self.drop_first_encoded();
+        }
+    }
+
+    /// Drops the encoded events that no watcher is likely to need.
+    pub(super) fn drop_old_encoded(&mut self, now: Instant) {
         while self.encoded_order.front().is_some_and(|(_, made)| *made + ENCODED_AGE_MAX <= now) {
             self.drop_first_encoded();
         }
@@ -214,7 +224,11 @@ impl Ring {
         self.slots.len()
     }
 
-    pub(crate) fn bytes(&self) -> usize {
-        self.change_bytes + self.encoded_bytes
+    pub(crate) fn change_bytes(&self) -> usize {
+        self.change_bytes
+    }
+
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        self.encoded_bytes
     }
 }

@@ -1,4 +1,4 @@
-//! Bytes of ring buffers and checkpoints, of one resource or of all.
+//! Bytes of ring buffers, encoded events and checkpoints, of one resource or of all.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 #[derive(Debug, Default)]
 pub(crate) struct Usage {
     pub(crate) ring: ByteCount,
+    pub(crate) encoded: ByteCount,
     pub(crate) checkpoints: ByteCount,
 }
 

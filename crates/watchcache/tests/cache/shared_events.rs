@@ -11,13 +11,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use pintle_meta::selector::LabelSelector;
 use pintle_watchcache::{
-    Delivery, Entry, EventFormat, Filter, Freshness, LabelHint, Start, WatchEvent, WatchRequest, WatchScope,
-    Watcher,
+    Config, Delivery, Entry, EventFormat, Filter, Freshness, LabelHint, Start, WatchEvent, WatchRequest,
+    WatchScope, Watcher,
 };
 use tokio::time::{Instant, advance, interval, sleep};
 
-use crate::fixture::{Fixture, app_is, drain, pod, settle, summary};
+use crate::fixture::{Fixture, TestStorage, app_is, config, drain, pod, settle, summary};
 use crate::random_operations::Random;
+
+const MIB: usize = 1 << 20;
 
 fn live() -> WatchRequest {
     WatchRequest::new(Start::Live(Freshness::Any))
@@ -175,8 +177,6 @@ async fn filter_is_applied_once_and_only_watchers_of_the_label_are_woken() {
 
 #[tokio::test(start_paused = true)]
 async fn encoded_events_are_bounded_in_size_and_age() {
-    const MIB: usize = 1 << 20;
-
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
     let mut watcher = pods.watch(live()).await.unwrap();
@@ -186,13 +186,53 @@ async fn encoded_events_are_bounded_in_size_and_age() {
         settle(&pods).await;
         encoded(&mut watcher, &format(0), |_| large.clone()).unwrap();
     }
-    assert!((3 * MIB..4 * MIB).contains(&fixture.cache.stats().ring_bytes));
+    assert!((3 * MIB..4 * MIB).contains(&fixture.cache.stats().encodings_bytes));
 
     advance(Duration::from_secs(2)).await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&pods).await;
     assert!(large.is_unique());
-    assert!(fixture.cache.stats().ring_bytes < MIB);
+    assert!(fixture.cache.stats().encodings_bytes < MIB);
+}
+
+/// Changes an object of the resource, and leaves an encoded event of this size beside the change.
+async fn leave_event(fixture: &Fixture, resource: &str, size: usize) -> Bytes {
+    let view = fixture.cache.resource(resource);
+    let mut watcher = view.watch(live()).await.unwrap();
+    fixture.put(&format!("/registry/{resource}/ns/name"), "{}").await;
+    settle(&view).await;
+
+    encoded(&mut watcher, &format(0), |_| Bytes::from(vec![0; size])).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn encoded_events_take_no_room_from_the_history() {
+    let fixture = Fixture::on(TestStorage::new(), Config { ring_bytes: 20_000, ..config() }).await;
+    let mut slow = fixture.pods().watch(live()).await.unwrap();
+
+    for _ in 0..3 {
+        leave_event(&fixture, "pods", 30_000).await;
+    }
+
+    assert_eq!(drain(&mut slow).len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn encoded_events_of_all_resources_are_bounded_and_old_ones_go_first() {
+    let fixture = Fixture::new().await;
+    let old = leave_event(&fixture, "configmaps", 2 * MIB).await;
+    advance(Duration::from_secs(2)).await;
+    let largest = leave_event(&fixture, "pods", 4 * MIB).await;
+    let smaller = leave_event(&fixture, "services/specs", 3 * MIB).await;
+
+    leave_event(&fixture, "events", 1).await;
+    assert!(old.is_unique());
+    assert!(!largest.is_unique());
+
+    leave_event(&fixture, "configmaps", 2 * MIB).await;
+    leave_event(&fixture, "events", 1).await;
+    assert!(largest.is_unique());
+    assert!(!smaller.is_unique());
 }
 
 #[tokio::test(start_paused = true)]
