@@ -18,6 +18,7 @@ mod entry_map;
 mod field_index;
 mod group_key;
 mod label_index;
+mod large_events;
 mod publish;
 mod range_counts;
 mod registration;

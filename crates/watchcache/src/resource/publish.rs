@@ -82,10 +82,16 @@ impl ResourceCache {
 }
 
 impl ResourceCache {
-    /// Keeps an event of the change with this number for other watchers.
-    pub(crate) fn keep_encoded(&self, seq: Seq, kind: EventKind, format: &EventFormat, bytes: Bytes) {
+    /// Keeps an event of the change with this number for other watchers. Returns the bytes to send.
+    pub(crate) fn keep_encoded(
+        &self,
+        seq: Seq,
+        kind: EventKind,
+        format: &EventFormat,
+        bytes: Bytes,
+    ) -> Bytes {
         let now = Instant::now();
-        self.update(|state, _| state.ring.keep_encoded(seq, kind, format, bytes, now));
+        self.update(|state, _| state.ring.keep_encoded(seq, kind, format, bytes, now))
     }
 }
 

@@ -13,6 +13,7 @@ use pintle_storage::Revision;
 use tokio::time::Instant;
 
 use super::change::Change;
+use super::large_events::LargeEvents;
 use crate::event::{EventFormat, EventKind};
 
 /// Most bytes of encoded events. The newest one is kept whatever its size.
@@ -36,6 +37,7 @@ pub(crate) struct Ring {
     encoded_bytes: usize,
     /// Change and time of each encoded event, in the order in which they were made.
     encoded_order: VecDeque<(Seq, Instant)>,
+    large_events: LargeEvents,
     cached: bool,
 }
 
@@ -68,6 +70,7 @@ impl Ring {
             change_bytes: 0,
             encoded_bytes: 0,
             encoded_order: VecDeque::new(),
+            large_events: LargeEvents::default(),
             cached,
         }
     }
@@ -110,6 +113,7 @@ impl Ring {
             self.change_bytes -= change.size(self.cached);
             self.encoded_bytes -= events.iter().map(Encoded::size).sum::<usize>();
             self.slots.pop_front();
+            self.large_events.remove(self.first);
             self.first += 1;
         }
     }
@@ -126,14 +130,16 @@ impl Ring {
         Some(&self.slots[self.index(seq)?].change)
     }
 
-    /// An encoded event of the change with this number, if it is kept.
-    pub(crate) fn encoded(&self, seq: Seq, kind: EventKind, format: &EventFormat) -> Option<&Bytes> {
+    /// An encoded event of the change with this number, if it is kept, or is large and still being sent.
+    pub(crate) fn encoded(&self, seq: Seq, kind: EventKind, format: &EventFormat) -> Option<Bytes> {
         let events = &self.slots[self.index(seq)?].events;
-        let event = events.iter().find(|event| event.kind == kind && event.format == *format)?;
-        Some(&event.bytes)
+        match events.iter().find(|event| event.kind == kind && event.format == *format) {
+            Some(event) => Some(event.bytes.clone()),
+            None => self.large_events.get(seq, kind, format),
+        }
     }
 
-    /// Keeps an encoded event, unless its change was dropped or another watcher was faster.
+    /// Keeps an encoded event, unless its change was dropped or another watcher was faster. Returns the bytes to send.
     pub(super) fn keep_encoded(
         &mut self,
         seq: Seq,
@@ -141,13 +147,14 @@ impl Ring {
         format: &EventFormat,
         bytes: Bytes,
         now: Instant,
-    ) {
-        let Some(index) = self.index(seq) else { return };
-        if self.encoded(seq, kind, format).is_some() {
-            return;
+    ) -> Bytes {
+        let Some(index) = self.index(seq) else { return bytes };
+        if let Some(known) = self.encoded(seq, kind, format) {
+            return known;
         }
 
-        let event = Encoded { kind, format: format.clone(), bytes };
+        let bytes = self.large_events.track(seq, kind, format, bytes);
+        let event = Encoded { kind, format: format.clone(), bytes: bytes.clone() };
         self.drop_old_encoded(now);
         while self.encoded_bytes > 0 && self.encoded_bytes + event.size() > ENCODED_BYTES_MAX {
             self.drop_first_encoded();
@@ -158,6 +165,7 @@ impl Ring {
         let events = &mut self.slots[index].events;
         events.reserve_exact(1);
         events.push(event);
+        bytes
     }
 
     /// Drops the oldest encoded events until `bytes` are freed.

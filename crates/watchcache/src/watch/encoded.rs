@@ -45,11 +45,7 @@ impl Watcher {
 
             let Some(kind) = selected.kind() else { return Visit::Skip };
             let Some(bytes) = ring.encoded(seq, kind, format) else { return Visit::Stop };
-            Visit::Take(EncodedEvent {
-                bytes: bytes.clone(),
-                revision: change.revision,
-                received: change.received,
-            })
+            Visit::Take(EncodedEvent { bytes, revision: change.revision, received: change.received })
         });
 
         match scan {
@@ -71,13 +67,11 @@ impl Watcher {
         encode: impl FnOnce() -> Result<Bytes, E>,
     ) -> Result<Bytes, E> {
         let Some(seq) = event.sequence else { return encode() };
-        if let Some(bytes) = self.resource.read(|state| state.ring.encoded(seq, event.kind, format).cloned())
-        {
+        if let Some(bytes) = self.resource.read(|state| state.ring.encoded(seq, event.kind, format)) {
             return Ok(bytes);
         }
 
         let bytes = encode()?;
-        self.resource.keep_encoded(seq, event.kind, format, bytes.clone());
-        Ok(bytes)
+        Ok(self.resource.keep_encoded(seq, event.kind, format, bytes))
     }
 }

@@ -202,7 +202,9 @@ async fn leave_event(fixture: &Fixture, resource: &str, size: usize) -> Bytes {
     fixture.put(&format!("/registry/{resource}/ns/name"), "{}").await;
     settle(&view).await;
 
-    encoded(&mut watcher, &format(0), |_| Bytes::from(vec![0; size])).unwrap()
+    let bytes = Bytes::from(vec![0; size]);
+    encoded(&mut watcher, &format(0), |_| bytes.clone()).unwrap();
+    bytes
 }
 
 #[tokio::test(start_paused = true)]
@@ -233,6 +235,29 @@ async fn encoded_events_of_all_resources_are_bounded_and_old_ones_go_first() {
     leave_event(&fixture, "events", 1).await;
     assert!(largest.is_unique());
     assert!(!smaller.is_unique());
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_event_is_shared_for_as_long_as_a_stalled_client_holds_it() {
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    let mut stalled = pods.watch(live()).await.unwrap();
+    let mut later = pods.watch(live()).await.unwrap();
+    let mut last = pods.watch(live()).await.unwrap();
+    fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+    settle(&pods).await;
+
+    let held = encoded(&mut stalled, &format(0), |_| Bytes::from(vec![0; MIB])).unwrap();
+    advance(Duration::from_secs(2)).await;
+    fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+    settle(&pods).await;
+    assert_eq!(fixture.cache.stats().encodings_bytes, 0);
+
+    assert_eq!(shared(&mut later, &format(1)), None);
+    assert_eq!(shared(&mut later, &format(0)).unwrap().as_ptr(), held.as_ptr());
+
+    drop(held);
+    assert_eq!(shared(&mut last, &format(0)), None);
 }
 
 #[tokio::test(start_paused = true)]
