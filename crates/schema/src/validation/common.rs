@@ -59,7 +59,7 @@ pub fn metadata_update_with_any_finalizer(
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabels, apimachinery/apis/meta/v1.ValidateLabelName
 pub fn labels(labels: &FieldValue<'_>, errors: &mut ErrorList) {
     if let Some(map) = labels.value().as_map() {
-        errors.extend(object_meta::label_errors(map, &|| labels.path()));
+        object_meta::label_errors(map, &|| labels.path(), errors);
     }
 }
 
@@ -68,7 +68,7 @@ pub fn labels(labels: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: core.ValidateAnnotations
 pub fn annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
     if let Some(map) = annotations.value().as_map() {
-        errors.extend(object_meta::annotation_errors(map, &|| annotations.path()));
+        object_meta::annotation_errors(map, &|| annotations.path(), errors);
     }
 }
 

@@ -15,6 +15,10 @@ const SUBRESOURCE_MAX: usize = 256;
 pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
     let mut errors = ErrorList::new();
     for (at, entry) in metadata.items_at(&["managedFields"]).iter().enumerate() {
+        if errors.is_full() {
+            break;
+        }
+
         let text = |key: &str| entry.text_at(&[key]);
         let path = |key: &str| format!("metadata.managedFields[{at}].{key}");
         let (operation, fields_type) = (text("operation"), text("fieldsType"));
@@ -38,15 +42,18 @@ pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateFieldManager
 pub fn field_manager_errors(manager: &str, path: impl Fn() -> String) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+    let mut errors = ErrorList::new();
     if manager.len() > FIELD_MANAGER_MAX {
         errors.push(FieldError::too_long(path(), FIELD_MANAGER_MAX));
     }
-    for (at, c) in manager.char_indices().filter(|(_, c)| !is_printable(*c)) {
+
+    // Each error shows the whole name, so without the limit of the list their size would be quadratic.
+    let unprintable = manager.char_indices().filter(|(_, c)| !is_printable(*c));
+    errors.extend(unprintable.map(|(at, c)| {
         let detail = format!("invalid character U+{:04X} (at position {at})", u32::from(c));
-        errors.push(FieldError::new(FieldErrorKind::Invalid, path(), detail).showing(&Value::from(manager)));
-    }
-    errors
+        FieldError::new(FieldErrorKind::Invalid, path(), detail).showing(&Value::from(manager))
+    }));
+    errors.into_vec()
 }
 
 #[cfg(test)]

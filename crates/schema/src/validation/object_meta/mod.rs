@@ -25,3 +25,41 @@ pub fn common_errors(object: &Value, old: Option<&Value>, namespaced: bool) -> V
     }
     errors
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::validation::{ErrorList, error_size};
+    use pintle_meta::Str;
+
+    fn assert_fit_one_list(errors: Vec<FieldError>) {
+        let size: usize = errors.iter().map(error_size).sum();
+        let mut list = ErrorList::new();
+        list.extend(errors);
+        assert!(!list.is_empty() && !list.is_full(), "errors of {size} bytes");
+    }
+
+    #[test]
+    fn errors_of_many_invalid_members_have_a_limit() {
+        let invalid_keys: Value =
+            Value::Map((0..40_000).map(|n| (Str::from(format!("!{n:05}")), Value::from(""))).collect());
+        let invalid_names: Value = std::iter::repeat_n(Value::from("!"), 80_000).collect();
+        let with =
+            |name: &str, value: &Value| Value::from([("metadata", Value::from([(name, value.clone())]))]);
+
+        for name in ["labels", "annotations"] {
+            let object = with(name, &invalid_keys);
+            assert_fit_one_list(common_errors(&object, None, false));
+            assert_fit_one_list(validate_update(&object, &object));
+        }
+
+        let object = with("finalizers", &invalid_names);
+        assert_fit_one_list(common_errors(&object, None, false));
+        assert_fit_one_list(unqualified_finalizer_errors(&object));
+    }
+
+    #[test]
+    fn errors_of_a_long_unprintable_manager_have_a_limit() {
+        assert_fit_one_list(field_manager_errors(&"\u{1}".repeat(2_000), || "fieldManager".to_owned()));
+    }
+}

@@ -39,7 +39,7 @@ pub fn validate(
     errors.extend(owner_reference_errors(metadata));
     finalizers(metadata, &mut errors);
     errors.extend(managed_fields_errors(metadata));
-    errors
+    errors.into_vec()
 }
 
 /// Errors of `generateName`, `name` and `namespace`.
@@ -47,8 +47,8 @@ pub(crate) fn name_errors(
     metadata: &Value,
     namespaced: bool,
     name_check: impl Fn(&str, bool) -> Vec<String>,
-) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+) -> ErrorList {
+    let mut errors = ErrorList::new();
     let prefix = metadata.text_at(&["generateName"]);
     if !prefix.is_empty() {
         report(&|| "metadata.generateName".into(), prefix, name_check(prefix, true), &mut errors);
@@ -70,12 +70,12 @@ pub(crate) fn name_errors(
     errors
 }
 
-pub(super) fn labels_and_annotations(metadata: &Value, errors: &mut Vec<FieldError>) {
+pub(super) fn labels_and_annotations(metadata: &Value, errors: &mut ErrorList) {
     if let Some(labels) = metadata["labels"].as_map() {
-        errors.extend(label_errors(labels, &|| "metadata.labels".into()));
+        label_errors(labels, &|| "metadata.labels".into(), errors);
     }
     if let Some(annotations) = metadata["annotations"].as_map() {
-        errors.extend(annotation_errors(annotations, &|| "metadata.annotations".into()));
+        annotation_errors(annotations, &|| "metadata.annotations".into(), errors);
     }
 }
 
@@ -86,30 +86,38 @@ pub fn unqualified_finalizer_errors(object: &Value) -> Vec<FieldError> {
         let detail = "name is neither a standard finalizer name nor is it fully qualified";
         FieldError::invalid(format!("metadata.finalizers[{at}]"), &Value::from(name), detail)
     };
-    object.finalizers().enumerate().filter(unqualified).map(error).collect()
+
+    let mut errors = ErrorList::new();
+    errors.extend(object.finalizers().enumerate().filter(unqualified).map(error));
+    errors.into_vec()
 }
 
-/// Errors of labels.
-pub(crate) fn label_errors(labels: &Map, path: Path<'_>) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+/// Adds the errors of labels.
+pub(crate) fn label_errors(labels: &Map, path: Path<'_>, errors: &mut ErrorList) {
     for (key, value) in labels.iter() {
+        if errors.is_full() {
+            return;
+        }
+
         let value = value.as_str().unwrap_or_default();
-        report(path, key, names::qualified_name(key), &mut errors);
-        report(path, value, names::label_value(value), &mut errors);
+        report(path, key, names::qualified_name(key), errors);
+        report(path, value, names::label_value(value), errors);
     }
-    errors
 }
 
-/// Errors of annotations.
+/// Adds the errors of annotations.
 ///
 /// Upstream: apimachinery/api.ValidateAnnotations
-pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>, errors: &mut ErrorList) {
     let mut size = 0;
     for (key, value) in annotations.iter() {
+        if errors.is_full() {
+            return;
+        }
+
         // Case does not matter. A key that is valid as it is written is valid in lower case, too.
         if !names::qualified_name(key).is_empty() {
-            report(path, key, names::qualified_name(&key.to_lowercase()), &mut errors);
+            report(path, key, names::qualified_name(&key.to_lowercase()), errors);
         }
         size += key.len() + value.as_str().map_or(0, str::len);
     }
@@ -117,7 +125,6 @@ pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>) -> Vec<FieldE
     if size > ANNOTATIONS_MAX {
         errors.push(FieldError::too_long(path(), ANNOTATIONS_MAX));
     }
-    errors
 }
 
 /// The error for a second controller shows the whole list, so these errors have a limit.
@@ -179,10 +186,13 @@ fn one_owner_errors(reference: &Value, path: &str) -> Vec<FieldError> {
 }
 
 /// Upstream: apimachinery/api.ValidateFinalizers, apimachinery/api.ValidateFinalizerName
-fn finalizers(metadata: &Value, errors: &mut Vec<FieldError>) {
+fn finalizers(metadata: &Value, errors: &mut ErrorList) {
     const PATH: &str = "metadata.finalizers";
     let finalizers = metadata.texts_at(&["finalizers"]);
     for finalizer in finalizers.clone() {
+        if errors.is_full() {
+            return;
+        }
         report(&|| PATH.into(), finalizer, names::qualified_name(finalizer), errors);
     }
 
@@ -195,7 +205,7 @@ fn finalizers(metadata: &Value, errors: &mut Vec<FieldError>) {
 }
 
 /// Adds an error about `value` for each message of a name rule.
-fn report(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut Vec<FieldError>) {
+fn report(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut ErrorList) {
     for message in messages {
         errors.push(FieldError::new(FieldErrorKind::Invalid, path(), message).showing(&Value::from(value)));
     }

@@ -2,6 +2,7 @@
 
 use super::managed_fields::managed_fields_errors;
 use super::validate::{labels_and_annotations, owner_reference_errors};
+use crate::validation::ErrorList;
 use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Object, Value};
 use std::collections::{BTreeSet, HashSet};
@@ -15,11 +16,12 @@ const IMMUTABLE: [&str; 6] =
 /// Upstream: apimachinery/api.ValidateObjectMetaUpdate, apimachinery/api.ValidateObjectMetaAccessorUpdate
 pub fn validate_update(object: &Value, old: &Value) -> Vec<FieldError> {
     let metadata = &object["metadata"];
-    let mut errors = change_errors(object, old);
+    let mut errors = ErrorList::new();
+    errors.extend(change_errors(object, old));
     labels_and_annotations(metadata, &mut errors);
     errors.extend(owner_reference_errors(metadata));
     errors.extend(managed_fields_errors(metadata));
-    errors
+    errors.into_vec()
 }
 
 /// Errors that only an update can have.
