@@ -17,9 +17,10 @@ pub fn metadata_with_generated_name(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
-    let mut found = ErrorList::new();
-    metadata(object, ctx, &mut found);
-    errors.extend(found.into_iter().filter(|error| error.path != "metadata.generateName"));
+    let name_check =
+        |name: &str, is_prefix: bool| if is_prefix { Vec::new() } else { (ctx.name_check)(name, false) };
+    metadata_with_name_check(object, ctx.namespaced, name_check, errors);
+    errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
 }
 
 /// [`metadata`] of kinds that accept finalizers without a domain.
@@ -28,10 +29,19 @@ pub fn metadata_with_any_finalizer(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
+    metadata_with_name_check(object, ctx.namespaced, ctx.name_check, errors);
+}
+
+fn metadata_with_name_check(
+    object: &FieldValue<'_>,
+    namespaced: bool,
+    name_check: impl Fn(&str, bool) -> Vec<String>,
+    errors: &mut ErrorList,
+) {
     if object.is_checked_root() {
-        errors.extend(object_meta::name_errors(&object.value()["metadata"], ctx.namespaced, ctx.name_check));
+        errors.extend(object_meta::name_errors(&object.value()["metadata"], namespaced, name_check));
     } else {
-        errors.extend(object_meta::validate(object.value(), ctx.namespaced, ctx.name_check));
+        errors.extend(object_meta::validate(object.value(), namespaced, name_check));
     }
 }
 

@@ -52,12 +52,24 @@ fn class(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
 
 #[cfg(test)]
 mod tests {
-    use crate::validation::testing::{check_create, update_errors};
+    use crate::validation::testing::{check_create, create_errors, update_errors};
+    use pintle_schema::ValidationContext;
 
     #[test]
     fn accepts_generate_name_that_is_no_subdomain() {
         let kind = "resource.k8s.io/v1/DeviceClass";
         check_create(kind, r#"{"metadata":{"name":"a","generateName":"A_"}}"#, &[]);
+    }
+
+    #[test]
+    fn long_generate_name_does_not_hide_invalid_name() {
+        // Two errors that show it would exceed the size of a list of errors.
+        let prefix = "\u{7f}".repeat(1_100_000);
+        let class = format!(r#"{{"metadata":{{"name":"A_","generateName":"{prefix}"}}}}"#);
+
+        let errors = create_errors(ValidationContext::default(), "resource.k8s.io/v1/DeviceClass", &class);
+        assert_eq!(errors.len(), 1);
+        assert!(errors[0].starts_with("metadata.name: Invalid value"));
     }
 
     #[test]
