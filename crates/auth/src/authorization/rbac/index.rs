@@ -51,7 +51,7 @@ struct Scope {
 }
 
 /// RoleBinding or ClusterRoleBinding.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 struct Binding {
     namespace: Str,
     name: Str,
