@@ -185,7 +185,7 @@ impl WatchCache {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(loading));
     }
 
-    /// Encodings of objects that had to be decoded or converted, shared by all readers and watchers.
+    /// Encodings of objects that had to be printed, decoded or converted, shared by all readers and watchers.
     pub fn encodings(&self) -> &Encodings {
         &self.encodings
     }

@@ -18,7 +18,7 @@
 //!              v
 //!   watchers            each has a position in the ring buffer, and no queue of its own
 //!
-//!   encodings           objects that had to be decoded for a response, shared by all readers and watchers
+//!   encodings           objects that were printed or decoded for a response, shared by all readers and watchers
 //! ```
 //!
 //! Guarantees:
@@ -37,6 +37,7 @@
 
 mod budget;
 mod cache;
+mod clock_map;
 mod config;
 mod context;
 mod current_revision;
@@ -57,6 +58,7 @@ mod stats;
 mod watch;
 
 pub use cache::{ClusterCache, WatchCache};
+pub use clock_map::ClockMap;
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};
 pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};

@@ -330,7 +330,16 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["budget"],
             &["resource"],
             &["config", "encodings", "event", "filter"],
-            &["current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
+            &[
+                "clock_map",
+                "current_revision",
+                "entry",
+                "error",
+                "freshness",
+                "label_hint",
+                "outage",
+                "stats",
+            ],
         ],
     },
     ModuleOrder {

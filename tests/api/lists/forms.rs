@@ -2,11 +2,11 @@
 //! whole, and `null` where Go encodes an empty list as nil.
 
 use super::{MAPS, create, list, started};
-use pintle_meta::value::{parse, to_pretty_json};
+use pintle_meta::value::{parse, to_json, to_pretty_json};
 use pintle_meta::{GroupVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::yaml;
-use pintle_tests::Connection;
+use pintle_tests::{Connection, request};
 
 const PARTIAL: &str = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 const TABLE: &str = ";as=Table;g=meta.k8s.io;v=v1";
@@ -55,6 +55,38 @@ async fn long_list_has_the_same_objects_in_every_encoding() {
                 objects(list).iter().map(|object| object.name().to_owned()).collect()
             };
             assert_eq!(names(&read), names(&plain), "{shape}");
+        }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn repeated_gets_and_lists_return_the_bytes_of_the_decoded_object() {
+    let (server, mut connection) = started().await;
+    create(&mut connection, MAPS, r#"{"metadata":{"name":"m"},"data":{"k":"<\n"}}"#.to_owned()).await;
+    let one = format!("{MAPS}/m");
+    let all = format!("{MAPS}?fieldSelector=metadata.name%3Dm");
+
+    // Each of them is the first to read one version of the object.
+    for (version, paths) in [[&one, &all], [&all, &one]].into_iter().enumerate() {
+        let map = format!(r#"{{"metadata":{{"name":"m"}},"data":{{"k":"<{version}"}}}}"#);
+        let update = request("PUT", &one, &[("content-type", "application/json")], map);
+        assert_eq!(connection.open(update).await.unwrap().status(), 200);
+
+        // Indented JSON is always decoded.
+        let decoded =
+            parse(&get(&mut connection, &format!("{one}?pretty=true"), "application/json").await).unwrap();
+        assert_eq!(decoded.text_at(&["data", "k"]), format!("<{version}"));
+        let object = String::from_utf8(to_json(&decoded)).unwrap();
+        let item = object.replacen(r#""kind":"ConfigMap","apiVersion":"v1","#, "", 1);
+
+        for path in paths.into_iter().flat_map(|path| [path; 3]) {
+            let body = String::from_utf8(get(&mut connection, path, "application/json").await).unwrap();
+            if *path == one {
+                assert_eq!(body, format!("{object}\n"));
+            } else {
+                assert!(body.ends_with(&format!("\"items\":[{item}]}}\n")), "{body}");
+            }
         }
     }
     server.stop().await;

@@ -1,10 +1,6 @@
-//! Cache of encoded objects, shared by all readers and watchers. Concurrent requests for the same encoding wait for a
-//! single encoder.
-//!
-//! Eviction is second chance (CLOCK): an encoding that was used since the hand last passed stays.
+//! Cache of encoded objects, shared by all readers and watchers.
 
 mod key;
-mod shard;
 
 use std::hash::BuildHasher;
 
@@ -12,13 +8,18 @@ use bytes::Bytes;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
+use crate::clock_map::ClockMap;
 pub use key::EncodingKey;
-use shard::Shard;
 
 /// Number of shards, each with its own lock. A power of two.
 const SHARDS: usize = 32;
 
-/// Cache of encoded objects with a memory limit. Encodings in progress may exceed it.
+/// Estimated overhead of an encoding: two copies of the key, the slot, and allocation headers.
+const OVERHEAD: usize = 256;
+
+type Shard = ClockMap<EncodingKey, Bytes>;
+
+/// Cache of encoded objects with a memory limit. An encoding that is larger than its shard is not cached.
 #[derive(Debug)]
 pub struct Encodings {
     shards: Box<[Mutex<Shard>]>,
@@ -32,49 +33,30 @@ impl Encodings {
         Encodings { shards, hasher: RandomState::default() }
     }
 
-    /// Returns the cached encoding, or calls `make` and caches the result. No lock is held meanwhile. Concurrent
-    /// callers with the same key wait for it, so `make` must not request the same key. An encoding that is larger than
-    /// its shard is not cached.
-    pub fn get_or_make(&self, key: Option<EncodingKey>, make: impl FnOnce() -> Bytes) -> Bytes {
-        let Some(key) = key else { return make() };
-        let shard = self.shard(&key);
-        let cell = shard.lock().cell(&key);
-        let mut made = false;
-        let encoding = cell
-            .get_or_init(|| {
-                made = true;
-                make()
-            })
-            .clone();
-        if made {
-            shard.lock().complete(&key, &cell);
-        }
-        encoding
-    }
-
-    /// Returns the cached encoding. For encoders that can fail or are asynchronous.
+    /// Returns the cached encoding.
     pub fn get(&self, key: &EncodingKey) -> Option<Bytes> {
-        self.shard(key).lock().get(key)?.get().cloned()
+        self.shard(key).lock().get(key).cloned()
     }
 
-    /// Caches an encoding that was made by the caller.
+    /// Caches an encoding that is expensive to make.
     pub fn put(&self, key: EncodingKey, encoding: Bytes) {
-        self.get_or_make(Some(key), || encoding);
+        self.shard(&key).lock().insert(key, OVERHEAD + encoding.len(), encoding);
+    }
+
+    /// Caches a copy of the encoding that consists of `parts`, unless others that are in use would have to go.
+    pub fn offer(&self, key: EncodingKey, parts: &[&[u8]]) {
+        let length: usize = parts.iter().map(|part| part.len()).sum();
+        self.shard(&key).lock().offer(key, OVERHEAD + length, || Bytes::from(parts.concat()));
     }
 
     /// Size of all encodings in bytes.
-    pub fn bytes(&self) -> usize {
-        self.shards.iter().map(|shard| shard.lock().bytes()).sum()
+    pub(crate) fn bytes(&self) -> usize {
+        self.shards.iter().map(|shard| shard.lock().size()).sum()
     }
 
-    /// Number of encodings, including those in progress.
-    pub fn len(&self) -> usize {
+    /// Number of encodings.
+    pub(crate) fn len(&self) -> usize {
         self.shards.iter().map(|shard| shard.lock().len()).sum()
-    }
-
-    /// Whether the cache is empty.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
     }
 
     fn shard(&self, key: &EncodingKey) -> &Mutex<Shard> {

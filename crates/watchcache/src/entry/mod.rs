@@ -13,7 +13,7 @@ pub use field_texts::SelectableFieldsId;
 pub use indexed_field::IndexedField;
 pub use labels::Labels;
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -38,6 +38,7 @@ pub struct Entry {
     mod_revision: Revision,
     content: Content,
     is_opaque: bool,
+    was_requested: AtomicBool,
     derived: Derived,
 }
 
@@ -105,6 +106,7 @@ impl Entry {
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
             is_opaque: content.is_opaque(),
+            was_requested: AtomicBool::new(false),
             content,
             derived: Derived::default(),
         }
@@ -127,8 +129,14 @@ impl Entry {
     }
 
     fn with_content(&self, content: Content) -> Entry {
-        let key = Arc::clone(&self.key);
-        Entry { key, is_opaque: content.is_opaque(), content, derived: Derived::default(), ..*self }
+        Entry {
+            key: Arc::clone(&self.key),
+            is_opaque: content.is_opaque(),
+            was_requested: AtomicBool::new(false),
+            content,
+            derived: Derived::default(),
+            ..*self
+        }
     }
 
     /// Unique number of the entry within this process, used to cache its encodings. `None` for an entry that was read
@@ -201,6 +209,11 @@ impl Entry {
     /// Whether the value can be served as it is stored, as far as readers have found out.
     pub fn verdict(&self) -> &Verdict {
         &self.derived.verdict
+    }
+
+    /// Notes that a client has requested the object by its name. Returns whether one had done so before.
+    pub fn note_request(&self) -> bool {
+        self.was_requested.swap(true, Ordering::Relaxed)
     }
 
     /// Texts of the fields that field selectors can name, in the order of `extract`. It is called once per

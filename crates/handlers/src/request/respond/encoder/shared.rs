@@ -1,11 +1,12 @@
-//! Whole objects in compact JSON and in protobuf. Most are printed or copied from their stored bytes, which costs
-//! about as much as a cache would. The others are decoded once, and their encodings cached for all clients.
+//! Whole objects in compact JSON and in protobuf. Most are copied from their stored bytes. The others are printed
+//! from them or decoded, and their encodings cached for all clients.
 
 use super::{ResponseEncoder, json, protobuf};
 use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
 use pintle_meta::{Status, Value};
+use pintle_schema::protobuf::MAGIC;
 use pintle_schema::serve::{ServedMessage, StoredObject, TypeMeta};
 use pintle_storage::Revision;
 use pintle_watchcache::{EncodingKey, Entry, EventKind};
@@ -70,6 +71,10 @@ impl ResponseEncoder {
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
+        if let Some(cached) = self.cached(form, entry, revision) {
+            return Ok(cached);
+        }
+
         let as_stored = self.stored(entry, revision).and_then(|stored| match form {
             SharedForm::Json => stored.to_json().map(Bytes::from),
             SharedForm::Protobuf => stored.message().map(|message| message.enveloped()),
@@ -86,27 +91,55 @@ impl ResponseEncoder {
         if form == SharedForm::Protobuf {
             return self.encoded(form, entry, revision);
         }
-
-        match self.stored(entry, revision).and_then(|stored| stored.to_json()) {
-            Some(mut body) => {
-                body.push(b'\n');
-                Ok(Bytes::from(body))
-            }
-            None => Ok(json::with_line_end(&self.decoded_and_encoded(form, entry, revision)?)),
+        if let Some(cached) = self.cached(form, entry, revision) {
+            return Ok(json::with_line_end(&cached));
         }
+
+        let Some(mut body) = self.stored(entry, revision).and_then(|stored| stored.to_json()) else {
+            return Ok(json::with_line_end(&self.decoded_and_encoded(form, entry, revision)?));
+        };
+        // An object that is read once is mostly about to be updated.
+        if entry.note_request()
+            && let Some(key) = self.key_of_printed(entry)
+        {
+            self.server.cache.encodings().offer(key, &[body.as_slice()]);
+        }
+
+        body.push(b'\n');
+        Ok(Bytes::from(body))
     }
 
     /// Appends an object as an item of a list in compact JSON.
     pub(super) fn put_json_item(&self, entry: &Entry, out: &mut Vec<u8>) -> Result<(), Status> {
         let revision = entry.mod_revision();
-        if self.stored(entry, revision).and_then(|stored| stored.put_json(TypeMeta::Omitted, out)).is_some() {
-            return Ok(());
-        }
+        let object = match self.cached(SharedForm::Json, entry, revision) {
+            Some(cached) => cached,
+            None if self.put_stored_item(entry, out).is_some() => return Ok(()),
+            None => self.decoded_and_encoded(SharedForm::Json, entry, revision)?,
+        };
 
-        let object = self.decoded_and_encoded(SharedForm::Json, entry, revision)?;
         out.push(b'{');
         out.extend_from_slice(&object[self.omitted_prefix_len().min(object.len())..]);
         Ok(())
+    }
+
+    /// Appends an item that is made from the stored bytes. Appends nothing if the object has to be decoded.
+    fn put_stored_item(&self, entry: &Entry, out: &mut Vec<u8>) -> Option<()> {
+        let start = out.len();
+        self.stored(entry, entry.mod_revision())?.put_json(TypeMeta::Omitted, out)?;
+
+        if let Some(key) = self.key_of_printed(entry) {
+            let object: [&[u8]; 6] = [
+                b"{\"kind\":\"",
+                self.endpoint.version().kind.kind.as_bytes(),
+                b"\",\"apiVersion\":\"",
+                self.group_version.as_bytes(),
+                b"\",",
+                &out[start + "{".len()..],
+            ];
+            self.server.cache.encodings().offer(key, &object);
+        }
+        Some(())
     }
 
     /// Length of the start of an object's compact JSON that is not copied into an item. Items of built-in
@@ -134,28 +167,38 @@ impl ResponseEncoder {
         })
     }
 
-    /// Encodes an object that has to be decoded, or gets it from the shared cache.
+    /// Decodes and encodes an object. The encoding is cached, unless it can be copied from the stored bytes.
     fn decoded_and_encoded(
         &self,
         form: SharedForm,
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
-        let generation = self.endpoint.resource.generation;
-        let key = EncodingKey::current(entry, generation, self.group_version.clone(), form as u32);
-        let key = key.map(|key| if revision == entry.mod_revision() { key } else { key.shown_at(revision) });
-
-        let encodings = self.server.cache.encodings();
-        if let Some(found) = key.as_ref().and_then(|key| encodings.get(key)) {
-            return Ok(found);
-        }
-
         let made = form.encode(&self.value(entry, revision)?)?;
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
-        if !can_be_copied && let Some(key) = key {
-            encodings.put(key, made.clone());
+        if !can_be_copied && let Some(key) = self.key(form, entry, revision) {
+            self.server.cache.encodings().put(key, made.clone());
         }
         Ok(made)
+    }
+
+    fn cached(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
+        self.server.cache.encodings().get(&self.key(form, entry, revision)?)
+    }
+
+    /// Key of the JSON that is printed from a stored message. `None` for stored JSON: a copy of it costs no more than
+    /// one from the cache.
+    fn key_of_printed(&self, entry: &Entry) -> Option<EncodingKey> {
+        if !entry.value().ok()?.starts_with(MAGIC) || self.endpoint.version().schema.is_open() {
+            return None;
+        }
+        self.key(SharedForm::Json, entry, entry.mod_revision())
+    }
+
+    fn key(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<EncodingKey> {
+        let generation = self.endpoint.resource.generation;
+        let key = EncodingKey::current(entry, generation, self.group_version.clone(), form as u32)?;
+        Some(if revision == entry.mod_revision() { key } else { key.shown_at(revision) })
     }
 }
