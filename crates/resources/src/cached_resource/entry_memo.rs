@@ -1,49 +1,30 @@
 //! Cache of what was computed from the entries of the watch cache.
 
 use parking_lot::RwLock;
-use std::collections::HashMap;
+use pintle_watchcache::ClockMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
 /// Values by the ID of their watch cache entry, which stands for one object at one resource version. When
-/// their total size reaches the maximum, the cache is cleared. If values depend on more than the entry, the
-/// key `K` has that, too.
+/// their total size reaches the maximum, those that are not read make room. If values depend on more than the
+/// entry, the key `K` has that, too.
 #[derive(Debug)]
-pub struct EntryMemo<T, K = u64> {
-    size_max: usize,
-    kept: RwLock<MemoValues<T, K>>,
-}
+pub struct EntryMemo<T, K = u64>(RwLock<ClockMap<K, Arc<T>>>);
 
-#[derive(Debug)]
-struct MemoValues<T, K> {
-    size: usize,
-    values: HashMap<K, Arc<T>>,
-}
-
-impl<T, K: Eq + Hash> EntryMemo<T, K> {
+impl<T, K: Clone + Eq + Hash> EntryMemo<T, K> {
     /// Empty cache with this maximum size, in the unit of [`keep`](Self::keep).
     pub fn new(size_max: usize) -> EntryMemo<T, K> {
-        EntryMemo { size_max, kept: RwLock::new(MemoValues { size: 0, values: HashMap::new() }) }
+        EntryMemo(RwLock::new(ClockMap::new(size_max)))
     }
 
-    /// The value that was kept for an entry, unless the cache has been cleared since.
+    /// The value that was kept for an entry, unless it has been evicted since.
     pub fn get(&self, entry: K) -> Option<Arc<T>> {
-        self.kept.read().values.get(&entry).cloned()
+        self.0.read().get(&entry).cloned()
     }
 
     /// Keeps the value of an entry. `size` counts against the maximum; any unit will do.
     pub fn keep(&self, entry: K, size: usize, value: Arc<T>) {
-        let mut kept = self.kept.write();
-        // Another request may have computed the same value.
-        if kept.values.contains_key(&entry) {
-            return;
-        }
-
-        if kept.size + size > self.size_max {
-            *kept = MemoValues { size: 0, values: HashMap::new() };
-        }
-        kept.values.insert(entry, value);
-        kept.size += size;
+        self.0.write().insert(entry, size, value);
     }
 }
 
@@ -52,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cache_is_cleared_when_full() {
+    fn full_cache_evicts_one_value_that_is_not_read() {
         let memo: EntryMemo<u64> = EntryMemo::new(10);
         for entry in 0..5 {
             memo.keep(entry, 2, Arc::new(entry));
@@ -61,6 +42,7 @@ mod tests {
         assert_eq!(memo.get(0).as_deref(), Some(&0));
 
         memo.keep(5, 2, Arc::new(5));
-        assert_eq!((memo.get(0), memo.get(5).as_deref()), (None, Some(&5)));
+        let kept: Vec<u64> = (0..=5).filter_map(|entry| memo.get(entry)).map(|value| *value).collect();
+        assert_eq!(kept, [0, 2, 3, 4, 5]);
     }
 }

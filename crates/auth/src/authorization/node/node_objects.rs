@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Maximum size of the references of all pods, in bytes: enough for about 100,000 pods.
-const REFERENCES_MAX: usize = 32 * 1024 * 1024;
+/// Maximum size of the references of all pods, in bytes: enough for about 150,000 pods.
+const REFERENCES_MAX: usize = 48 * 1024 * 1024;
 
 /// How long a rejection waits for the watch cache. Only a failure of storage takes that long.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
