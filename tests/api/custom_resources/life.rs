@@ -134,6 +134,31 @@ async fn objects_are_subject_to_their_schema() {
 }
 
 #[tokio::test]
+async fn object_that_was_served_as_stored_gets_the_defaults_of_a_changed_crd() {
+    let with_size = |size: &str| {
+        let schema = format!(
+            r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"size":{size}}}}}}}}}"#
+        );
+        crd("foos", "Namespaced", &schema, "")
+    };
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", CRDS, &with_size(r#"{"type":"integer"}"#)).await;
+    let foos = format!("{OBJECTS}/foos");
+    let one = format!("{foos}/one");
+    cluster.ok("POST", &foos, &object("Foos", "one", "")).await;
+    let decoded = cluster.send("GET", &one, "").await;
+    let copied = cluster.send("GET", &one, "").await;
+    assert_eq!((copied.status, copied.text()), (200, decoded.text()));
+
+    let defaulted = with_size(r#"{"type":"integer","default":3}"#);
+    cluster.ok("PATCH", &format!("{CRDS}/foos.example.com"), &defaulted).await;
+    let served = cluster.until(&one, |object| text(&object["spec"]) == r#"{"size":3}"#).await;
+    let listed = cluster.ok("GET", &foos, "").await;
+    assert_eq!(text(&listed["items"]), format!("[{}]", text(&served)));
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
 async fn crd_is_served_once_its_ca_bundle_is_valid() {
     let mut cluster = Cluster::start().await;
     let conversion = r#","conversion":{"strategy":"Webhook","webhook":{"conversionReviewVersions":["v1"],

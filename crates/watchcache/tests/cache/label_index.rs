@@ -142,6 +142,33 @@ async fn list_visits_only_the_objects_of_its_rarest_label() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn idle_label_makes_room_and_open_lists_keep_their_index() {
+    let fixture = filled(&mut Random(4)).await;
+    let pods = fixture.pods();
+    let request = ListRequest::new(pods.range(None), Freshness::Any).limit(OBJECTS);
+    let with_tier = Selector::new("tier", false);
+    let mut open = pods.read_list(&request, Some(with_tier.clone())).await.unwrap();
+    for label in 1..16 {
+        listed(&pods, request.clone(), &Selector::new(&format!("l{label}"), false)).await;
+    }
+
+    let elsewhere = ListRequest::new(pods.range(Some("empty")), Freshness::Any);
+    let selector = Selector::new("app=a1", false);
+    for _ in 0..10_000 {
+        pods.read_list(&elsewhere, Some(selector.clone())).await.unwrap();
+    }
+    let keys = listed(&pods, request.clone(), &selector).await;
+    assert_eq!(selector.visited.load(Ordering::Relaxed), keys.len());
+    assert_eq!(keys, scanned(&pods, request.clone(), &selector).await);
+
+    let mut keys = Vec::new();
+    while let Some(entry) = open.next().await.unwrap() {
+        keys.push(entry.key().to_vec());
+    }
+    assert_eq!(keys, scanned(&pods, request, &with_tier).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn labels_beyond_the_limit_are_selected_without_an_index() {
     let fixture = filled(&mut Random(3)).await;
     let pods = fixture.pods();
