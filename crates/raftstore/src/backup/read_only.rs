@@ -1,6 +1,6 @@
 //! Read-only files. Changes that opening a log or a snapshot directory would make are recorded instead.
 
-use crate::files::{File, Files};
+use crate::files::{File, Files, removal};
 use parking_lot::Mutex;
 use std::fs;
 use std::io;
@@ -48,6 +48,8 @@ impl ReadOnlyFile {
 
     fn with(path: &Path, name: String, skipped_changes: Arc<Mutex<Vec<String>>>) -> io::Result<ReadOnlyFile> {
         let file = fs::File::open(path)?;
+        // It may be a snapshot of a running member, which removes its older ones.
+        removal::protect(&file)?;
         let size = file.metadata()?.len();
         Ok(ReadOnlyFile { name, file, size, skipped_changes })
     }
@@ -118,5 +120,23 @@ impl File for ReadOnlyFile {
 
     fn sync(&self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::fs::{FlockOperation, flock};
+
+    #[test]
+    fn an_open_file_is_locked_against_truncation() {
+        let path = std::env::temp_dir().join(format!("pintle-read-only-lock-{}", std::process::id()));
+        fs::write(&path, b"content").unwrap();
+        let _reading = ReadOnlyFile::open(&path).unwrap();
+
+        let removed = fs::File::open(&path).unwrap();
+        fs::remove_file(&path).unwrap();
+
+        assert!(flock(&removed, FlockOperation::NonBlockingLockExclusive).is_err());
     }
 }

@@ -2,7 +2,7 @@
 //! system, the log's too, by hundreds of milliseconds. So a file loses its name at once, and a thread truncates it in
 //! steps once it is closed.
 //!
-//! Whoever may use a file after its removal holds a `flock` on it: `SystemFiles` a shared one, sled an exclusive one.
+//! Whoever may use a file after its removal holds a `flock` on it: a shared one from `protect`, or sled's exclusive one.
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock, fstatvfs};
@@ -43,7 +43,7 @@ pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
 }
 
 /// Keeps the content of `file` until it is closed, even if it is removed before.
-pub(super) fn protect(file: &File) -> io::Result<()> {
+pub(crate) fn protect(file: &File) -> io::Result<()> {
     match flock(file, FlockOperation::NonBlockingLockShared) {
         // It was removed after it was opened, and is being freed.
         Err(rustix::io::Errno::WOULDBLOCK) if file.metadata()?.nlink() == 0 => {
@@ -103,7 +103,6 @@ fn sync_directory(directory: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::files::{Files, SystemFiles};
-    use std::path::PathBuf;
 
     fn directory(name: &str) -> PathBuf {
         std::env::temp_dir().join(format!("pintle-removal-{name}-{}", std::process::id()))
