@@ -13,7 +13,7 @@ use crate::disk::{Batch, Disk, DiskError};
 use crate::key_index::{LeaseRecord, Record};
 use std::sync::Arc;
 
-/// Size of a batch in bytes. Each is flushed, so that a sync of the log never waits behind more.
+/// Size of a batch in bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A state database that is being created.
@@ -23,6 +23,8 @@ pub(crate) struct DiskBuilder {
     packing: BlockPacker,
     block_index: BlockIndex,
     records: SetChecksum,
+    /// Whether each batch is flushed, so that a sync of the log never waits behind more than one.
+    flushes_batches: bool,
 }
 
 impl DiskBuilder {
@@ -36,7 +38,13 @@ impl DiskBuilder {
             packing: BlockPacker::default(),
             block_index: BlockIndex::default(),
             records: SetChecksum::default(),
+            flushes_batches: true,
         })
+    }
+
+    /// Writes further batches without waiting for a flush of each.
+    pub(crate) fn stop_flushing_batches(&mut self) {
+        self.flushes_batches = false;
     }
 
     /// Writes and flushes what was added, so that [`DiskBuilder::finish`] has little to do.
@@ -48,7 +56,10 @@ impl DiskBuilder {
     /// Adds the next record, in the order of change ids.
     pub(crate) fn add(&mut self, record: &Record) -> Result<(), DiskError> {
         self.packing.add(record, &mut self.records);
-        if self.packing.bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+        if self.packing.bytes < BATCH_BYTES {
+            return Ok(());
+        }
+        if self.flushes_batches { self.flush() } else { self.write() }
     }
 
     /// Completes and flushes the database.
@@ -90,5 +101,41 @@ impl DiskBuilder {
         packing.blocks.into_iter().for_each(|(first, entry)| self.block_index.set(first, entry));
         self.packing.open = packing.open;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::MemoryDisk;
+    use crate::key_index::{ChangeId, Version};
+    use bytes::Bytes;
+
+    /// Number of keys that are durable after a few batches were added.
+    fn flushed_keys(stops_flushing: bool) -> usize {
+        let disk = MemoryDisk::default();
+        let mut builder = DiskBuilder::new(Arc::new(disk.clone())).unwrap();
+        if stops_flushing {
+            builder.stop_flushing_batches();
+        }
+
+        let value = Bytes::from(vec![1; BATCH_BYTES]);
+        for revision in 2..5 {
+            let at = ChangeId { revision, sub: 0 };
+            let version = Version { at, created: revision, version: 1, lease: 0 };
+            let key = Bytes::from(revision.to_string());
+            builder.add(&Record { key, value: value.clone(), version }).unwrap();
+        }
+
+        disk.lose_power(|| false);
+        let mut keys = 0;
+        disk.damage(|content| keys = content.len());
+        keys
+    }
+
+    #[test]
+    fn batches_are_flushed_until_that_is_stopped() {
+        assert!(flushed_keys(false) > 0);
+        assert_eq!(flushed_keys(true), 0);
     }
 }

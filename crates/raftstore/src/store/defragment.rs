@@ -37,6 +37,9 @@ const STEP: usize = 1024;
 /// Retry interval while others read compacted revisions.
 const RETRY: Duration = Duration::from_millis(20);
 
+/// Fails when the defragmentation has to end.
+type Check<'a> = &'a dyn Fn() -> Result<(), DefragmentError>;
+
 /// Error of a defragmentation. The old database stays in use.
 #[derive(Debug, thiserror::Error)]
 pub enum DefragmentError {
@@ -145,11 +148,7 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
 
 /// Copies the state to an empty disk and switches to it. Returns the previous records. After an error they remain in
 /// use.
-fn copy(
-    shared: &Shared,
-    disk: &Arc<dyn Disk>,
-    check: &dyn Fn() -> Result<(), DefragmentError>,
-) -> Result<Arc<Records>, DefragmentError> {
+fn copy(shared: &Shared, disk: &Arc<dyn Disk>, check: Check<'_>) -> Result<Arc<Records>, DefragmentError> {
     let pin = shared.pins.pin();
     let (compacted, revision, records) = {
         let inner = shared.state.read();
@@ -163,10 +162,15 @@ fn copy(
     })?;
     CrashPoint::DefragmentCopied.reach();
 
+    let newest = shared.state.read().state.revision;
+    copy.copy_through(newest, check)?;
+    // With a flush for each batch, the copy may be slower than the writes that it has to overtake.
+    copy.fill.stop_flushing_batches();
+
     // Snapshots and hashes select records by the index, and the new database has no compacted revisions.
     let _no_other_pins = loop {
         check()?;
-        copy.catch_up(shared, LOCKED_REVISIONS)?;
+        copy.catch_up(shared, LOCKED_REVISIONS, check)?;
         copy.fill.flush()?;
         match shared.pins.try_remove_as_owner(&pin) {
             Some(guard) => break guard,
@@ -175,7 +179,7 @@ fn copy(
     };
     let before = {
         let _nothing_is_applied = shared.applying.lock();
-        copy.catch_up(shared, 0)?;
+        copy.catch_up(shared, 0, check)?;
         copy.switch(shared)?
     };
     before.abandon();
@@ -193,13 +197,21 @@ struct Copy {
 
 impl Copy {
     /// Copies newer revisions until at most `left` are missing.
-    fn catch_up(&mut self, shared: &Shared, left: u64) -> Result<(), DefragmentError> {
+    fn catch_up(&mut self, shared: &Shared, left: u64, check: Check<'_>) -> Result<(), DefragmentError> {
         loop {
             let revision = shared.state.read().state.revision;
             if revision - self.through <= left {
                 return Ok(());
             }
-            let history = self.records.history(self.through + 1, revision, HISTORY_BYTES)?;
+            self.copy_through(revision, check)?;
+        }
+    }
+
+    /// Copies newer revisions up to `last`.
+    fn copy_through(&mut self, last: u64, check: Check<'_>) -> Result<(), DefragmentError> {
+        while self.through < last {
+            check()?;
+            let history = self.records.history(self.through + 1, last, HISTORY_BYTES)?;
             for revision in &history.revisions {
                 match revision {
                     Revision::Recent(changes) => {
@@ -211,6 +223,7 @@ impl Copy {
             assert!(history.through > self.through, "the history contains at least one revision");
             self.through = history.through;
         }
+        Ok(())
     }
 
     /// Replaces the records in use by the copy and returns them. Apply must be locked.
