@@ -4,7 +4,7 @@ use super::*;
 use crate::server::response;
 use h2::Reason;
 use http::{HeaderMap, HeaderValue};
-use pintle_http2::DATA;
+use pintle_http2::{DATA, PING};
 use std::collections::BTreeMap;
 
 #[tokio::test(start_paused = true)]
@@ -190,6 +190,10 @@ async fn data_that_waits_for_the_client_is_bounded_and_charged() {
     let (mut server, mut client) = RawClient::connect().await;
     client.get(1).await;
     server.call().await.respond(endless(true));
+    settle().await;
+
+    // What the socket has taken is charged until the next flush, which this causes.
+    client.send(&frame(PING, 0, 0, &[0; 8])).await;
     settle().await;
     let before = server.options.memory.used();
 
