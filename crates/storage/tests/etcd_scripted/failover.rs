@@ -54,14 +54,23 @@ async fn unknown_write_is_not_retried_on_other_member() {
 
 #[tokio::test]
 async fn read_is_retried_on_all_members_until_timeout() {
-    let (one, other, client) =
-        two(|options| Options { range_timeout: Duration::from_millis(400), ..options }).await;
-    fail_all(&one, "etcdserver: leader changed");
-    fail_all(&other, "etcdserver: leader changed");
-    let read = RangeRequest::new(KeyRange::all());
-    assert_eq!(client.range(read).await, Err(Error::NotApplied(Reason::LeaderChanged)));
-    assert_eq!(one.ranges(), other.ranges());
-    assert!(one.ranges() > 1);
+    // The timeout may interrupt the last round, or on a stalled machine the first. Such a run shows nothing.
+    let mut runs = Vec::new();
+    for _ in 0..50 {
+        let (one, other, client) =
+            two(|options| Options { range_timeout: Duration::from_millis(400), ..options }).await;
+        fail_all(&one, "etcdserver: leader changed");
+        fail_all(&other, "etcdserver: leader changed");
+
+        let outcome = client.range(RangeRequest::new(KeyRange::all())).await;
+        let has_last_error = outcome == Err(Error::NotApplied(Reason::LeaderChanged));
+        if has_last_error && one.ranges() == other.ranges() && one.ranges() > 1 {
+            return;
+        }
+        assert!(has_last_error || outcome == Err(Error::NotApplied(Reason::TimedOut)), "{outcome:?}");
+        runs.push((outcome, one.ranges(), other.ranges()));
+    }
+    panic!("no run has asked both members repeatedly, and returned their error: {runs:?}");
 }
 
 #[tokio::test]
