@@ -43,7 +43,9 @@ impl Worker {
             match self.operation {
                 Operation::RenewLease => self.object = call.fetch(&mut self.client).await?,
                 Operation::List(_) => self.discard_list(&call).await?,
-                _ => drop(self.client.must(&call.options()).await?),
+                _ => {
+                    self.client.must(&call.options()).await?;
+                }
             }
         }
         Ok(())

@@ -138,11 +138,15 @@ async fn shared_events_equal_those_of_a_watcher_that_shares_nothing() {
         for _ in 0..300 {
             let key = format!("/registry/pods/{}/p{}", random.one(&["x", "y"]), random.range(0..3));
             match random.range(0..10) {
-                0 => drop(fixture.put(&key, "no object").await),
-                1 | 2 => drop(fixture.delete(&key).await),
-                _ => drop(
-                    fixture.put(&key, pod(random.one(&["a", "b", "c"]), random.one(&["n1", "n2"]))).await,
-                ),
+                0 => {
+                    fixture.put(&key, "no object").await;
+                }
+                1 | 2 => {
+                    fixture.delete(&key).await;
+                }
+                _ => {
+                    fixture.put(&key, pod(random.one(&["a", "b", "c"]), random.one(&["n1", "n2"]))).await;
+                }
             }
             advance(Duration::from_millis(random.range(0..100))).await;
             shared_events += pairs[random.range(0..40) as usize].compare(seed);

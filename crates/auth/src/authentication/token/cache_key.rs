@@ -3,7 +3,7 @@
 //!
 //! The code is the tag of AES-GCM-SIV (RFC 8452), which costs a fraction of HMAC-SHA256. Unlike that of
 //! AES-GCM, it is a pseudorandom function of the input also if the nonce is always the same. It is no
-//! one-way hash: whoever reads the secret can make keys collide, so it is as sensitive as a signing key.
+//! one-way hash: an attacker who has the secret can make keys collide, so it is as sensitive as a signing key.
 //!
 //! Upstream: cache.keyFunc
 

@@ -102,9 +102,10 @@ fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
 
             restore_top_level(ctx, object, old, field);
             object_meta::set_meta(schema, object, "resourceVersion", version);
-            match managed {
-                Some(managed) => object_meta::set_meta(schema, object, "managedFields", managed),
-                None => drop(object.remove_meta("managedFields")),
+            if let Some(managed) = managed {
+                object_meta::set_meta(schema, object, "managedFields", managed);
+            } else {
+                object.remove_meta("managedFields");
             }
         }
         None => restore_top_level(ctx, object, old, field),
