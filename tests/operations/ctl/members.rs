@@ -87,6 +87,27 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     assert_eq!(good(plan.ctl("member list").await).lines().count(), 3);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn status_of_the_cluster_needs_no_quorum() {
+    let directory = Directory::new();
+    let plan = Plan::new(3, "minority");
+    let start = |index: usize| plan.start(index, &directory.path().join(index.to_string()));
+    let mut members: Vec<_> = (0..3).map(start).collect();
+    plan.healthy().await;
+    members.truncate(1);
+
+    let survivor = plan.clients[0].as_str();
+    let status =
+        ctl(&["--endpoints", survivor, "--command-timeout=5s", "endpoint", "status", "--cluster"]).await;
+    fails(&status, "no quorum has confirmed its member list");
+    fails(&status, "2 members returned no status");
+    assert!(status.stdout.starts_with(survivor), "{status:#?}");
+
+    let defrag = ctl(&["--endpoints", survivor, "--command-timeout=5s", "defrag", "--cluster"]).await;
+    fails(&defrag, "help: `pintle ctl endpoint status --cluster`");
+    assert_eq!(defrag.stdout, "");
+}
+
 #[tokio::test]
 async fn unreachable_endpoint_returns_an_error_with_help() {
     let plan = Plan::new(1, "none");

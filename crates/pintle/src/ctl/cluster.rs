@@ -4,12 +4,12 @@ use super::args::ConnectionArgs;
 use super::failed;
 use crate::failure::Failure;
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
-use pintle_wire::etcdserverpb::MemberListRequest;
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use pintle_wire::etcdserverpb::{MemberListRequest, MemberListResponse};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,6 +41,15 @@ pub(super) struct Connection {
     _driver: JoinSet<()>,
 }
 
+/// What a command does if a member responds, but no quorum confirms its member list.
+#[derive(Clone, Copy)]
+pub(super) enum WithoutQuorum {
+    /// For commands that must not miss a member.
+    Fail,
+    /// For commands that help to find out why the quorum is lost.
+    UseLocalList,
+}
+
 impl Cluster {
     /// Reads the connection flags.
     pub(super) fn of(reach: &ConnectionArgs) -> Result<Cluster, Failure> {
@@ -64,14 +73,18 @@ impl Cluster {
     }
 
     /// Endpoints of the flags or, if `all`, the client URLs of all members.
-    pub(super) async fn addresses(&self, all: bool) -> Result<Vec<Endpoint>, Failure> {
+    pub(super) async fn addresses(
+        &self,
+        all: bool,
+        without_quorum: WithoutQuorum,
+    ) -> Result<Vec<Endpoint>, Failure> {
         if !all {
             return Ok(self.addresses.clone());
         }
+
         let mut connection = self.connect_any().await?;
-        let listed = connection.cluster.member_list(MemberListRequest { linearizable: true });
-        let members =
-            within(connection.limit, listed).await.map_err(|error| connection.failure(&error))?.members;
+        let members = connection.member_list(without_quorum).await?.members;
+
         let urls = members.iter().flat_map(|member| &member.client_ur_ls);
         let secure = self.tls.is_some();
         let addresses: Vec<Endpoint> = urls.map(|url| address(url, secure)).collect::<Result<_, _>>()?;
@@ -131,6 +144,35 @@ impl Connection {
     /// Timeout of requests.
     pub(super) fn timeout(&self) -> Duration {
         self.limit
+    }
+
+    /// Members of the cluster.
+    pub(super) async fn member_list(
+        &mut self,
+        without_quorum: WithoutQuorum,
+    ) -> Result<MemberListResponse, Failure> {
+        let confirmed = self.cluster.member_list(MemberListRequest { linearizable: true });
+        let error = match within(self.limit, confirmed).await {
+            Ok(listed) => return Ok(listed),
+            Err(error) => error,
+        };
+
+        // The member responds to this request by itself, which tells a lost quorum from a bad connection.
+        let local = self.cluster.member_list(MemberListRequest { linearizable: false });
+        let Ok(listed) = within(self.limit, local).await else {
+            return Err(self.failure(&error));
+        };
+
+        let problem = format!("{} responds, but no quorum has confirmed its member list", self.endpoint);
+        match without_quorum {
+            WithoutQuorum::Fail => Err(failed(format!(
+                "{problem}\nhelp: `pintle ctl endpoint status --cluster` shows which members are down"
+            ))),
+            WithoutQuorum::UseLocalList => {
+                eprintln!("warning: {problem}, which may be outdated");
+                Ok(listed)
+            }
+        }
     }
 
     /// Error of a request on this connection.

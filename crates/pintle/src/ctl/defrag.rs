@@ -1,7 +1,7 @@
 //! `defrag`: defragments the storage of members, which returns the disk space that compactions have freed.
 
 use super::args::DefragArgs;
-use super::cluster::{Cluster, within};
+use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::failed;
 use crate::failure::Failure;
@@ -19,7 +19,7 @@ const DEFRAG_MAX: Duration = Duration::from_secs(600);
 /// Defragments the members one after the other.
 pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
     let mut failures = 0;
-    for address in cluster.addresses(args.all.cluster).await? {
+    for address in cluster.addresses(args.all.cluster, WithoutQuorum::Fail).await? {
         let begun = Instant::now();
         let outcome = defragment(cluster, &address, args.purge_log).await;
         let took = took(begun.elapsed());

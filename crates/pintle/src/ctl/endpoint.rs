@@ -2,7 +2,7 @@
 
 use super::alarm;
 use super::args::MembersArgs;
-use super::cluster::{Cluster, Connection, within};
+use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, bytes, json};
 use crate::failure::Failure;
@@ -64,7 +64,7 @@ struct MemberStatus {
 /// Prints the status of each member.
 pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
     let (mut statuses, mut missing) = (Vec::new(), 0);
-    for address in cluster.addresses(all.cluster).await? {
+    for address in cluster.addresses(all.cluster, WithoutQuorum::UseLocalList).await? {
         match member_status(cluster, &address).await {
             Ok(status) => statuses.push(status),
             Err(error) => {
@@ -218,7 +218,7 @@ struct Health {
 /// Prints the health of each member.
 pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
     let mut found = Vec::new();
-    for address in cluster.addresses(all.cluster).await? {
+    for address in cluster.addresses(all.cluster, WithoutQuorum::UseLocalList).await? {
         let begun = Instant::now();
         let error = match cluster.connect(&address).await {
             Ok(connection) => check_health(connection).await.err(),

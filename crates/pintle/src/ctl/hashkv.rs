@@ -1,7 +1,7 @@
 //! `endpoint hashkv`: compares the contents of members by a hash.
 
 use super::args::HashkvArgs;
-use super::cluster::{Cluster, within};
+use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
 use super::failed;
 use super::print::{Fields, Format, Header, Table, json};
@@ -29,7 +29,7 @@ struct HashBody {
 
 /// Prints the hash of each member at one revision. Fails if two comparable hashes differ.
 pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format) -> Result<(), Failure> {
-    let addresses = cluster.addresses(args.all.cluster).await?;
+    let addresses = cluster.addresses(args.all.cluster, WithoutQuorum::Fail).await?;
     let revision = match args.rev {
         0 if addresses.len() > 1 => shared_revision(cluster, &addresses).await,
         revision => revision,

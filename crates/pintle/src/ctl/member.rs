@@ -1,13 +1,12 @@
 //! `member`: lists and changes the members of the cluster.
 
 use super::args::{MemberAddArgs, MemberUpdateArgs};
-use super::cluster::{Cluster, Connection, within};
+use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, json};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::{
-    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
-    MemberUpdateRequest, ResponseHeader,
+    Member, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, ResponseHeader,
 };
 use serde::Serialize;
 
@@ -37,12 +36,7 @@ struct MemberBody {
 /// Prints the members.
 pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let listed = within(
-        connection.timeout(),
-        connection.cluster.member_list(MemberListRequest { linearizable: true }),
-    )
-    .await;
-    let listed = listed.map_err(|error| request_failure(&connection, &error))?;
+    let listed = connection.member_list(WithoutQuorum::Fail).await?;
     if format == Format::Json {
         json(&members(listed.header.as_ref(), None, listed.members));
         return Ok(());

@@ -1,6 +1,6 @@
 //! `move-leader`: transfers leadership to another member.
 
-use super::cluster::{Cluster, Connection, within};
+use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, HeaderOnly, json};
 use crate::failure::Failure;
@@ -29,7 +29,7 @@ pub(super) async fn move_leader(cluster: &Cluster, to: u64, format: Format) -> R
 /// Connection to the leader, and its ID. If none of the endpoints is the leader, all members are tried.
 async fn leader(cluster: &Cluster) -> Result<(Connection, u64), Failure> {
     for all in [false, true] {
-        for address in cluster.addresses(all).await? {
+        for address in cluster.addresses(all, WithoutQuorum::Fail).await? {
             let Ok(mut connection) = cluster.connect(&address).await else { continue };
             let status = within(connection.timeout(), connection.maintenance.status(StatusRequest {})).await;
             let Ok(status) = status else { continue };

@@ -3,7 +3,7 @@
 //! Nobody watches such a run, so it never lets a stale or incomplete backup, or one with a lower revision, push out a
 //! good one.
 
-use super::cluster::{Cluster, Connection, within};
+use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::{failed, snapshot};
 use crate::clock;
 use crate::failure::Failure;
@@ -108,7 +108,7 @@ fn lock(directory: &Path) -> Result<File, Failure> {
 /// off from the majority would send the same old data for ever.
 async fn connect_current(cluster: &Cluster) -> Result<(Connection, i64), Failure> {
     let mut errors = Vec::new();
-    for address in cluster.addresses(false).await? {
+    for address in cluster.addresses(false, WithoutQuorum::Fail).await? {
         match connect_and_read(cluster, &address).await {
             Ok(current) => return Ok(current),
             Err(error) => errors.push(format!("{address}: {error}")),
