@@ -54,8 +54,8 @@ pub(super) fn target(url: &Uri, response: &Parts, followed: Redirects) -> Result
     }
 
     let location = String::from_utf8_lossy(location);
-    let target =
-        resolve(url, &location).ok_or_else(|| format!("failed to parse Location header {location:?}"))?;
+    // Go quotes the header, but its password or query may be a secret, such as the signature of a download.
+    let target = resolve(url, &location).ok_or("failed to parse Location header as an HTTP or HTTPS URL")?;
     if followed == Redirects::Encrypted && target.scheme_str() != Some("https") {
         return Ok(None);
     }
@@ -149,6 +149,16 @@ mod tests {
             let response = http::Response::builder().status(302).header(LOCATION, location).body(()).unwrap();
             let target = target(&base, &response.into_parts().0, followed).unwrap();
             assert_eq!(target.is_some(), is_followed, "{location}");
+        }
+    }
+
+    #[test]
+    fn error_does_not_quote_the_location() {
+        let base = Uri::from_static("https://a/b");
+        for location in ["ftp://c/d?token=secret", "https://user:secret@[c/d"] {
+            let response = http::Response::builder().status(302).header(LOCATION, location).body(()).unwrap();
+            let error = target(&base, &response.into_parts().0, Redirects::All).unwrap_err();
+            assert_eq!(error, "failed to parse Location header as an HTTP or HTTPS URL");
         }
     }
 
