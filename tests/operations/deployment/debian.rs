@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// Packages a small program, since compressing the server takes seconds. Returns none, and prints `SKIPPED`,
+/// Packages `echo` in place of the server, since compressing that takes seconds. Returns none, and prints `SKIPPED`,
 /// without dpkg.
 async fn package(directory: &Directory) -> Option<PathBuf> {
     if !exists("dpkg-deb") {
@@ -16,7 +16,7 @@ async fn package(directory: &Directory) -> Option<PathBuf> {
     }
     let output = directory.path().to_str().unwrap();
     let tools = small_tools(directory);
-    succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
+    succeeds(run(xtask(), &["package", "--binary", "/bin/echo", &tools, "--output", output]).await);
     let files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
     Some(files.into_iter().find(|path| path.extension().is_some_and(|end| end == "deb")).unwrap())
 }
@@ -52,6 +52,22 @@ async fn package_has_no_lint() {
     let words = ["--allow-root", "--fail-on=error,warning", package.to_str().unwrap()];
     let ended = run("lintian", &words).await;
     assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), ""), "{ended:#?}");
+}
+
+#[tokio::test]
+async fn package_has_the_completions_that_its_server_prints() {
+    let directory = Directory::new();
+    let Some(package) = package(&directory).await else { return };
+    let root = directory.path().join("root");
+    succeeds(run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await);
+
+    for (file, printed) in [
+        ("usr/share/bash-completion/completions/pintle", "completion bash\n"),
+        ("usr/share/fish/vendor_completions.d/pintle.fish", "completion fish\n"),
+        ("usr/share/zsh/vendor-completions/_pintle", "completion zsh\n"),
+    ] {
+        assert_eq!(fs::read_to_string(root.join(file)).unwrap(), printed);
+    }
 }
 
 /// Runs dpkg with another directory in place of `/`. Scripts run outside of it, because it has no shell.

@@ -5,7 +5,9 @@ use super::file_tree::FileTree;
 use super::read;
 use super::release::{Program, Release};
 use crate::failure::Failure;
-use std::path::Path;
+use crate::program;
+use std::path::{Path, absolute};
+use std::process::Command;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
@@ -25,13 +27,19 @@ const FILES: [(&str, &str); 12] = [
     ("usr/share/pintle/monitoring/prometheus.yml", "monitoring/prometheus.yml"),
     ("usr/share/pintle/monitoring/rules.yaml", "monitoring/rules.yaml"),
 ];
+/// Shells, and where Debian's build of each looks for completions.
+const COMPLETIONS: [(&str, &str); 3] = [
+    ("bash", "usr/share/bash-completion/completions/pintle"),
+    ("fish", "usr/share/fish/vendor_completions.d/pintle.fish"),
+    ("zsh", "usr/share/zsh/vendor-completions/_pintle"),
+];
 /// Scripts that dpkg runs.
 const SCRIPTS: [&str; 3] = ["postinst", "prerm", "postrm"];
 
 /// Builds the package.
 ///
 /// # Errors
-/// If a file can't be read.
+/// If a file can't be read, or the server does not run on this machine.
 pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
     let mut data = FileTree::default();
     for Program { name, content, .. } in &release.programs {
@@ -42,6 +50,9 @@ pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
     }
     for (path, source) in FILES {
         data.file(path, 0o644, source_of(source)?);
+    }
+    for (shell, path) in COMPLETIONS {
+        data.file(path, 0o644, completion(release.server(), shell)?);
     }
     data.file("usr/share/pintle/certificates.sh", 0o755, source_of("certificates.sh")?);
     data.file("usr/share/doc/pintle/changelog.gz", 0o644, gzip(changelog(release).as_bytes()));
@@ -76,17 +87,33 @@ fn source_of(name: &str) -> Result<Vec<u8>, Failure> {
     read(&Path::new("deploy").join(name))
 }
 
+/// Completion script that the packaged server prints, so that it has the flags of that build.
+fn completion(server: &Program, shell: &str) -> Result<Vec<u8>, Failure> {
+    // A bare file name would be looked up in PATH.
+    let path = absolute(&server.path).map_err(|error| Failure::file(&server.path, error))?;
+    let mut command = Command::new(path);
+    command.args(["completion", shell]);
+
+    let output = program::output(&mut command)?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(program::failure(&command, format!("failed: {}\n{}", output.status, message.trim_end())));
+    }
+    Ok(output.stdout)
+}
+
 /// The file `control`: `deploy/debian/control`, and the fields that depend on the programs.
 fn description(release: &Release, data: &FileTree) -> Result<String, Failure> {
     let fixed = String::from_utf8_lossy(&source_of("debian/control")?).into_owned();
-    let Release { version, architecture, programs, .. } = release;
+    let Release { version, architecture, programs, maintainer, .. } = release;
     let minor = programs.iter().filter_map(|program| glibc(&program.content)).max();
     let glibc = minor.map(|minor| format!("libc6 (>= 2.{minor}), ")).unwrap_or_default();
     Ok(fixed
         .replace("${version}", version)
         .replace("${architecture}", architecture)
         .replace("${size}", &data.size().div_ceil(1024).to_string())
-        .replace("${glibc}", &glibc))
+        .replace("${glibc}", &glibc)
+        .replace("${maintainer}", maintainer))
 }
 
 /// Newest minor version of glibc that the program needs, from the names of symbol versions such as `GLIBC_2.34`.
@@ -105,9 +132,9 @@ fn changelog(release: &Release) -> String {
     let time =
         i64::try_from(release.time).ok().and_then(|time| OffsetDateTime::from_unix_timestamp(time).ok());
     let date = time.and_then(|time| time.format(&Rfc2822).ok()).unwrap_or_default();
-    let version = release.version;
+    let Release { version, maintainer, .. } = release;
     format!(
-        "pintle ({version}) stable; urgency=medium\n\n  * Release {version}.\n\n -- Pintle maintainers <pintle@example.com>  {date}\n"
+        "pintle ({version}) stable; urgency=medium\n\n  * Release {version}.\n\n -- {maintainer}  {date}\n"
     )
 }
 

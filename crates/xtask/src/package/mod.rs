@@ -5,7 +5,7 @@
 //!                                             |-> debian     pintle_0.1.0_amd64.deb
 //! programs, their libraries -----------------/ '-> image     OCI image layout, as a directory or as a .tar
 //! ```
-//! The same programs, sources and time give the same bytes on every machine.
+//! The same programs, sources, time and maintainer give the same bytes on every machine.
 
 mod archive;
 mod compress;
@@ -13,6 +13,7 @@ mod debian;
 mod file_tree;
 mod image;
 mod libraries;
+mod maintainer;
 mod release;
 
 use crate::Outcome;

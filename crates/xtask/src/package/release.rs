@@ -1,6 +1,6 @@
 //! The packaged programs, and facts that all packages contain.
 
-use super::{Args, read};
+use super::{Args, maintainer, read};
 use crate::failure::Failure;
 use crate::program::{self, cargo};
 use std::path::{Path, PathBuf};
@@ -27,6 +27,8 @@ pub(super) struct Release {
     pub(super) architecture: &'static str,
     /// Time of all files in seconds since 1970.
     pub(super) time: u64,
+    /// `NAME <ADDRESS>` of whoever builds the packages.
+    pub(super) maintainer: String,
 }
 
 impl Release {
@@ -35,6 +37,10 @@ impl Release {
     /// # Errors
     /// If the build fails, a file can't be read, or the time is invalid.
     pub(super) fn load(args: &Args) -> Result<Release, Failure> {
+        // First, so that a mistake is reported before the long build.
+        let maintainer = maintainer::from_environment()?;
+        let time = time()?;
+
         let server = match &args.binary {
             Some(binary) => binary.clone(),
             None => build()?,
@@ -60,8 +66,14 @@ impl Release {
                 "aarch64" => "arm64",
                 other => other,
             },
-            time: time()?,
+            time,
+            maintainer,
         })
+    }
+
+    /// The program `pintle`.
+    pub(super) fn server(&self) -> &Program {
+        &self.programs[0]
     }
 }
 
