@@ -44,8 +44,7 @@ x-apiserver: &apiserver
   - --service-account-key-file=/pki/sa.pub
   - --service-account-signing-key-file=/pki/sa.key
   # This cluster has no controller manager.
-  - --aggregated-cluster-roles
-  - --default-service-accounts
+  - --controllers
   restart: on-failure
   stop_grace_period: 95s
   volumes:
