@@ -28,7 +28,7 @@ pub use metrics::{
     ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPhase, AuthenticationResult, AuthorizationResult,
     ChangeOrigin, CommitTimes, ConfigReloads, DryRun, EndpointLabels, EndpointMetrics, InFlightGuard,
     RequestMetrics, Scope, ServerMetrics, SystemClient, UnsentChanges, VerbLabel, WaitingItem, WorkQueue,
-    client_certificate_expires, describe_metrics, histogram_buckets, observe_work_queues,
+    client_certificate_expires, describe_metrics, histogram_buckets, metric_labels, observe_work_queues,
     record_authentication, record_authorization, record_health_check,
 };
 pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag};

@@ -1,6 +1,6 @@
 //! A scrape has the metrics of kube-apiserver that `docs/reference/metrics.md` does not exclude, and Pintle's own.
 
-use super::published::{matches, not_served, own, published};
+use super::published::{assert_labels_are_listed, matches, not_served, own, published};
 use super::ready;
 use super::scrape::Scrape;
 use std::collections::BTreeSet;
@@ -142,6 +142,9 @@ async fn scrape_has_the_published_types_and_labels() {
     ];
     for name in scrape.types.keys() {
         assert!(scrape.helped.contains(name), "{name} has no help text");
+    }
+    for sample in &scrape.samples {
+        assert_labels_are_listed(&sample.name, sample.labels.keys().map(String::as_str));
     }
     server.stop().await;
 

@@ -1,13 +1,17 @@
 //! The metrics of kube-apiserver 1.36, and the differences that `docs/reference/metrics.md` lists. The unit tests of the server
-//! use this file, too.
+//! and the tests of the storage use this file, too.
 
 use std::collections::BTreeSet;
 
 const PAGE: &str = include_str!("../../../docs/reference/metrics.md");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
+/// Heading of the first generated section.
+const OF_API_SERVER: &str = "## Metrics of the API server";
 /// Heading of the last section, whose metrics an API server does not have by itself.
 const OF_STORAGE: &str = "## Metrics of the storage";
+/// Label of `apiserver_request_total` that the table lacks. Only requests of the control plane have it.
+pub(super) const OPTIONAL_LABEL: &str = "system_client";
 
 /// Row of the table: name, type, stability, labels, buckets, and whether a new server has it.
 pub(super) struct Published {
@@ -52,4 +56,18 @@ pub(super) fn matches(pattern: &str, name: &str) -> bool {
 pub(super) fn own() -> BTreeSet<&'static str> {
     let (of_api_server, _) = PAGE.split_once(OF_STORAGE).unwrap();
     of_api_server.split('`').filter(|name| name.starts_with("pintle_")).collect()
+}
+
+/// Asserts that the page lists the labels of a series. For a histogram, `name` has a suffix.
+pub(super) fn assert_labels_are_listed<'a>(name: &str, labels: impl Iterator<Item = &'a str>) {
+    let (_, tables) = PAGE.split_once(OF_API_SERVER).unwrap();
+    let row_of = |metric: &str| tables.lines().find(|line| line.starts_with(&format!("| `{metric}` |")));
+    let (histogram, _suffix) = name.rsplit_once('_').unwrap();
+    let row = row_of(name).or_else(|| row_of(histogram)).unwrap_or_else(|| panic!("the page lacks {name}"));
+
+    let is_compared = |label: &&str| !matches!(*label, "" | "le" | OPTIONAL_LABEL);
+    let cell = row.split(" | ").nth(2).unwrap();
+    let listed: BTreeSet<&str> = cell.split(", ").filter(is_compared).collect();
+    let found: BTreeSet<&str> = labels.filter(is_compared).collect();
+    assert_eq!(found, listed, "labels of {name}");
 }

@@ -1,5 +1,9 @@
 //! Metrics of members, with the names and labels that etcd's alerts and dashboards read.
 
+#[path = "../../api/metrics/published.rs"]
+#[allow(dead_code, reason = "the rest is about the API server")]
+mod published;
+
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest};
 use pintle_tests::member::{Plan, one};
 use pintle_tests::{Connection, Directory, Protocol, request};
@@ -110,6 +114,12 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
     let series =
         found.keys().find(|series| series.starts_with("grpc_server_handled_total") && has_labels(series));
     assert_eq!(found[series.expect("it exists before the first call")], 0.0);
+
+    for series in found.keys() {
+        let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+        let pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
+        published::assert_labels_are_listed(name, pairs.map(|(label, _)| label));
+    }
 }
 
 /// etcd counted them as `Unavailable`, which raised an alert whenever API servers were restarted.

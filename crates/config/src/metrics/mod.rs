@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! config_reload   reloads of configuration files
-//! descriptors     name, type, buckets and help text of every metric
+//! descriptors     name, type, labels, buckets and help text of every metric
 //! endpoint        requests of one resource and verb
 //! in_flight       requests that are executed now
 //! access          authentication and authorization
@@ -41,7 +41,7 @@ pub use access::{
 pub use admission::{ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPhase};
 pub use commits::{ChangeOrigin, CommitTimes};
 pub use config_reload::ConfigReloads;
-pub use descriptors::{describe_metrics, histogram_buckets};
+pub use descriptors::{describe_metrics, histogram_buckets, metric_labels};
 pub use endpoint::{DryRun, EndpointLabels, EndpointMetrics, RequestMetrics, Scope, SystemClient, VerbLabel};
 pub use health::record_health_check;
 pub(crate) use in_flight::InFlight;

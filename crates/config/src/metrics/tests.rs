@@ -1,11 +1,11 @@
 //! Every metric of kube-apiserver is defined, or listed in `docs/reference/metrics.md` with a reason.
 
 #[path = "../../../../tests/api/metrics/published.rs"]
-#[allow(dead_code, reason = "only a scrape shows the labels")]
+#[allow(dead_code, reason = "only a scrape is compared with the labels on the page")]
 mod published;
 
 use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
-use published::{matches, not_served, own, published};
+use published::{OPTIONAL_LABEL, matches, not_served, own, published};
 use std::collections::BTreeSet;
 
 /// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`.
@@ -64,6 +64,9 @@ fn every_metric_is_served_or_listed() {
         // Metrics with a collector of their own are gauges.
         assert_eq!(type_name(served), row.metric_type.replace("custom", "gauge"), "{}", row.name);
         assert_eq!(buckets(served), row.buckets, "{}", row.name);
+
+        let labels = served.labels.iter().filter(|label| **label != OPTIONAL_LABEL);
+        assert!(labels.eq(&row.labels), "{}: {:?}", row.name, row.labels);
     }
 
     let is_published = |name: &str| published.iter().any(|row| row.name == name);

@@ -38,6 +38,13 @@ const LIVEZ: [Check; 1] = [Check::SerializableRead];
 const READYZ: [Check; 4] =
     [Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
 
+/// Name and sorted label names of each metric that has labels, for the reference.
+#[cfg(test)]
+pub(crate) const METRIC_LABELS: &[(&str, &[&str])] = &[
+    ("etcd_server_healthcheck", &["name", "type"]),
+    ("etcd_server_healthchecks_total", &["name", "status", "type"]),
+];
+
 /// Gives the exporter the help texts of the metrics that count results.
 pub(super) fn describe_metrics() {
     describe_counter!("etcd_server_health_success", "Requests for /health that succeeded.");

@@ -55,7 +55,7 @@ pub use local_data_dir::{BootstrapState, DataDirError};
 pub use peer_access::{PeerAccess, PeerCall};
 pub use peer_url::{PeerUrlError, parse_peer_url};
 pub use start::{Options, ResourceLimits, StartError};
-pub use telemetry::describe;
+pub use telemetry::{METRIC_LABELS, describe};
 pub use versions::{CLUSTER_VERSION_MAX, ETCD_VERSION};
 
 use crate::executor;

@@ -6,6 +6,21 @@ use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// Name and sorted label names of each metric that has labels, for the reference.
+pub const METRIC_LABELS: &[(&str, &[&str])] = &[
+    ("etcd_network_peer_received_bytes_total", &["From"]),
+    ("etcd_network_peer_sent_bytes_total", &["To"]),
+    ("etcd_network_peer_sent_failures_total", &["To"]),
+    (ROUND_TRIP, &["To"]),
+    ("etcd_server_client_requests_total", &["client_api_version", "type"]),
+    ("etcd_server_id", &["server_id"]),
+    ("etcd_server_version", &["server_version"]),
+    ("grpc_server_handled_total", &["grpc_code", "grpc_method", "grpc_service", "grpc_type"]),
+    ("grpc_server_started_total", &["grpc_method", "grpc_service", "grpc_type"]),
+    (GRPC_CALL, &["grpc_method", "grpc_service", "grpc_type"]),
+    ("pintle_storage_corrupt", &["member"]),
+];
+
 /// Describes all metrics. Call it once per process.
 pub fn describe() {
     describe_gauge!(

@@ -30,9 +30,11 @@ const CERTIFICATE_SECONDS: &[f64] = &[
 ];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
-    new("apiserver_audit_error_total", Counter, Alpha, "Audit events that a backend did not store."),
+    new("apiserver_audit_error_total", Counter, Alpha, "Audit events that a backend did not store.")
+        .with_labels(&["plugin"]),
     new("apiserver_audit_event_total", CounterFromStart, Alpha, "Audit events."),
-    new("apiserver_audit_level_total", Counter, Alpha, "Requests by their audit level."),
+    new("apiserver_audit_level_total", Counter, Alpha, "Requests by their audit level.")
+        .with_labels(&["level"]),
     new(
         "apiserver_audit_requests_rejected_total",
         CounterFromStart,
@@ -44,43 +46,50 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Gauge,
         Beta,
         "Time of the last reload of the authentication configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_authentication_config_controller_automatic_reloads_total",
         Counter,
         Beta,
         "Reloads of the authentication configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_authorization_config_controller_automatic_reload_last_timestamp_seconds",
         Gauge,
         Beta,
         "Time of the last reload of the authorization configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_authorization_config_controller_automatic_reloads_total",
         Counter,
         Beta,
         "Reloads of the authorization configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_authorization_match_condition_evaluation_errors_total",
         Counter,
         Alpha,
         "Requests for which a match condition of an authorization webhook failed.",
-    ),
+    )
+    .with_labels(&["name", "type"]),
     new(
         "apiserver_authorization_match_condition_evaluation_seconds",
         Histogram(MATCH_CONDITION_SECONDS),
         Alpha,
         "Duration of the match conditions of an authorization webhook for one request.",
-    ),
+    )
+    .with_labels(&["name", "type"]),
     new(
         "apiserver_authorization_match_condition_exclusions_total",
         Counter,
         Alpha,
         "Requests that an authorization webhook did not get because of its match conditions.",
-    ),
+    )
+    .with_labels(&["name", "type"]),
     new(
         "apiserver_client_certificate_expiration_seconds",
         Histogram(CERTIFICATE_SECONDS),
@@ -98,7 +107,8 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Counter,
         Alpha,
         "Attempts to fetch the keys of the external signer.",
-    ),
+    )
+    .with_labels(&["code"]),
     new(
         "apiserver_externaljwt_fetch_keys_success_timestamp",
         Gauge,
@@ -110,26 +120,33 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Histogram(SIGNER_SECONDS),
         Alpha,
         "Duration of calls to the external signer.",
-    ),
+    )
+    .with_labels(&["code", "method"]),
     new(
         "apiserver_externaljwt_sign_request_total",
         Counter,
         Alpha,
         "Attempts to sign a token with the external signer.",
-    ),
-    new("authenticated_user_requests", Counter, Alpha, "Authenticated requests, by kind of user name."),
-    new("authentication_attempts", Counter, Alpha, "Authenticated requests, by result."),
+    )
+    .with_labels(&["code"]),
+    new("authenticated_user_requests", Counter, Alpha, "Authenticated requests, by kind of user name.")
+        .with_labels(&["username"]),
+    new("authentication_attempts", Counter, Alpha, "Authenticated requests, by result.")
+        .with_labels(&["result"]),
     new(
         "authentication_duration_seconds",
         Histogram(ACCESS_SECONDS),
         Alpha,
         "Duration of authentication, by result.",
-    ),
-    new("authorization_attempts_total", Counter, Alpha, "Authorized requests, by result."),
+    )
+    .with_labels(&["result"]),
+    new("authorization_attempts_total", Counter, Alpha, "Authorized requests, by result.")
+        .with_labels(&["result"]),
     new(
         "authorization_duration_seconds",
         Histogram(ACCESS_SECONDS),
         Alpha,
         "Duration of authorization, by result.",
-    ),
+    )
+    .with_labels(&["result"]),
 ];

@@ -23,55 +23,64 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Gauge,
         Alpha,
         "Time of the last reload of the encryption configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_encryption_config_controller_automatic_reloads_total",
         Counter,
         Alpha,
         "Reloads of the encryption configuration, by status.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "status"]),
     new(
         "apiserver_encryption_config_controller_last_config_info",
         Gauge,
         Alpha,
         "Hash of the encryption configuration that is in use.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "hash"]),
     new(
         "apiserver_envelope_encryption_dek_source_cache_size",
         Gauge,
         Alpha,
         "Seeds that a KMS provider has in its cache.",
-    ),
+    )
+    .with_labels(&["provider_name"]),
     new(
         "apiserver_envelope_encryption_invalid_key_id_from_status_total",
         Counter,
         Alpha,
         "Invalid key IDs in the status of a KMS plugin.",
-    ),
+    )
+    .with_labels(&["error", "provider_name"]),
     new(
         "apiserver_envelope_encryption_key_id_hash_last_timestamp_seconds",
         Gauge,
         Alpha,
         "Time at which a key ID of a KMS plugin was last used.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "key_id_hash", "provider_name", "transformation_type"]),
     new(
         "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds",
         Gauge,
         Alpha,
         "Time at which a key ID was last in the status of a KMS plugin.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "key_id_hash", "provider_name"]),
     new(
         "apiserver_envelope_encryption_key_id_hash_total",
         Counter,
         Alpha,
         "Values that were encrypted or decrypted with a key ID of a KMS plugin.",
-    ),
+    )
+    .with_labels(&["apiserver_id_hash", "key_id_hash", "provider_name", "transformation_type"]),
     new(
         "apiserver_envelope_encryption_kms_operations_latency_seconds",
         Histogram(KMS_SECONDS),
         Alpha,
         "Duration of calls to a KMS plugin.",
-    ),
+    )
+    .with_labels(&["grpc_status_code", "method_name", "provider_name"]),
     new(
         "apiserver_storage_data_key_generation_duration_seconds",
         Histogram(KEY_GENERATION_SECONDS),
@@ -95,16 +104,19 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Histogram(TRANSFORMATION_SECONDS),
         Alpha,
         "Time to encrypt or decrypt a value.",
-    ),
+    )
+    .with_labels(&["transformation_type", "transformer_prefix"]),
     new(
         "apiserver_storage_transformation_operations_total",
         Counter,
         Alpha,
         "Values that were encrypted or decrypted, by status.",
-    ),
+    )
+    .with_labels(&["resource", "status", "transformation_type", "transformer_prefix"]),
     ours(
         "pintle_encryption_stored_values",
         Gauge,
         "Stored values of the resources in the encryption configuration, by key and state.",
-    ),
+    )
+    .with_labels(&["key", "provider", "resource", "state"]),
 ];

@@ -1,5 +1,5 @@
-//! All metrics of the API server: name, type, stability in kube-apiserver, buckets and help text. Each topic
-//! has a file, sorted by name.
+//! All metrics of the API server: name, type, stability in kube-apiserver, labels, buckets and help text. Each
+//! topic has a file, sorted by name.
 
 mod access;
 mod admission;
@@ -25,6 +25,14 @@ pub(crate) struct Descriptor {
     pub stability: Option<Stability>,
     /// Ends with a full stop.
     pub help: &'static str,
+    /// Names of its labels, sorted.
+    pub labels: &'static [&'static str],
+}
+
+impl Descriptor {
+    const fn with_labels(self, labels: &'static [&'static str]) -> Descriptor {
+        Descriptor { labels, ..self }
+    }
 }
 
 /// Type of a metric.
@@ -74,12 +82,12 @@ const fn new(
     stability: Stability,
     help: &'static str,
 ) -> Descriptor {
-    Descriptor { name, metric_type, stability: Some(stability), help }
+    Descriptor { name, metric_type, stability: Some(stability), help, labels: &[] }
 }
 
 /// Metric that only this server has.
 const fn ours(name: &'static str, metric_type: MetricType, help: &'static str) -> Descriptor {
-    Descriptor { name, metric_type, stability: None, help }
+    Descriptor { name, metric_type, stability: None, help, labels: &[] }
 }
 
 /// Name and bucket bounds of each histogram, for the exporter.
@@ -91,9 +99,14 @@ pub fn histogram_buckets() -> Vec<(&'static str, &'static [f64])> {
     descriptors().filter_map(bounds).collect()
 }
 
+/// Name and label names of each metric, for the reference.
+pub fn metric_labels() -> Vec<(&'static str, &'static [&'static str])> {
+    descriptors().map(|descriptor| (descriptor.name, descriptor.labels)).collect()
+}
+
 /// Describes all metrics to the exporter. Help texts begin with the stability, as in kube-apiserver.
 pub fn describe_metrics() {
-    for Descriptor { name, metric_type, stability, help } in descriptors().copied() {
+    for Descriptor { name, metric_type, stability, help, .. } in descriptors().copied() {
         let help = match stability {
             Some(Stable) => format!("[STABLE] {help}"),
             Some(Beta) => format!("[BETA] {help}"),
@@ -126,6 +139,7 @@ mod tests {
             if let Histogram(bounds) = descriptor.metric_type {
                 assert!(bounds.is_sorted_by(|a, b| a < b), "{}", descriptor.name);
             }
+            assert!(descriptor.labels.is_sorted(), "{}", descriptor.name);
             assert!(descriptor.help.ends_with('.'), "{}", descriptor.name);
         }
     }

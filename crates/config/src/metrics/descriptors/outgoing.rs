@@ -13,54 +13,64 @@ const CRD_CONVERSION_SECONDS: &[f64] = &[
 ];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
-    new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable."),
+    new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable.")
+        .with_labels(&["name"]),
     new(
         "aggregator_unavailable_apiservice_total",
         Counter,
         Alpha,
         "Number of times that an APIService became unavailable, by reason.",
-    ),
+    )
+    .with_labels(&["name", "reason"]),
     new(
         "apiserver_conversion_webhook_duration_seconds",
         Histogram(CONVERSION_SECONDS),
         Alpha,
         "Duration of requests to conversion webhooks.",
-    ),
+    )
+    .with_labels(&["failure_type", "result"]),
     new(
         "apiserver_conversion_webhook_request_total",
         Counter,
         Alpha,
         "Number of requests to conversion webhooks, by their outcome.",
-    ),
+    )
+    .with_labels(&["failure_type", "result"]),
     new(
         "apiserver_crd_conversion_webhook_duration_seconds",
         Histogram(CRD_CONVERSION_SECONDS),
         Alpha,
         "Duration of conversions by a webhook, by definition and versions.",
-    ),
+    )
+    .with_labels(&["crd_name", "from_version", "succeeded", "to_version"]),
     new(
         "apiserver_egress_dialer_dial_duration_seconds",
         Histogram(EGRESS_SECONDS),
         Alpha,
         "Time to open a connection through a proxy of the egress selector.",
-    ),
+    )
+    .with_labels(&["protocol", "transport"]),
     new(
         "apiserver_egress_dialer_dial_failure_count",
         Counter,
         Alpha,
         "Connections through a proxy of the egress selector that failed, by stage.",
-    ),
+    )
+    .with_labels(&["protocol", "stage", "transport"]),
     new(
         "apiserver_egress_dialer_dial_start_total",
         Counter,
         Alpha,
         "Attempts to connect through a proxy of the egress selector.",
-    ),
+    )
+    .with_labels(&["protocol", "transport"]),
     new(
         "rest_client_request_duration_seconds",
         Histogram(REST_CLIENT_SECONDS),
         Alpha,
         "Duration of requests to webhooks.",
-    ),
-    new("rest_client_requests_total", Counter, Alpha, "Requests to webhooks, by response code."),
+    )
+    .with_labels(&["host", "verb"]),
+    new("rest_client_requests_total", Counter, Alpha, "Requests to webhooks, by response code.")
+        .with_labels(&["code", "host", "method"]),
 ];
