@@ -17,6 +17,7 @@ mod livez;
 mod machine;
 mod manifests;
 mod measure;
+mod namespaces;
 mod objects;
 mod plot;
 mod pool;

@@ -1,19 +1,21 @@
 //! Concurrent clients that each send one request after the other.
 
 use crate::args::{Encoding, Kind, Lists, Requests};
+use crate::call::Call;
 use crate::client::{Client, RequestOptions};
 use crate::cluster;
 use crate::crds;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure};
-use crate::objects::{self, NAMESPACE, STAMP, TestObject, is_managed};
+use crate::namespaces::{list_namespaces, make_namespaces};
+use crate::objects::{self, STAMP, TestObject, is_managed};
 use crate::pool::Pool;
 use crate::progress::bar;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
-use pintle_meta::{Object, Value};
+use pintle_meta::Object;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -145,20 +147,11 @@ impl Worker {
         if self.verb != Verb::Lease {
             return ensure(&mut self.client, &mut self.object, self.encoding).await;
         }
-        let (namespace, name) = (self.object.namespace.clone(), self.object.name.clone());
-        let body = self.encoding.encode(&objects::lease(&namespace, &name, 0, ""))?;
-        let collection = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
-        let media_type = self.encoding.media_type();
-        let options = RequestOptions {
-            method: "POST",
-            path: &collection,
-            accept: media_type,
-            content_type: media_type,
-            body,
-            ..RequestOptions::default()
-        };
-        let made = self.client.must(&options).await?;
-        self.resource_version = self.encoding.decode(&made)?.resource_version().to_owned();
+
+        let TestObject { namespace, name, .. } = &self.object;
+        let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
+        let create = Call::create(leases, self.encoding, &objects::lease(namespace, name, 0, ""))?;
+        self.resource_version = create.fetch(&mut self.client).await?.resource_version().to_owned();
         Ok(())
     }
 
@@ -225,38 +218,6 @@ pub(crate) fn short(body: &[u8]) -> String {
     String::from_utf8_lossy(body).chars().filter(|char| !char.is_control()).take(200).collect()
 }
 
-/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not created,
-/// and of terminating ones, which exist until a controller has deleted their contents.
-///
-/// # Errors
-/// If the server rejects a request.
-pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result<Vec<String>, Failure> {
-    let unusable: Vec<String> = namespaces(client)
-        .await?
-        .iter()
-        .filter(|namespace| !is_managed(namespace) || namespace.deletion_timestamp().is_some())
-        .map(|namespace| namespace.name().to_owned())
-        .collect();
-
-    let names = (0..).map(|number| format!("{NAMESPACE}{number}")).filter(|name| !unusable.contains(name));
-    let names: Vec<String> = names.take(count.max(1)).collect();
-    for name in &names {
-        let body = Encoding::Json.encode(&objects::namespace(name))?;
-        post(client, "/api/v1/namespaces", Encoding::Json, body).await?;
-    }
-    Ok(names)
-}
-
-/// Namespaces with a name that this program could have chosen.
-async fn namespaces(client: &mut Client) -> Result<Vec<Value>, Failure> {
-    let accept = Encoding::Json.media_type();
-    let options =
-        RequestOptions { method: "GET", path: "/api/v1/namespaces", accept, ..RequestOptions::default() };
-    let list = Encoding::Json.decode(&client.must(&options).await?)?;
-    let items = list["items"].as_list().into_iter().flat_map(|items| items.iter());
-    Ok(items.filter(|item| item.name().starts_with(NAMESPACE)).cloned().collect())
-}
-
 /// Creates an object unless it exists.
 ///
 /// # Errors
@@ -267,41 +228,10 @@ pub(crate) async fn ensure(
     encoding: Encoding,
 ) -> Result<(), Failure> {
     let stamp = Stamp { object: 0, change: 0, sent: 0 }.text();
-    post(client, &object.collection(), encoding, encoding.encode(&object.document(&stamp))?).await?;
-    let options = RequestOptions {
-        method: "GET",
-        path: &object.path(),
-        accept: encoding.media_type(),
-        ..RequestOptions::default()
-    };
-    object.take(encoding.decode(&client.must(&options).await?)?);
-    Ok(())
-}
+    Call::create(object.collection(), encoding, &object.document(&stamp))?.ensure(client).await?;
 
-async fn post(client: &mut Client, path: &str, encoding: Encoding, body: Bytes) -> Result<(), Failure> {
-    let media_type = encoding.media_type();
-    let options = RequestOptions {
-        method: "POST",
-        path,
-        accept: media_type,
-        content_type: media_type,
-        body,
-        ..RequestOptions::default()
-    };
-    // A controller creates the service account of a new namespace with a delay; Pods are rejected until then.
-    for _ in 0..50 {
-        let response = client.request(&options).await?;
-        match response.status.as_u16() {
-            200..300 | 409 => return Ok(()),
-            403 if String::from_utf8_lossy(&response.body).contains("serviceaccount") => {
-                tokio::time::sleep(Duration::from_millis(200)).await;
-            }
-            status => {
-                return Err(Failure::Server(format!("POST {path}: {status}: {}", short(&response.body))));
-            }
-        }
-    }
-    Err(Failure::Server(format!("POST {path}: the namespace has no service account yet\nhelp: retry later")))
+    object.take(Call::get(object.path(), encoding).fetch(client).await?);
+    Ok(())
 }
 
 /// Lists all objects repeatedly.
@@ -384,7 +314,7 @@ pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     crds::clean(&mut client).await?;
     cluster::clean(&mut client).await?;
     let accept = Encoding::Json.media_type();
-    let mut namespaces = namespaces(&mut client).await?;
+    let mut namespaces = list_namespaces(&mut client).await?;
     namespaces.retain(is_managed);
 
     let bar = bar(namespaces.len() as u64, "namespaces");

@@ -8,11 +8,12 @@ use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
-use crate::manifests::{self, POD_CONFIG_MAP, named, set};
+use crate::manifests::{self, POD_CONFIG_MAP, set};
+use crate::namespaces::make_namespaces;
 use crate::objects::{MANAGED_BY, PROGRAM};
 use crate::pool::Pool;
 use crate::progress::for_each;
-use crate::requests::{make_namespaces, short};
+use crate::requests::short;
 use http::StatusCode;
 use pintle_meta::Object;
 use pintle_transport::ApiEndpoint;
@@ -29,7 +30,9 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
     let pool = Pool::open(endpoint, CONNECTIONS).await?;
     let namespaces = make_namespaces(&mut pool.client(0), args.nodes.div_ceil(NODES_PER_NAMESPACE)).await?;
     for namespace in &namespaces {
-        prepare_namespace(&mut pool.client(0), namespace).await?;
+        let config_maps = format!("/api/v1/namespaces/{namespace}/configmaps");
+        let create = Call::create(config_maps, Json, &manifests::config_map(POD_CONFIG_MAP))?;
+        create.ensure(&mut pool.client(0)).await?;
     }
     let layout = Layout { nodes: args.nodes, pods, namespaces, run: rand::random() };
 
@@ -42,13 +45,6 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
     let create_pod = async |pod| create_running_pod(&mut pool.client(pod), &layout, pod).await;
     for_each(layout.pods, CONCURRENT_CREATES, "Pods", create_pod).await?;
     Ok(layout)
-}
-
-async fn prepare_namespace(client: &mut Client, namespace: &str) -> Result<(), Failure> {
-    let path = |resource| format!("/api/v1/namespaces/{namespace}/{resource}");
-
-    Call::create(path("serviceaccounts"), Json, &named("ServiceAccount", "default"))?.ensure(client).await?;
-    Call::create(path("configmaps"), Json, &manifests::config_map(POD_CONFIG_MAP))?.ensure(client).await
 }
 
 async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {

@@ -12,8 +12,9 @@ use crate::client::Client;
 use crate::control_plane::{ControlPlane, Deployment};
 use crate::failure::Failure;
 use crate::fanout;
-use crate::manifests::{self, manifest, named};
+use crate::manifests::{self, manifest};
 use crate::measure::{Measured, used};
+use crate::namespaces::create_namespace;
 use crate::pool::Pool;
 use crate::retry::retry;
 use futures_util::future::try_join_all;
@@ -167,14 +168,6 @@ async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {
     try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await?;
     sleep(SETTLE).await;
     Ok(())
-}
-
-/// With the service account that Pods need; no controller creates it here.
-async fn create_namespace(client: &mut Client, name: &str) -> Result<(), Failure> {
-    Call::create("/api/v1/namespaces".to_owned(), Json, &named("Namespace", name))?.ensure(client).await?;
-
-    let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
-    Call::create(accounts, Json, &named("ServiceAccount", "default"))?.ensure(client).await
 }
 
 /// Creates a service account that RBAC allows everything, and returns its token.

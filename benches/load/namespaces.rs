@@ -1,0 +1,45 @@
+//! The namespaces of this program.
+
+use crate::args::Encoding::Json;
+use crate::call::Call;
+use crate::client::Client;
+use crate::failure::Failure;
+use crate::manifests::named;
+use crate::objects::{self, NAMESPACE, is_managed};
+use pintle_meta::{Object, Value};
+
+/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not created,
+/// and of terminating ones, which exist until a controller has deleted their contents.
+///
+/// # Errors
+/// If the server rejects a request.
+pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result<Vec<String>, Failure> {
+    let unusable: Vec<String> = list_namespaces(client)
+        .await?
+        .iter()
+        .filter(|namespace| !is_managed(namespace) || namespace.deletion_timestamp().is_some())
+        .map(|namespace| namespace.name().to_owned())
+        .collect();
+
+    let names = (0..).map(|number| format!("{NAMESPACE}{number}")).filter(|name| !unusable.contains(name));
+    let names: Vec<String> = names.take(count.max(1)).collect();
+    for name in &names {
+        create_namespace(client, name).await?;
+    }
+    Ok(names)
+}
+
+/// With the service account that Pods need, as the server may have no controller that creates it.
+pub(crate) async fn create_namespace(client: &mut Client, name: &str) -> Result<(), Failure> {
+    Call::create("/api/v1/namespaces".to_owned(), Json, &objects::namespace(name))?.ensure(client).await?;
+
+    let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
+    Call::create(accounts, Json, &named("ServiceAccount", "default"))?.ensure(client).await
+}
+
+/// Namespaces with a name that this program could have chosen.
+pub(crate) async fn list_namespaces(client: &mut Client) -> Result<Vec<Value>, Failure> {
+    let list = Call::get("/api/v1/namespaces".to_owned(), Json).fetch(client).await?;
+    let items = list.items_at(&["items"]).iter();
+    Ok(items.filter(|item| item.name().starts_with(NAMESPACE)).cloned().collect())
+}
