@@ -5,6 +5,8 @@
 //!        > benchmarks > instructions > install                               stops at the first failure
 //! ```
 
+mod failed_tests;
+
 use crate::Outcome;
 use crate::benchmarks;
 use crate::catalog;
@@ -15,6 +17,7 @@ use crate::install;
 use crate::program::{self, cargo, exists, linting};
 use crate::releases;
 use crate::stages::Stages;
+use failed_tests::FailedTests;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
@@ -107,8 +110,17 @@ fn features() -> Outcome {
 /// Runs the tests with cargo-nextest if it is installed, which runs several test binaries in parallel but no doc tests.
 fn tests(args: &Args) -> Outcome {
     if args.plain_tests || !exists("cargo-nextest", "--version") {
-        return program::run(linting(&mut cargo(&["test", "--workspace", "--no-fail-fast"])));
+        return plain_tests();
     }
     program::run(linting(&mut cargo(&["nextest", "run", "--workspace", "--no-fail-fast"])))?;
     program::run(linting(&mut cargo(&["test", "--workspace", "--doc", "--quiet"])))
+}
+
+/// The error repeats the failed tests, as cargo-nextest does at its end.
+fn plain_tests() -> Outcome {
+    let mut command = cargo(&["test", "--workspace", "--no-fail-fast"]);
+    let mut failed = FailedTests::default();
+
+    let outcome = program::run_and_read(linting(&mut command), |line| failed.read_line(line));
+    outcome.map_err(|failure| Failure::Found(format!("{failure}{failed}")))
 }
