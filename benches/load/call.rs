@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::requests::short;
 use bytes::Bytes;
 use http::StatusCode;
+use http_body_util::BodyExt;
 use pintle_meta::Value;
 
 /// One request. Its response has the same encoding as its body.
@@ -62,6 +63,15 @@ impl Call {
     pub(crate) async fn fetch(&self, client: &mut Client) -> Result<Value, Failure> {
         let body = client.must(&self.options()).await?;
         self.encoding.decode(&body)
+    }
+
+    /// Sends the request, which must succeed, and reads the response without keeping it: a list may have a gigabyte.
+    pub(crate) async fn discard(&self, client: &mut Client) -> Result<(), Failure> {
+        let mut body = client.must_open(&self.options()).await?;
+        while let Some(frame) = body.frame().await {
+            frame?;
+        }
+        Ok(())
     }
 
     /// Sends a create that may find its object present.

@@ -111,10 +111,20 @@ impl Client {
     /// # Errors
     /// The response of the server.
     pub(crate) async fn must(&mut self, options: &RequestOptions<'_>) -> Result<Bytes, Failure> {
-        let Response { status, body } = self.request(options).await?;
+        Ok(self.must_open(options).await?.collect().await?.to_bytes())
+    }
+
+    /// Sends a request that must succeed, and returns the body as a stream.
+    ///
+    /// # Errors
+    /// The response of the server.
+    pub(crate) async fn must_open(&mut self, options: &RequestOptions<'_>) -> Result<Incoming, Failure> {
+        let (status, body) = self.open(options).await?;
         if status.is_success() {
             return Ok(body);
         }
+
+        let body = body.collect().await?.to_bytes();
         let words = String::from_utf8_lossy(&body);
         Err(Failure::Server(format!("{} {}: {status}: {}", options.method, options.path, words.trim_end())))
     }

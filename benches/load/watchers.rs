@@ -1,11 +1,11 @@
 //! Watchers that count the events of each object.
 
 use crate::args::Encoding;
-use crate::client::{Client, RequestOptions};
+use crate::call::Call;
+use crate::client::Client;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::measure::Meter;
-use http::HeaderMap;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::sync::Arc;
@@ -43,32 +43,9 @@ pub(crate) async fn open(
     since: &str,
     encoding: Encoding,
 ) -> Result<Incoming, Failure> {
-    open_as(client, path, since, encoding, None).await
-}
-
-/// Like [`open`], with additional headers.
-pub(crate) async fn open_as(
-    client: &mut Client,
-    path: &str,
-    since: &str,
-    encoding: Encoding,
-    headers: Option<&HeaderMap>,
-) -> Result<Incoming, Failure> {
     let join = if path.contains('?') { '&' } else { '?' };
     let path = format!("{path}{join}watch=true&timeoutSeconds=86400&resourceVersion={since}");
-    let options = RequestOptions {
-        method: "GET",
-        path: &path,
-        accept: encoding.media_type(),
-        headers,
-        ..RequestOptions::default()
-    };
-    let (status, body) = client.open(&options).await?;
-    if status.is_success() {
-        return Ok(body);
-    }
-    let message = body.collect().await?.to_bytes();
-    Err(Failure::Server(format!("GET {path}: {status}: {}", String::from_utf8_lossy(&message))))
+    client.must_open(&Call::get(path, encoding).options()).await
 }
 
 /// Reads events until the watch ends, which is a failure.

@@ -126,7 +126,7 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
 
     let account = loads.counted("cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --seconds 1").await;
-    assert!(count(&account) >= 3 * 16, "{account:?}");
+    assert!(count(&account) >= 3 * 23, "{account:?}");
     assert!(account.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{account:?}");
 
     let pods = list("/api/v1/pods").await;
@@ -134,6 +134,12 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     for pod in pods.items_at(&[]) {
         assert_eq!(pod.text_at(&["status", "phase"]), "Running");
         assert!(pod.name().ends_with("-3") || pod.name().ends_with("-4"), "{}", pod.name());
+    }
+
+    let replica_sets = list("/apis/apps/v1/replicasets").await;
+    assert_eq!(replica_sets.items_at(&[]).len(), 2);
+    for replica_set in replica_sets.items_at(&[]) {
+        assert_eq!(replica_set["status"]["readyReplicas"].as_int(), Some(1), "{replica_set:?}");
     }
 
     let cleaned = loads.run("clean").await;

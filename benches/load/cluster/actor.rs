@@ -1,25 +1,18 @@
 //! A client with the identity of a component of Kubernetes, on a connection of its own.
 
-use super::arrivals::Arrivals;
 use super::objectives::{Recorder, Scope};
-use crate::args::Encoding::Protobuf;
 use crate::call::Call;
 use crate::client::{Client, RequestOptions};
 use crate::failure::Failure;
-use crate::frames::{Frames, Stamp};
-use crate::retry::retry;
-use crate::watchers::open_as;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header};
-use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use tokio::time::Instant;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
-    /// The user of the kubeconfig.
-    Admin,
     Scheduler,
     /// Watches for all controllers.
     ControllerManager,
@@ -46,15 +39,15 @@ impl Actor {
         Ok(Actor { role, client, headers, recorder: Arc::clone(recorder) })
     }
 
-    /// Sends a request that must succeed, and records its latency under `name`.
-    pub(super) async fn send(&self, name: &'static str, scope: Scope, call: &Call) -> Result<Bytes, Failure> {
+    /// Sends a request for a single object that must succeed, and records its latency under `name`.
+    pub(super) async fn send(&self, name: &'static str, call: &Call) -> Result<Bytes, Failure> {
         let start = Instant::now();
         let response = self.client.share().request(&self.options(call)).await?;
         if !response.status.is_success() {
             return Err(Failure::Server(format!("{name}: {}", response.status)));
         }
 
-        self.recorder.record(name, scope, start.elapsed(), response.body.len());
+        self.recorder.record(name, Scope::Object, start.elapsed(), response.body.len());
         Ok(response.body)
     }
 
@@ -63,51 +56,19 @@ impl Actor {
         self.client.share().must(&self.options(call)).await
     }
 
+    /// Opens a watch.
+    pub(super) async fn open(&self, call: &Call) -> Result<Incoming, Failure> {
+        self.client.share().must_open(&self.options(call)).await
+    }
+
     fn options<'a>(&'a self, call: &'a Call) -> RequestOptions<'a> {
         RequestOptions { headers: Some(&self.headers), ..call.options() }
-    }
-
-    /// Opens a watch, and returns the future that reads it.
-    pub(super) async fn watch(
-        &self,
-        path: &str,
-        since: &str,
-        arrivals: &Arc<Arrivals>,
-    ) -> Result<impl Future<Output = ()> + use<>, Failure> {
-        let path = format!("{path}{}allowWatchBookmarks=true", if path.contains('?') { '&' } else { '?' });
-        let open =
-            async || open_as(&mut self.client.share(), &path, since, Protobuf, Some(&self.headers)).await;
-
-        // The Node authorizer may not know the last Pods yet, which give a kubelet access to their ConfigMap.
-        let mut body = if path.contains("/configmaps") { retry(open).await? } else { open().await? };
-
-        let role = self.role.clone();
-        let arrivals = Arc::clone(arrivals);
-        let recorder = Arc::clone(&self.recorder);
-        Ok(async move {
-            let mut events = Frames::new(Protobuf);
-            while let Some(Ok(frame)) = body.frame().await {
-                let Ok(data) = frame.into_data() else { continue };
-                events.push(&data, |event| {
-                    if let Some(stamp) = Stamp::find(event) {
-                        arrivals.announce(&role, stamp);
-                    }
-                });
-            }
-            recorder.meter.failed("watches that ended early");
-        })
-    }
-
-    /// Keeps the connection of an actor that only watches.
-    pub(super) async fn stay_connected(self) {
-        std::future::pending::<()>().await;
     }
 }
 
 impl Role {
     fn headers(&self) -> Result<HeaderMap, header::InvalidHeaderValue> {
         let (program, user) = match self {
-            Role::Admin => return Ok(HeaderMap::new()),
             Role::Scheduler => ("kube-scheduler", "system:kube-scheduler".to_owned()),
             Role::ControllerManager => {
                 ("kube-controller-manager", "system:kube-controller-manager".to_owned())

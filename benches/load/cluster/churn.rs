@@ -1,18 +1,18 @@
-//! The replacement of a Pod: 16 requests of a controller, the scheduler and a kubelet. Each actor begins when its watch
-//! has shown the change of the one before.
+//! The replacement of a Pod: 23 requests of the ReplicaSet controller, the scheduler and a kubelet. Each actor begins
+//! when its watch has shown the change of the one before.
 
 use super::Cluster;
 use super::actor::{Actor, Role};
+use super::metadata;
 use super::objectives::Scope;
 use crate::args::Encoding::Protobuf;
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::manifests::status::{self, Container};
-use crate::manifests::{self, manifest, set};
+use crate::manifests::{self, Reference, manifest, set};
 use crate::objects::STAMP;
 use bytes::Bytes;
-use pintle_meta::{Object, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -27,14 +27,22 @@ struct Pod<'a> {
     cluster: &'a Cluster,
     kubelet: &'a Actor,
     number: usize,
-    node: usize,
+    replica_set: usize,
+}
+
+/// How far a replacement is, as the status of the ReplicaSet shows it.
+#[derive(Clone, Copy, Debug)]
+enum Progress {
+    NewPodCreated,
+    NewPodReady,
+    OldPodDeleted,
 }
 
 /// Starts a new Pod on the node of the Pod `old`, and then deletes that.
 pub(super) async fn replace_pod(cluster: Arc<Cluster>, old: usize) {
-    let node = cluster.layout.node_of(old);
-    let kubelet = &cluster.kubelets[node];
-    let pod = |number| Pod { cluster: &cluster, kubelet: &kubelet.actor, number, node };
+    let kubelet = &cluster.kubelets[cluster.layout.node_of(old)];
+    let replica_set = cluster.layout.replica_set_of(old);
+    let pod = |number| Pod { cluster: &cluster, kubelet: &kubelet.actor, number, replica_set };
 
     let _replacing = kubelet.replacing.lock().await;
     cluster.recorder.note(pod(old + cluster.layout.pods).start().await);
@@ -44,11 +52,13 @@ pub(super) async fn replace_pod(cluster: Arc<Cluster>, old: usize) {
 impl Pod<'_> {
     async fn start(&self) -> Result<(), Failure> {
         let start = Instant::now();
-        let pod = self.create().await?;
-        self.bind(&pod).await?;
+        let created = self.create().await?;
+        let uid = metadata::uid(&created)?;
+        self.bind(uid).await?;
 
-        self.request_token(&pod).await?;
+        self.request_token(uid).await?;
         self.report_status(Container::Waiting).await?;
+        self.report_status(Container::Running).await?;
 
         let stamp = self.stamp();
         let patch = self.status_patch(Container::Ready, Some(&stamp.text())).await?;
@@ -56,82 +66,117 @@ impl Pod<'_> {
             .await?;
         self.cluster.recorder.record("start of a Pod", Scope::PodStartup, start.elapsed(), 0);
 
-        // Real actors record Events in the background, so these don't count towards the start.
-        self.record_event(&self.cluster.scheduler, &pod, "Scheduled").await?;
+        // Real actors send these in the background, so they don't count towards the start.
+        self.record_replica_set_event("SuccessfulCreate").await?;
+        self.update_replica_set(Progress::NewPodCreated).await?;
+        self.record_pod_event(&self.cluster.scheduler, uid, "Scheduled").await?;
         for reason in ["Pulled", "Created", "Started"] {
-            self.record_event(self.kubelet, &pod, reason).await?;
+            self.record_pod_event(self.kubelet, uid, reason).await?;
         }
-        Ok(())
+        self.update_replica_set(Progress::NewPodReady).await
     }
 
-    async fn create(&self) -> Result<Value, Failure> {
+    async fn create(&self) -> Result<Bytes, Failure> {
         let Cluster { layout, controller, .. } = self.cluster;
         let stamp = self.stamp();
-        let mut pod = manifests::pod(&layout.pod_name(self.number));
+        let mut pod = layout.pod(self.number);
         set(&mut pod, &["metadata", "annotations", STAMP], stamp.text());
 
-        let create = Call::create(layout.pods_path(self.node), Protobuf, &pod)?;
-        let created = self.send_to_watch(controller, "create a Pod", &create, Role::Scheduler, stamp).await?;
-        Protobuf.decode(&created)
+        let create = Call::create(layout.path(self.replica_set, "pods"), Protobuf, &pod)?;
+        self.send_to_watch(controller, "create a Pod", &create, Role::Scheduler, stamp).await
     }
 
-    async fn bind(&self, pod: &Value) -> Result<(), Failure> {
+    async fn bind(&self, uid: &str) -> Result<(), Failure> {
         let Cluster { layout, scheduler, .. } = self.cluster;
         let stamp = self.stamp();
 
         // The server copies the annotations of a Binding to its Pod.
-        let mut binding = manifests::named("Binding", pod.name());
-        set(&mut binding, &["metadata", "uid"], pod.uid());
+        let mut binding = manifests::named("Binding", &self.name());
+        set(&mut binding, &["metadata", "uid"], uid);
         set(&mut binding, &["metadata", "annotations", STAMP], stamp.text());
-        set(&mut binding, &["target", "name"], layout.node_name(self.node));
+        set(&mut binding, &["target", "name"], layout.node_name(layout.node_of(self.number)));
 
         let bind = Call::create(format!("{}/binding", self.path()), Protobuf, &binding)?;
         self.send_to_watch(scheduler, "bind a Pod", &bind, self.kubelet.role.clone(), stamp).await.map(drop)
     }
 
-    async fn request_token(&self, pod: &Value) -> Result<(), Failure> {
+    async fn request_token(&self, uid: &str) -> Result<(), Failure> {
         let mut request = manifest(
             r#"{"apiVersion":"authentication.k8s.io/v1","kind":"TokenRequest",
                 "spec":{"expirationSeconds":3607,"boundObjectRef":{"apiVersion":"v1","kind":"Pod"}}}"#,
         );
-        set(&mut request, &["spec", "boundObjectRef", "name"], pod.name());
-        set(&mut request, &["spec", "boundObjectRef", "uid"], pod.uid());
+        set(&mut request, &["spec", "boundObjectRef", "name"], self.name());
+        set(&mut request, &["spec", "boundObjectRef", "uid"], uid);
 
-        let path = format!("{}/serviceaccounts/default/token", self.cluster.layout.namespace_path(self.node));
-        let create = Call::create(path, Protobuf, &request)?;
-        self.kubelet.send("request a token", Scope::Object, &create).await.map(drop)
+        let path = self.cluster.layout.path(self.replica_set, "serviceaccounts/default/token");
+        self.kubelet.send("request a token", &Call::create(path, Protobuf, &request)?).await.map(drop)
     }
 
     async fn delete(&self) -> Result<(), Failure> {
         let graceful = Call::delete(self.path(), Protobuf);
-        let terminating = self.cluster.controller.send("delete a Pod", Scope::Object, &graceful).await?;
+        let terminating = self.cluster.controller.send("delete a Pod", &graceful).await?;
+        self.record_replica_set_event("SuccessfulDelete").await?;
+        self.update_replica_set(Progress::OldPodDeleted).await?;
 
-        self.record_event(self.kubelet, &Protobuf.decode(&terminating)?, "Killing").await?;
+        self.record_pod_event(self.kubelet, metadata::uid(&terminating)?, "Killing").await?;
         self.report_status(Container::Terminated).await?;
 
         let immediate = Call::delete(format!("{}?gracePeriodSeconds=0", self.path()), Protobuf);
-        self.kubelet.send("delete a Pod", Scope::Object, &immediate).await.map(drop)
+        self.kubelet.send("delete a Pod", &immediate).await.map(drop)
     }
 
     async fn report_status(&self, container: Container) -> Result<(), Failure> {
         let patch = self.status_patch(container, None).await?;
-        self.kubelet.send("patch a Pod's status", Scope::Object, &patch).await.map(drop)
+        self.kubelet.send("patch a Pod's status", &patch).await.map(drop)
     }
 
     /// A kubelet gets the Pod before each patch.
     async fn status_patch(&self, container: Container, stamp: Option<&str>) -> Result<Call, Failure> {
-        let response =
-            self.kubelet.send("get a Pod", Scope::Object, &Call::get(self.path(), Protobuf)).await?;
-        let pod = Protobuf.decode(&response)?;
+        let pod = self.kubelet.send("get a Pod", &Call::get(self.path(), Protobuf)).await?;
 
-        let patch = status::pod(pod.uid(), container, self.number, stamp);
+        let patch = status::pod(metadata::uid(&pod)?, container, self.number, stamp);
         Ok(Call::patch(format!("{}/status", self.path()), Protobuf, patch))
     }
 
-    async fn record_event(&self, actor: &Actor, pod: &Value, reason: &str) -> Result<(), Failure> {
-        let events = format!("{}/events", self.cluster.layout.namespace_path(self.node));
-        let create = Call::create(events, Protobuf, &manifests::event(pod, reason))?;
-        actor.send("create an Event", Scope::Object, &create).await.map(drop)
+    async fn update_replica_set(&self, progress: Progress) -> Result<(), Failure> {
+        let Cluster { layout, controller, .. } = self.cluster;
+        let usual = layout.replicas(self.replica_set);
+        let status = match progress {
+            Progress::NewPodCreated => status::replica_set(usual + 1, usual),
+            Progress::NewPodReady => status::replica_set(usual + 1, usual + 1),
+            Progress::OldPodDeleted => status::replica_set(usual, usual),
+        };
+        let mut replica_set = layout.replica_set(self.replica_set);
+        set(&mut replica_set, &["status"], status);
+
+        let name = layout.replica_set_name(self.replica_set);
+        let path = format!("{}/{name}/status", layout.replica_sets_path(self.replica_set));
+        let update = Call::update(path, Protobuf, &replica_set)?;
+        controller.send("update a ReplicaSet's status", &update).await.map(drop)
+    }
+
+    async fn record_pod_event(&self, actor: &Actor, uid: &str, reason: &str) -> Result<(), Failure> {
+        let pod = Reference { api_version: "v1", kind: "Pod", name: &self.name(), uid };
+        self.record_event(actor, &pod, reason).await
+    }
+
+    async fn record_replica_set_event(&self, reason: &str) -> Result<(), Failure> {
+        let Cluster { layout, controller, .. } = self.cluster;
+        let replica_set = Reference {
+            api_version: "apps/v1",
+            kind: "ReplicaSet",
+            name: &layout.replica_set_name(self.replica_set),
+            uid: &layout.replica_set_uids[self.replica_set],
+        };
+        self.record_event(controller, &replica_set, reason).await
+    }
+
+    async fn record_event(&self, actor: &Actor, object: &Reference<'_>, reason: &str) -> Result<(), Failure> {
+        let layout = &self.cluster.layout;
+        let event = manifests::event(layout.namespace_of(self.replica_set), object, reason);
+
+        let create = Call::create(layout.path(self.replica_set, "events"), Protobuf, &event)?;
+        actor.send("create an Event", &create).await.map(drop)
     }
 
     /// Sends a write that contains the stamp, and waits until the watcher has its event.
@@ -145,18 +190,22 @@ impl Pod<'_> {
     ) -> Result<Bytes, Failure> {
         let arrival = self.cluster.arrivals.expect(watcher, stamp);
         let sent = Instant::now();
-        let response = writer.send(name, Scope::Object, call).await?;
+        let response = writer.send(name, call).await?;
 
         let Ok(Ok(arrived)) = timeout(EVENT_TIMEOUT, arrival).await else {
             return Err(Failure::Wrong(format!("{name}: no event within {EVENT_TIMEOUT:?}")));
         };
-        self.cluster.recorder.record("from a write to its event", Scope::Event, arrived - sent, 0);
+        self.cluster.recorder.record("from a write to its event", Scope::Other, arrived - sent, 0);
         Ok(response)
     }
 
     fn stamp(&self) -> Stamp {
         let object = (self.number % STAMPED_OBJECTS) as u32;
         Stamp { object, change: 0, sent: self.cluster.recorder.meter.now() }
+    }
+
+    fn name(&self) -> String {
+        self.cluster.layout.pod_name(self.number)
     }
 
     fn path(&self) -> String {

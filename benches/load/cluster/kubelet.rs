@@ -2,13 +2,15 @@
 
 use super::actor::Actor;
 use super::layout::Layout;
-use super::objectives::Scope;
+use super::metadata;
+use super::watch::Target;
 use crate::args::Encoding::Protobuf;
 use crate::call::Call;
 use crate::failure::Failure;
-use crate::manifests::{POD_CONFIG_MAP, status};
+use crate::manifests::{self, POD_CONFIG_MAP, status};
 use crate::objects;
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{ObjectMut, Value};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
@@ -17,36 +19,55 @@ pub(super) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-no
 /// The defaults of a kubelet.
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 const STATUS_INTERVAL: Duration = Duration::from_secs(300);
+/// Admission mounts this ConfigMap into each Pod.
+const ROOT_CA_CONFIG_MAP: &str = "kube-root-ca.crt";
 
 pub(super) struct Kubelet {
-    pub(super) actor: Actor,
+    pub(super) actor: Arc<Actor>,
     /// Held while a Pod is replaced, so that no Pod is deleted before it has started.
     pub(super) replacing: Mutex<()>,
     node: String,
-    /// resourceVersion of the new Lease.
-    first_version: String,
+    first_lease: Value,
 }
 
-pub(super) fn watches(layout: &Layout, node: usize) -> [String; 6] {
+pub(super) fn watches(layout: &Layout, node: usize) -> Vec<Target> {
     let name = layout.node_name(node);
-    [
+    let informers = [
         format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{name}"),
         format!("/api/v1/nodes?fieldSelector=metadata.name%3D{name}"),
-        format!("{}/configmaps?fieldSelector=metadata.name%3D{POD_CONFIG_MAP}", layout.namespace_path(node)),
         "/api/v1/services?fieldSelector=spec.clusterIP%21%3DNone".to_owned(),
         "/apis/storage.k8s.io/v1/csidrivers".to_owned(),
         "/apis/node.k8s.io/v1/runtimeclasses".to_owned(),
-    ]
+    ];
+
+    let mut targets = Vec::from(informers.map(Target::Informer));
+    for replica_set in layout.replica_sets_of_node(node) {
+        let config_maps = layout.path(replica_set, "configmaps");
+        for name in [POD_CONFIG_MAP, ROOT_CA_CONFIG_MAP] {
+            targets.push(Target::ConfigMap(format!("{config_maps}?fieldSelector=metadata.name%3D{name}")));
+        }
+    }
+    targets
 }
 
 impl Kubelet {
-    /// Creates the Lease.
-    pub(super) async fn register(actor: Actor, node: String) -> Result<Kubelet, Failure> {
-        let create = Call::create(LEASES.to_owned(), Protobuf, &lease(&node, 0, ""))?;
-        let created = Protobuf.decode(&actor.send_unrecorded(&create).await?)?;
+    /// Creates the Lease, which its Node owns.
+    pub(super) async fn register(actor: Arc<Actor>, node: String) -> Result<Kubelet, Failure> {
+        let response = actor.send_unrecorded(&Call::get(format!("/api/v1/nodes/{node}"), Protobuf)).await?;
+        let owner = Value::from([
+            ("apiVersion", "v1".into()),
+            ("kind", "Node".into()),
+            ("name", node.as_str().into()),
+            ("uid", metadata::uid(&response)?.into()),
+        ]);
 
-        let first_version = created.resource_version().to_owned();
-        Ok(Kubelet { actor, replacing: Mutex::new(()), node, first_version })
+        let mut lease = objects::lease("kube-node-lease", &node, 0, "");
+        lease.set_meta("labels", objects::labels());
+        lease.set_meta("ownerReferences", Value::from_iter([owner]));
+
+        let create = Call::create(LEASES.to_owned(), Protobuf, &lease)?;
+        let first_lease = Protobuf.decode(&actor.send_unrecorded(&create).await?)?;
+        Ok(Kubelet { actor, replacing: Mutex::new(()), node, first_lease })
     }
 
     /// `phase` is between 0 and 1, and spreads the kubelets over the intervals.
@@ -59,33 +80,35 @@ impl Kubelet {
         let mut renewals = ticks(LEASE_INTERVAL);
         let mut statuses = ticks(STATUS_INTERVAL);
 
-        let mut version = self.first_version.clone();
+        let mut latest = Some(self.first_lease.clone());
         for turn in 1.. {
             let result = tokio::select! {
-                _ = renewals.tick() => self.renew_lease(turn, &mut version).await,
+                _ = renewals.tick() => self.renew_lease(turn, &mut latest).await,
                 _ = statuses.tick() => self.report_status(turn).await,
             };
             self.actor.recorder.note(result);
         }
     }
 
-    async fn renew_lease(&self, turn: usize, version: &mut String) -> Result<(), Failure> {
-        let update =
-            Call::update(format!("{LEASES}/{}", self.node), Protobuf, &lease(&self.node, turn, version))?;
-        let response = self.actor.send("renew a Lease", Scope::Object, &update).await?;
+    /// A failed update may have been stored, so it leaves no `latest`, and the next renewal gets the Lease first.
+    async fn renew_lease(&self, turn: usize, latest: &mut Option<Value>) -> Result<(), Failure> {
+        let path = format!("{LEASES}/{}", self.node);
+        let lease = match latest.take() {
+            Some(lease) => lease,
+            None => self.fetch("get a Lease", &Call::get(path.clone(), Protobuf)).await?,
+        };
 
-        Protobuf.decode(&response)?.resource_version().clone_into(version);
+        let update = Call::update(path, Protobuf, &manifests::renewed(lease, turn))?;
+        *latest = Some(self.fetch("renew a Lease", &update).await?);
         Ok(())
+    }
+
+    async fn fetch(&self, name: &'static str, call: &Call) -> Result<Value, Failure> {
+        Protobuf.decode(&self.actor.send(name, call).await?)
     }
 
     async fn report_status(&self, turn: usize) -> Result<(), Failure> {
         let patch = Call::patch(format!("/api/v1/nodes/{}/status", self.node), Protobuf, status::node(turn));
-        self.actor.send("patch a Node's status", Scope::Object, &patch).await.map(drop)
+        self.actor.send("patch a Node's status", &patch).await.map(drop)
     }
-}
-
-fn lease(node: &str, turn: usize, version: &str) -> Value {
-    let mut lease = objects::lease("kube-node-lease", node, turn as u64, version);
-    lease.set_meta("labels", objects::labels());
-    lease
 }

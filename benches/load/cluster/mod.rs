@@ -1,15 +1,17 @@
 //! `pintle-load cluster`: the requests and watches of a cluster's kubelets, scheduler and controllers.
 //!
 //! Each actor impersonates its real user, so that the Node authorizer, NodeRestriction and flow control treat it as in a
-//! real cluster. All use protobuf.
+//! real cluster. All use protobuf. There are no Services, and so no EndpointSlices and no kube-proxy.
 
 mod actor;
 mod arrivals;
 mod churn;
 mod kubelet;
 mod layout;
+mod metadata;
 mod objectives;
 mod setup;
+mod watch;
 
 pub(crate) use setup::clean;
 
@@ -18,7 +20,7 @@ use crate::call::Call;
 use crate::client::Client;
 use crate::control_plane::raise_open_files_limit;
 use crate::failure::Failure;
-use crate::measure::{Measured, measure};
+use crate::measure::{Measured, measure, used};
 use crate::progress::{bar, for_each};
 use crate::{fanout, usage};
 use actor::{Actor, Role};
@@ -29,34 +31,50 @@ use layout::Layout;
 use objectives::{Recorder, Scope};
 use parking_lot::Mutex;
 use pintle_transport::ApiEndpoint;
+use rustix::process::{Resource, getrlimit};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep, sleep_until};
+use watch::{Target, Watch};
 
 /// Number of kubelets that start at once.
 const CONCURRENT_STARTS: usize = 16;
 /// Interval between the lists of an operator: one of a namespace's Pods, and one of all Nodes.
 const LIST_INTERVAL: Duration = Duration::from_secs(10);
+/// File descriptors that this program needs beside those of the kubelets.
+const OTHER_FILES: usize = 64;
 
-const SCHEDULER_WATCHES: [&str; 2] = ["/api/v1/pods", "/api/v1/nodes"];
-const CONTROLLER_WATCHES: [&str; 3] = ["/api/v1/pods", "/api/v1/nodes", kubelet::LEASES];
+const SCHEDULER_WATCHES: [&str; 3] = [
+    "/api/v1/pods?fieldSelector=status.phase%21%3DSucceeded%2Cstatus.phase%21%3DFailed",
+    "/api/v1/nodes",
+    "/apis/apps/v1/replicasets",
+];
+const CONTROLLER_WATCHES: [&str; 4] =
+    ["/api/v1/pods", "/api/v1/nodes", "/apis/apps/v1/replicasets", kubelet::LEASES];
 
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = "The user must be allowed to impersonate others. The server needs --authorization-mode=Node,RBAC, \
 and no kube-controller-manager, which would evict the Pods.
 
+Storage is first compacted after 10 minutes, and Events expire after an hour. A shorter test shows neither.
+
 Example with the size of Kubernetes' largest supported cluster:
   pintle-load cluster --nodes 5000 --pod-rate 100 --pid $(pgrep -x pintle)"
 )]
 pub(crate) struct ClusterArgs {
-    /// Number of nodes, each with a connection and six watches
+    /// Number of nodes, each with a connection and five watches
     #[arg(long, default_value_t = 100, value_parser = at_least_one())]
     nodes: usize,
     /// Number of Pods on each node
     #[arg(long, default_value_t = 30, value_parser = at_least_one())]
     pods_per_node: usize,
+    /// Number of namespaces in which a node has Pods; its kubelet watches two ConfigMaps in each. At most one for 100
+    /// nodes
+    #[arg(long, default_value_t = 3, value_parser = at_least_one())]
+    namespaces_per_node: usize,
     /// Number of new Pods per second, each of which replaces an old one; default: one for 50 nodes
     #[arg(long, value_name = "RATE", value_parser = positive)]
     pod_rate: Option<f64>,
@@ -68,9 +86,10 @@ pub(crate) struct ClusterArgs {
 /// All actors, and what they share.
 struct Cluster {
     layout: Layout,
-    admin: Actor,
-    scheduler: Actor,
-    controller: Actor,
+    /// The user of the kubeconfig, who lists.
+    operator: Client,
+    scheduler: Arc<Actor>,
+    controller: Arc<Actor>,
     kubelets: Vec<Kubelet>,
     arrivals: Arc<Arrivals>,
     recorder: Arc<Recorder>,
@@ -81,26 +100,53 @@ pub(crate) async fn run(
     endpoint: &ApiEndpoint,
     pids: &[u32],
 ) -> Result<Measured, Failure> {
-    raise_open_files_limit()?;
+    // The setup may take minutes, so these fail before it.
+    reserve_files(args.nodes)?;
+    used(pids)?;
+
     let layout = setup::create_objects(args, endpoint).await?;
-    let (cluster, _watches) = Cluster::start(layout, endpoint).await?;
+    let (cluster, watches) = Cluster::start(layout, endpoint).await?;
+    cluster.recorder.forget_latencies();
 
     let rate = args.pod_rate.unwrap_or(args.nodes as f64 / 50.0);
     let title = format!(
-        "cluster of {} nodes and {} Pods, {rate} new Pods per second",
-        args.nodes, cluster.layout.pods
+        "cluster of {} nodes, {} Pods and {} watches, {rate} new Pods per second",
+        args.nodes,
+        cluster.layout.pods,
+        watches.len()
     );
-    let own_cpu = usage::cpu(std::process::id())?;
+
+    let own_pid = std::process::id();
+    let own_cpu_before = usage::cpu(own_pid)?;
     let work = cluster.work(rate, args.seconds);
     let mut measured = measure(title, "requests", pids, &cluster.recorder.meter, work).await?;
+    let own_cpu = usage::cpu(own_pid)? - own_cpu_before;
 
-    let own_cpu = usage::cpu(std::process::id())? - own_cpu;
-    let own_share = own_cpu.as_secs_f64() / measured.seconds * 100.0;
+    let seconds = measured.seconds;
+    let share = |cpu: Duration| format!("{:.0} % of one core", cpu.as_secs_f64() / seconds * 100.0);
+    if let Some(cpu) = measured.cpu {
+        measured.facts.push(("server", share(cpu)));
+    }
+    let own_megabytes = usage::memory(own_pid)?.peak / 1_000_000;
     measured
         .facts
-        .push(("this program", format!("{own_share:.0} % of one core; near 100, it adds to the latencies")));
+        .push(("this program", format!("{} (it has one thread), {own_megabytes} MB", share(own_cpu))));
+
     cluster.recorder.report(&mut measured);
     Ok(measured)
+}
+
+fn reserve_files(nodes: usize) -> Result<(), Failure> {
+    raise_open_files_limit()?;
+
+    let needed = nodes.saturating_add(OTHER_FILES) as u64;
+    match getrlimit(Resource::Nofile).current {
+        Some(limit) if limit < needed => Err(Failure::Wrong(format!(
+            "{nodes} nodes need {needed} open files, but the limit is {limit}\n\
+             help: raise it with `ulimit -H -n`, for the server too"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 impl Cluster {
@@ -108,32 +154,33 @@ impl Cluster {
     async fn start(layout: Layout, endpoint: &ApiEndpoint) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
         let recorder = Arc::new(Recorder::new());
         let arrivals = Arc::new(Arrivals::default());
-        let since = fanout::revision(&mut Client::connect(endpoint).await?, Kind::Pod).await?;
+        let mut operator = Client::connect(endpoint).await?;
+        let since = fanout::revision(&mut operator, Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
-        let connect = async |role, watches: &[String]| {
-            let actor = Actor::connect(endpoint, role, &recorder).await?;
-            for path in watches {
-                let reader = actor.watch(path, &since, &arrivals).await?;
+        let connect = async |role, targets: Vec<Target>| {
+            let actor = Arc::new(Actor::connect(endpoint, role, &recorder).await?);
+            for target in targets {
+                let actor = Arc::clone(&actor);
+                let watch = Watch { actor, target, version: since.clone(), arrivals: Arc::clone(&arrivals) };
+                let reader = watch.start().await?;
                 tasks.lock().spawn(reader);
             }
-            Ok::<Actor, Failure>(actor)
+            Ok::<Arc<Actor>, Failure>(actor)
         };
 
-        let admin = connect(Role::Admin, &[]).await?;
-        let scheduler = connect(Role::Scheduler, &SCHEDULER_WATCHES.map(str::to_owned)).await?;
-        let controller = connect(Role::ReplicaSetController, &[]).await?;
-        let manager = connect(Role::ControllerManager, &CONTROLLER_WATCHES.map(str::to_owned)).await?;
-        tasks.lock().spawn(manager.stay_connected());
+        let scheduler = connect(Role::Scheduler, informers(&SCHEDULER_WATCHES)).await?;
+        let controller = connect(Role::ReplicaSetController, Vec::new()).await?;
+        connect(Role::ControllerManager, informers(&CONTROLLER_WATCHES)).await?;
 
         let start_kubelet = async |node| {
             let actor =
-                connect(Role::Kubelet(layout.node_name(node)), &kubelet::watches(&layout, node)).await?;
+                connect(Role::Kubelet(layout.node_name(node)), kubelet::watches(&layout, node)).await?;
             Kubelet::register(actor, layout.node_name(node)).await
         };
         let kubelets = for_each(layout.nodes, CONCURRENT_STARTS, "kubelets", start_kubelet).await?;
 
-        let cluster = Cluster { layout, admin, scheduler, controller, kubelets, arrivals, recorder };
+        let cluster = Cluster { layout, operator, scheduler, controller, kubelets, arrivals, recorder };
         Ok((Arc::new(cluster), tasks.into_inner()))
     }
 
@@ -151,8 +198,16 @@ impl Cluster {
         let start = Instant::now();
         let mut replacements = JoinSet::new();
         for number in 0..(rate * f64::from(seconds)) as usize {
-            sleep_until(start + Duration::from_secs_f64(number as f64 / rate)).await;
+            let due = start + Duration::from_secs_f64(number as f64 / rate);
+            sleep_until(due).await;
+            // While this program is busy or waits for a core, all latencies grow by as much.
+            self.recorder.record("delay of this program", Scope::Other, due.elapsed(), 0);
+
             replacements.spawn(churn::replace_pod(Arc::clone(self), number));
+            // A finished task keeps its memory until it is joined.
+            while let Some(finished) = replacements.try_join_next() {
+                finished.map_err(io::Error::other)?;
+            }
         }
 
         sleep_until(start + Duration::from_secs(seconds.into())).await;
@@ -162,16 +217,26 @@ impl Cluster {
 
     async fn list_regularly(self: Arc<Cluster>) {
         let mut ticks = interval(LIST_INTERVAL);
-        for node in (0..self.layout.nodes).cycle() {
+        for namespace in self.layout.namespaces.iter().cycle() {
             ticks.tick().await;
 
-            let pods = Call::get(self.layout.pods_path(node), Encoding::Protobuf);
-            self.recorder.note(self.admin.send("list a namespace's Pods", Scope::List, &pods).await);
-
-            let nodes = Call::get("/api/v1/nodes".to_owned(), Encoding::Protobuf);
-            self.recorder.note(self.admin.send("list all Nodes", Scope::List, &nodes).await);
+            let pods = format!("/api/v1/namespaces/{namespace}/pods");
+            self.recorder.note(self.list("list a namespace's Pods", pods).await);
+            self.recorder.note(self.list("list all Nodes", "/api/v1/nodes".to_owned()).await);
         }
     }
+
+    async fn list(&self, name: &'static str, path: String) -> Result<(), Failure> {
+        let start = Instant::now();
+        Call::get(path, Encoding::Protobuf).discard(&mut self.operator.share()).await?;
+
+        self.recorder.record(name, Scope::List, start.elapsed(), 0);
+        Ok(())
+    }
+}
+
+fn informers(paths: &[&str]) -> Vec<Target> {
+    paths.iter().map(|path| Target::Informer((*path).to_owned())).collect()
 }
 
 async fn show_progress(seconds: u32) {

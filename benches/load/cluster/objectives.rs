@@ -15,8 +15,8 @@ pub(super) enum Scope {
     List,
     /// From the create until a watch shows that the Pod runs.
     PodStartup,
-    /// From the start of a write until a watch shows it.
-    Event,
+    /// Has no objective.
+    Other,
 }
 
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl Scope {
             Scope::Object => Some(Duration::from_secs(1)),
             Scope::List => Some(Duration::from_secs(30)),
             Scope::PodStartup => Some(Duration::from_secs(5)),
-            Scope::Event => None,
+            Scope::Other => None,
         }
     }
 }
@@ -51,6 +51,11 @@ impl Recorder {
         let mut latencies = self.latencies.lock();
         let histogram = latencies.entry((scope, name)).or_insert_with(Meter::histogram);
         histogram.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
+    }
+
+    /// Forgets the latencies of watches that were resumed while the cluster started.
+    pub(super) fn forget_latencies(&self) {
+        self.latencies.lock().clear();
     }
 
     /// Counts a failure. The test goes on, as a real cluster would.

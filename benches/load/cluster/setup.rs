@@ -3,6 +3,7 @@
 use super::ClusterArgs;
 use super::kubelet::LEASES;
 use super::layout::{Layout, NODES_PER_NAMESPACE};
+use super::metadata;
 use crate::args::Encoding::{Json, Protobuf};
 use crate::call::Call;
 use crate::client::Client;
@@ -15,13 +16,12 @@ use crate::pool::Pool;
 use crate::progress::for_each;
 use crate::requests::short;
 use http::StatusCode;
-use pintle_meta::Object;
 use pintle_transport::ApiEndpoint;
 
 const CONNECTIONS: usize = 4;
 const CONCURRENT_CREATES: usize = 64;
 
-/// Creates namespaces, Nodes and running Pods.
+/// Creates namespaces, Nodes, ReplicaSets and running Pods.
 pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -> Result<Layout, Failure> {
     let Some(pods) = args.nodes.checked_mul(args.pods_per_node) else {
         return Err(Failure::Wrong("too many Pods\nhelp: lower --nodes or --pods-per-node".to_owned()));
@@ -34,7 +34,16 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
         let create = Call::create(config_maps, Json, &manifests::config_map(POD_CONFIG_MAP))?;
         create.ensure(&mut pool.client(0)).await?;
     }
-    let layout = Layout { nodes: args.nodes, pods, namespaces, run: rand::random() };
+
+    let namespaces_per_node = args.namespaces_per_node.min(args.pods_per_node).min(namespaces.len());
+    let mut layout = Layout {
+        nodes: args.nodes,
+        pods,
+        replica_sets: args.nodes * namespaces_per_node,
+        replica_set_uids: Vec::new(),
+        namespaces,
+        run: rand::random(),
+    };
 
     let create_node = async |node| {
         let object = manifests::node(&layout.node_name(node));
@@ -42,18 +51,29 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
     };
     for_each(layout.nodes, CONCURRENT_CREATES, "Nodes", create_node).await?;
 
+    let create_set = async |number| create_replica_set(&mut pool.client(number), &layout, number).await;
+    layout.replica_set_uids =
+        for_each(layout.replica_sets, CONCURRENT_CREATES, "ReplicaSets", create_set).await?;
+
     let create_pod = async |pod| create_running_pod(&mut pool.client(pod), &layout, pod).await;
     for_each(layout.pods, CONCURRENT_CREATES, "Pods", create_pod).await?;
     Ok(layout)
 }
 
-async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {
-    let node = layout.node_of(pod);
-    let mut object = manifests::pod(&layout.pod_name(pod));
-    set(&mut object, &["spec", "nodeName"], layout.node_name(node));
-    let created = Call::create(layout.pods_path(node), Protobuf, &object)?.fetch(client).await?;
+/// Returns its UID.
+async fn create_replica_set(client: &mut Client, layout: &Layout, number: usize) -> Result<String, Failure> {
+    let create = Call::create(layout.replica_sets_path(number), Protobuf, &layout.replica_set(number))?;
+    let created = client.must(&create.options()).await?;
+    Ok(metadata::uid(&created)?.to_owned())
+}
 
-    let patch = status::pod(created.uid(), Container::Ready, pod, None);
+async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {
+    let mut object = layout.pod(pod);
+    set(&mut object, &["spec", "nodeName"], layout.node_name(layout.node_of(pod)));
+    let create = Call::create(layout.path(layout.replica_set_of(pod), "pods"), Protobuf, &object)?;
+    let created = client.must(&create.options()).await?;
+
+    let patch = status::pod(metadata::uid(&created)?, Container::Ready, pod, None);
     let call = Call::patch(format!("{}/status?fieldManager=kubelet", layout.pod_path(pod)), Protobuf, patch);
     client.must(&call.options()).await.map(drop)
 }

@@ -3,6 +3,7 @@
 pub(crate) mod status;
 
 use crate::objects::{MANAGED_BY, PROGRAM};
+use pintle_meta::time::MicroTime;
 use pintle_meta::value::parse;
 use pintle_meta::{ObjectMut, Value};
 use rand::distr::{Alphanumeric, SampleString};
@@ -12,9 +13,20 @@ use std::sync::LazyLock;
 pub(crate) const POD_CONFIG_MAP: &str = "web";
 /// Number of container images in the status of a Node.
 const NODE_IMAGES: usize = 20;
+/// 2026-01-01, in seconds since 1970.
+const EPOCH: i64 = 1_767_225_600;
 
 static POD: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("pod.json")));
 static NODE: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("node.json")));
+
+/// The object that an Event is about.
+#[derive(Debug)]
+pub(crate) struct Reference<'a> {
+    pub(crate) api_version: &'a str,
+    pub(crate) kind: &'a str,
+    pub(crate) name: &'a str,
+    pub(crate) uid: &'a str,
+}
 
 /// Parses JSON that this program has written.
 pub(crate) fn manifest(json: &str) -> Value {
@@ -72,6 +84,19 @@ pub(crate) fn deployment(name: &str, replicas: usize) -> Value {
     deployment
 }
 
+pub(crate) fn replica_set(name: &str, replicas: usize) -> Value {
+    let mut replica_set = deployment(name, replicas);
+    set(&mut replica_set, &["kind"], "ReplicaSet");
+    replica_set
+}
+
+/// A kubelet changes only the time of the Lease that the server has returned, and sends its managed fields back.
+pub(crate) fn renewed(mut lease: Value, second: usize) -> Value {
+    let time = MicroTime::from_unix_micros((EPOCH + second as i64) * 1_000_000);
+    set(&mut lease, &["spec", "renewTime"], time.to_value());
+    lease
+}
+
 /// A CRD with defaults and three validation rules.
 pub(crate) fn widget_crd() -> Value {
     manifest(include_str!("widget-crd.json"))
@@ -85,18 +110,16 @@ pub(crate) fn widget(name: &str, replicas: usize) -> Value {
     ))
 }
 
-/// An Event about a Pod.
-pub(crate) fn event(pod: &Value, reason: &str) -> Value {
-    let metadata = |field| pod.text_at(&["metadata", field]);
-    let name = metadata("name");
-    let namespace = metadata("namespace");
-    let uid = metadata("uid");
+pub(crate) fn event(namespace: &str, object: &Reference<'_>, reason: &str) -> Value {
+    let Reference { api_version, kind, name, uid } = object;
 
     manifest(&format!(
-        r#"{{"apiVersion":"v1","kind":"Event","metadata":{{"generateName":"{name}."}},
-            "involvedObject":{{"apiVersion":"v1","kind":"Pod","namespace":"{namespace}","name":"{name}","uid":"{uid}"}},
-            "type":"Normal","reason":"{reason}","message":"{reason}: container web of Pod {namespace}/{name}",
+        r#"{{"apiVersion":"v1","kind":"Event","metadata":{{"name":"{name}.{:016x}"}},
+            "involvedObject":{{"apiVersion":"{api_version}","kind":"{kind}","namespace":"{namespace}",
+            "name":"{name}","uid":"{uid}"}},
+            "type":"Normal","reason":"{reason}","message":"{reason}: container web of {kind} {namespace}/{name}",
             "source":{{"component":"pintle-load"}},"count":1,
-            "firstTimestamp":"2026-01-01T00:00:00Z","lastTimestamp":"2026-01-01T00:00:00Z"}}"#
+            "firstTimestamp":"2026-01-01T00:00:00Z","lastTimestamp":"2026-01-01T00:00:00Z"}}"#,
+        rand::random::<u64>()
     ))
 }

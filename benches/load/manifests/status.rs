@@ -1,17 +1,32 @@
-//! The strategic merge patches with which kubelets report the status of Pods and Nodes.
+//! The strategic merge patches with which kubelets report the status of Pods and Nodes, and that of a ReplicaSet.
 
+use super::{EPOCH, manifest};
 use crate::objects::STAMP;
+use pintle_meta::Value;
 use pintle_meta::time::Time;
 
-/// 2026-01-01, in seconds since 1970.
-const EPOCH: i64 = 1_767_225_600;
-const POD_CONDITIONS: [&str; 4] = ["Initialized", "Ready", "ContainersReady", "PodScheduled"];
+const POD_CONDITIONS: [&str; 5] =
+    ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"];
 const NODE_CONDITIONS: [&str; 4] = ["MemoryPressure", "DiskPressure", "PIDPressure", "Ready"];
+
+/// The parts of a status that are the same for all Pods and states.
+const POD_ADDRESSES: &str = r#""hostIP":"192.0.2.1","hostIPs":[{"ip":"192.0.2.1"}],
+    "podIP":"198.51.100.1","podIPs":[{"ip":"198.51.100.1"}]"#;
+const CONTAINER_DETAILS: &str = r#""name":"web","restartCount":0,"lastState":{},
+    "image":"registry.example.com/team/web:1.27.3",
+    "imageID":"registry.example.com/team/web@sha256:0a1b2c3d4e5f60718293a4b5c6d7e8f90a1b2c3d4e5f60718293a4b5c6d7e8f9",
+    "allocatedResources":{"cpu":"100m","memory":"128Mi"},
+    "resources":{"limits":{"memory":"256Mi"},"requests":{"cpu":"100m","memory":"128Mi"}},
+    "user":{"linux":{"uid":0,"gid":0,"supplementalGroups":[0]}},
+    "volumeMounts":[{"name":"config","mountPath":"/etc/web"},{"name":"kube-api-access-00000",
+    "mountPath":"/var/run/secrets/kubernetes.io/serviceaccount","readOnly":true,"recursiveReadOnly":"Disabled"}]"#;
 
 /// State of the container of a Pod.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Container {
     Waiting,
+    /// Before its readiness probe has succeeded.
+    Running,
     Ready,
     Terminated,
 }
@@ -20,9 +35,12 @@ pub(crate) enum Container {
 pub(crate) fn pod(uid: &str, container: Container, second: usize, stamp: Option<&str>) -> String {
     let time = time(second);
     let ready = container == Container::Ready;
+    let started = ready || container == Container::Running;
     let (phase, state) = match container {
         Container::Waiting => ("Pending", r#""waiting":{"reason":"ContainerCreating"}"#.to_owned()),
-        Container::Ready => ("Running", format!(r#""running":{{"startedAt":"{time}"}}"#)),
+        Container::Running | Container::Ready => {
+            ("Running", format!(r#""running":{{"startedAt":"{time}"}}"#))
+        }
         Container::Terminated => {
             ("Succeeded", r#""terminated":{"exitCode":0,"reason":"Completed"}"#.to_owned())
         }
@@ -42,9 +60,8 @@ pub(crate) fn pod(uid: &str, container: Container, second: usize, stamp: Option<
 
     format!(
         r#"{{"metadata":{{"uid":"{uid}"{annotations}}},"status":{{{order},"conditions":[{conditions}],
-        "phase":"{phase}","hostIP":"192.0.2.1","podIP":"198.51.100.1","containerStatuses":[{{"name":"web",
-        "containerID":"containerd://{second:064x}","image":"registry.example.com/team/web:1.27.3",
-        "imageID":"registry.example.com/team/web@sha256:0a1b2c3d","ready":{ready},"restartCount":0,"state":{{{state}}}}}]}}}}"#
+        "phase":"{phase}","startTime":"{time}",{POD_ADDRESSES},"containerStatuses":[{{{CONTAINER_DETAILS},
+        "containerID":"containerd://{second:064x}","ready":{ready},"started":{started},"state":{{{state}}}}}]}}}}"#
     )
 }
 
@@ -58,8 +75,15 @@ pub(crate) fn node(second: usize) -> String {
     format!(r#"{{"status":{{{order},"conditions":[{}]}}}}"#, conditions.join(","))
 }
 
-fn element_order(conditions: &[&str; 4]) -> String {
-    let keys = conditions.map(|name| format!(r#"{{"type":"{name}"}}"#));
+pub(crate) fn replica_set(replicas: usize, ready: usize) -> Value {
+    manifest(&format!(
+        r#"{{"replicas":{replicas},"fullyLabeledReplicas":{replicas},"readyReplicas":{ready},
+            "availableReplicas":{ready},"observedGeneration":1}}"#
+    ))
+}
+
+fn element_order(conditions: &[&str]) -> String {
+    let keys: Vec<String> = conditions.iter().map(|name| format!(r#"{{"type":"{name}"}}"#)).collect();
     format!(r#""$setElementOrder/conditions":[{}]"#, keys.join(","))
 }
 

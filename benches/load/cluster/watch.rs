@@ -1,0 +1,126 @@
+//! The watch of an informer: it has a random timeout, and then resumes from its last event or bookmark.
+//!
+//! Upstream: cache.Reflector.watch
+
+use super::actor::Actor;
+use super::arrivals::Arrivals;
+use super::metadata::version_of_event;
+use super::objectives::Scope;
+use crate::args::Encoding::Protobuf;
+use crate::call::Call;
+use crate::failure::Failure;
+use crate::frames::{Frames, Stamp};
+use crate::retry::retry;
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use rand::random_range;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Minimum timeouts; the maximum is twice as long.
+const INFORMER_SECONDS: u64 = 5 * 60;
+const CONFIG_MAP_SECONDS: u64 = 30 * 60;
+/// Pause after a watch that the server has ended early.
+const BACKOFF: Duration = Duration::from_secs(1);
+
+/// What an actor watches.
+#[derive(Clone, Debug)]
+pub(super) enum Target {
+    /// Path with selectors.
+    Informer(String),
+    /// Path that selects a ConfigMap of a kubelet's Pods.
+    ConfigMap(String),
+}
+
+pub(super) struct Watch {
+    pub(super) actor: Arc<Actor>,
+    pub(super) target: Target,
+    /// The last resourceVersion that the actor has seen.
+    pub(super) version: String,
+    pub(super) arrivals: Arc<Arrivals>,
+}
+
+/// The response to one request of a watch.
+struct Stream {
+    body: Incoming,
+    deadline: Instant,
+}
+
+impl Watch {
+    /// Opens the watch, and returns the future that reads it.
+    pub(super) async fn start(self) -> Result<impl Future<Output = ()>, Failure> {
+        // As in a cluster that has run for long, each watch is at a random point of its timeout.
+        let seconds = random_range(1..=self.random_timeout());
+
+        let stream = match self.target {
+            Target::Informer(_) => self.open(seconds).await?,
+            // The Node authorizer may not know the last Pods yet, which give a kubelet access.
+            Target::ConfigMap(_) => retry(async || self.open(seconds).await).await?,
+        };
+        Ok(self.run(stream))
+    }
+
+    async fn run(mut self, stream: Stream) {
+        let result = self.follow(stream).await;
+        self.actor.recorder.note(result);
+    }
+
+    async fn follow(&mut self, mut stream: Stream) -> Result<(), Failure> {
+        loop {
+            self.read(&mut stream.body).await?;
+            if Instant::now() < stream.deadline {
+                self.actor.recorder.meter.failed("watches that ended early");
+                sleep(BACKOFF).await;
+            }
+
+            // The future of a request is large, and would otherwise be part of each watch all the time.
+            let start = Instant::now();
+            stream = Box::pin(self.open(self.random_timeout())).await?;
+            self.actor.recorder.record("resume a watch", Scope::Other, start.elapsed(), 0);
+        }
+    }
+
+    async fn open(&self, seconds: u64) -> Result<Stream, Failure> {
+        let (Target::Informer(path) | Target::ConfigMap(path)) = &self.target;
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let query =
+            format!("allowWatchBookmarks=true&resourceVersion={}&timeoutSeconds={seconds}", self.version);
+        let call = Call::get(format!("{path}{separator}{query}&watch=true"), Protobuf);
+
+        let deadline = Instant::now() + Duration::from_secs(seconds);
+        Ok(Stream { body: self.actor.open(&call).await?, deadline })
+    }
+
+    async fn read(&mut self, body: &mut Incoming) -> Result<(), Failure> {
+        let mut events = Frames::new(Protobuf);
+        while let Some(Ok(frame)) = body.frame().await {
+            let Ok(data) = frame.into_data() else { continue };
+
+            let mut has_error = false;
+            events.push(&data, |event| {
+                match version_of_event(event) {
+                    Some(version) => version.clone_into(&mut self.version),
+                    None => has_error = true,
+                }
+                if let Some(stamp) = Stamp::find(event) {
+                    self.arrivals.announce(&self.actor.role, stamp);
+                }
+            });
+
+            if has_error {
+                return Err(Failure::Server("watches that ended with an error event".to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    /// In seconds.
+    fn random_timeout(&self) -> u64 {
+        let minimum = match self.target {
+            Target::Informer(_) => INFORMER_SECONDS,
+            Target::ConfigMap(_) => CONFIG_MAP_SECONDS,
+        };
+        random_range(minimum..2 * minimum)
+    }
+}
