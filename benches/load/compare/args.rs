@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 #[derive(Args, Clone, Debug)]
 #[command(
     after_help = "Each server starts on empty storage in $TMPDIR, with TLS, RBAC, default admission, flow control, \
-audit at Metadata and fsync. Requests use HTTP/2 and the token of a service account.
+audit at Metadata and fsync. Requests use HTTP/2 and the token of a service account. \
+With an etcd that is too old for consistent lists from the watch cache, lists are skipped.
 
 Examples:
   pintle-load compare kube-apiserver,etcd target/release/pintle --chart cost.svg
@@ -70,6 +71,14 @@ enum ContenderError {
 impl CompareArgs {
     pub(super) fn rows(&self) -> Vec<Row> {
         if self.rows.is_empty() { Row::defaults() } else { self.rows.clone() }
+    }
+
+    /// What a reader of the results must know.
+    pub(super) fn settings(&self) -> String {
+        let CompareArgs { clients, watchers, pods, .. } = self;
+        format!(
+            "{clients} clients, {watchers} watchers, lists of {pods} Pods; TLS, RBAC, admission, audit, fsync"
+        )
     }
 }
 

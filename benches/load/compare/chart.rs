@@ -1,55 +1,94 @@
-//! A bar chart of the ratios between the first and the last server, as SVG for light and dark pages.
+//! A bar chart of the ratios between the first and the last server, as SVG. It has a background of its own, so it is
+//! readable even where the theme of a page differs from that of the browser.
 
-use super::results::{Results, number};
+use super::results::{Line, Results, number};
 use crate::plot::escaped;
 
-const WIDTH: usize = 760;
+const WIDTH: usize = 800;
+const MARGIN: usize = 16;
+const HEADER_HEIGHT: usize = 72;
 const ROW_HEIGHT: usize = 24;
-const TITLE_HEIGHT: usize = 44;
+const FOOTER_HEIGHT: usize = 68;
 /// Left edge of the bars.
 const AXIS: usize = 210;
-/// Length of the longest bar; its label follows.
-const BAR_MAX: f64 = 340.0;
+/// Length of the longest bar; its ratio follows.
+const BAR_MAX: f64 = 360.0;
+/// Center of the arrows between the two values of a row.
+const ARROWS: usize = 712;
 
-const STYLE: &str = "text{font:13px system-ui,sans-serif;fill:#1c2733}.title{font-size:15px;font-weight:600}\
-    .note{fill:#5b6775;font-size:12px}.bar{fill:#1769aa}.page{fill:#fff}\
-    @media(prefers-color-scheme:dark){text{fill:#dbe4ee}.note{fill:#9aa7b5}.bar{fill:#6bb3ee}.page{fill:#10161d}}";
+const STYLE: &str = "text{font:13px system-ui,sans-serif;fill:#1c2733}.title{font-size:16px;font-weight:600}\
+    .ratio{font-weight:600}.note{fill:#55616f;font-size:12px}.bar{fill:#1769aa}.page{fill:#fff}\
+    .equal{stroke:#c2501e;stroke-dasharray:3 2}\
+    @media(prefers-color-scheme:dark){text{fill:#dbe4ee}.note{fill:#9aa7b5}.bar{fill:#4c9be0}.page{fill:#10161d}\
+    .equal{stroke:#f09a6a}}";
 
 pub(super) fn svg(results: &Results) -> String {
-    let last = results.labels.len() - 1;
-    let title = escaped(&format!("Cost of {}, as a multiple of {}", results.labels[0], results.labels[last]));
-    let height = TITLE_HEIGHT + (results.lines.len() + 1) * ROW_HEIGHT + 8;
+    let first = escaped(&results.labels[0]);
+    let last = escaped(&results.labels[results.labels.len() - 1]);
+    let title = format!("How many times less {last} needs than {first}");
+    let subtitle = "Longer is better. Times are the CPU time of all server processes for one operation.";
+
+    let bottom = HEADER_HEIGHT + results.lines.len() * ROW_HEIGHT;
+    let height = bottom + FOOTER_HEIGHT;
+    let size = format!(r#"width="{WIDTH}" height="{height}""#);
+    let scale = BAR_MAX / results.largest_ratio();
 
     let mut elements = vec![
-        format!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" role="img">"#),
+        format!(
+            r#"<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="0 0 {WIDTH} {height}" role="img">"#
+        ),
         format!("<title>{title}</title><style>{STYLE}</style>"),
-        format!(r#"<rect class="page" width="{WIDTH}" height="{height}"/>"#),
-        format!(r#"<text class="title" x="12" y="26">{title}</text>"#),
+        format!(r#"<rect class="page" {size} rx="6"/>"#),
+        text("title", MARGIN, 30, "start", &title),
+        text("note", MARGIN, 50, "start", subtitle),
     ];
-
-    for (row, line) in results.lines.iter().enumerate() {
-        let top = TITLE_HEIGHT + row * ROW_HEIGHT;
-        let baseline = top + 13;
-        elements.push(format!(
-            r#"<text x="{}" y="{baseline}" text-anchor="end">{}</text>"#,
-            AXIS - 8,
-            line.title
-        ));
-
-        let Some(ratio) = line.last_ratio() else { continue };
-        let length = (ratio / results.largest_ratio() * BAR_MAX).ceil() as usize;
-        let values = format!("{} / {} {}", number(line.values[0]), number(line.values[last]), line.unit);
-        elements.push(format!(r#"<rect class="bar" x="{AXIS}" y="{top}" width="{length}" height="17"/>"#));
-        elements.push(format!(
-            r#"<text x="{}" y="{baseline}">{ratio:.1}× <tspan class="note" dx="6">{values}</tspan></text>"#,
-            AXIS + length + 6
-        ));
+    for (index, line) in results.lines.iter().enumerate() {
+        elements.extend(row(line, HEADER_HEIGHT + index * ROW_HEIGHT, scale));
     }
 
-    let machine = escaped(&results.machine.to_string());
-    elements.push(format!(r#"<text class="note" x="12" y="{}">{machine}</text>"#, height - 12));
-    elements.push("</svg>\n".to_owned());
+    let equal = AXIS + scale.round() as usize;
+    elements.extend([
+        format!(r#"<path class="equal" d="M{equal} {}V{bottom}"/>"#, HEADER_HEIGHT - 6),
+        text("note", equal, bottom + 12, "middle", "equal"),
+        text("note", MARGIN, bottom + 38, "start", &escaped(&results.settings)),
+        text("note", MARGIN, bottom + 54, "start", &escaped(&results.machine.to_string())),
+        "</svg>\n".to_owned(),
+    ]);
     elements.join("\n")
+}
+
+/// `scale` is the length of a bar with the ratio 1.
+fn row(line: &Line, top: usize, scale: f64) -> Vec<String> {
+    let baseline = top + 13;
+    let first = quantity(line.values[0], line.unit);
+    let last = quantity(line.values[line.values.len() - 1], line.unit);
+
+    let mut elements = vec![
+        text("name", AXIS - 8, baseline, "end", line.title),
+        text("note", ARROWS - 12, baseline, "end", &first),
+        text("note", ARROWS, baseline, "middle", "→"),
+        text("note", ARROWS + 12, baseline, "start", &last),
+    ];
+
+    if let Some(ratio) = line.last_ratio() {
+        let length = (ratio * scale).round() as usize;
+        elements.push(format!(r#"<rect class="bar" x="{AXIS}" y="{top}" width="{length}" height="17"/>"#));
+        // Never on the line of equality.
+        let end = AXIS + length.max(scale.round() as usize);
+        elements.push(text("ratio", end + 6, baseline, "start", &format!("{ratio:.1}×")));
+    }
+    elements
+}
+
+fn quantity(value: f64, unit: &str) -> String {
+    if unit == "µs" && value >= 10_000.0 {
+        return format!("{} ms", number(value / 1000.0));
+    }
+    format!("{} {unit}", number(value))
+}
+
+fn text(class: &str, x: usize, y: usize, anchor: &str, content: &str) -> String {
+    format!(r#"<text class="{class}" x="{x}" y="{y}" text-anchor="{anchor}">{content}</text>"#)
 }
 
 #[cfg(test)]
@@ -62,7 +101,14 @@ mod tests {
         let svg = svg(&example());
 
         assert_eq!(svg.matches(r#"<rect class="bar""#).count(), 2);
-        assert!(svg.contains(r#"width="340""#) && svg.contains(r#"width="114""#), "{svg}");
+        assert!(svg.contains(r#"width="360""#) && svg.contains(r#"width="120""#), "{svg}");
         assert!(svg.contains("a&lt;b") && !svg.contains("a<b"), "{svg}");
+    }
+
+    #[test]
+    fn long_times_are_in_milliseconds() {
+        assert_eq!(quantity(9560.0, "µs"), "9560 µs");
+        assert_eq!(quantity(37_200.0, "µs"), "37.2 ms");
+        assert_eq!(quantity(12_000.0, "MB"), "12000 MB");
     }
 }

@@ -7,6 +7,7 @@ mod bare_tls;
 mod baseline;
 mod chart;
 mod counter;
+mod fairness;
 mod results;
 mod rows;
 mod server;
@@ -85,6 +86,11 @@ fn reject_flags_of_other_commands(global: &LoadArgs) -> Result<(), Failure> {
 }
 
 async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
+    let rows = fairness::fair_rows(args)?;
+    if !args.instructions {
+        fairness::warn_if_storage_is_in_memory()?;
+    }
+
     let machine = Machine::look();
     let mut servers = Vec::new();
     for contender in &args.contenders {
@@ -94,7 +100,7 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
 
     let idle = resident(&servers, args, "resident-idle", "memory, idle").await?;
     let mut lines = Vec::new();
-    for row in args.rows() {
+    for row in rows {
         lines.push(measure_row(row, &mut servers, args).await?);
     }
     let loaded = resident(&servers, args, "resident-loaded", "memory, after this load").await?;
@@ -102,7 +108,7 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
     lines.extend(idle);
     lines.extend(loaded);
     let labels = args.contenders.iter().map(|contender| contender.label.clone()).collect();
-    Ok(Results { labels, lines, machine })
+    Ok(Results { labels, lines, settings: args.settings(), machine })
 }
 
 /// `None` under valgrind, whose own memory would count.

@@ -12,6 +12,7 @@ const BAR_WIDTH: f64 = 30.0;
 pub(super) struct Results {
     pub(super) labels: Vec<String>,
     pub(super) lines: Vec<Line>,
+    pub(super) settings: String,
     pub(super) machine: Machine,
 }
 
@@ -71,7 +72,7 @@ impl Results {
                 );
             }
         }
-        format!("{table}\n{}\n", self.machine)
+        format!("{table}\n{}\n{}\n", self.settings, self.machine)
     }
 
     fn header(&self) -> Vec<String> {
@@ -116,6 +117,7 @@ impl Results {
         to_pretty_json(&Value::from([
             ("servers", self.labels.iter().map(|label| Value::from(label.as_str())).collect()),
             ("rows", self.lines.iter().map(line).collect()),
+            ("settings", self.settings.as_str().into()),
             ("machine", self.machine.to_string().into()),
         ]))
     }
@@ -158,7 +160,12 @@ pub(super) mod tests {
             Line::new("list-json".to_owned(), "list", "µs", vec![1000.0, 100.0]),
             Line::new("events".to_owned(), "event", "µs", vec![5.0, 0.0]),
         ];
-        Results { labels: vec!["a<b".to_owned(), "new".to_owned()], lines, machine }
+        Results {
+            labels: vec!["a<b".to_owned(), "new".to_owned()],
+            lines,
+            settings: "1 client".to_owned(),
+            machine,
+        }
     }
 
     #[test]

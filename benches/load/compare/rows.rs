@@ -25,9 +25,9 @@ pub(super) enum Row {
     CreatePod,
     /// Create a Pod in protobuf, as controllers do
     CreatePodProtobuf,
-    /// Strategic merge patch of a Pod's status, as kubelets do
+    /// Strategic merge patch of a Pod's status, with a response in protobuf, as kubelets do
     PatchStatus,
-    /// Renew a Lease
+    /// Renew a Lease in protobuf, as kubelets do
     RenewLease,
     /// Change a Deployment with server-side apply
     ApplyDeployment,
@@ -35,7 +35,7 @@ pub(super) enum Row {
     CreateCustom,
     /// Change that custom resource with server-side apply
     ApplyCustom,
-    /// Get a Pod
+    /// Get each Pod in turn
     GetPod,
     /// List all Pods in JSON
     ListJson,
@@ -71,6 +71,10 @@ impl Row {
     /// The busy events need a core for the clients alone.
     pub(super) fn defaults() -> Vec<Row> {
         Row::value_variants().iter().copied().filter(|row| *row != Row::BusyEvents).collect()
+    }
+
+    pub(super) fn is_list(self) -> bool {
+        matches!(self, Row::ListJson | Row::ListProtobuf | Row::ListByLabel)
     }
 
     /// Its value in `--rows`.

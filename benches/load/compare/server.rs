@@ -4,7 +4,7 @@ use super::CompareArgs;
 use super::args::Contender;
 use super::counter::{CALLGRIND, Counter};
 use super::rows::Operation;
-use super::worker::Worker;
+use super::worker::{Worker, pod_name};
 use crate::args::Encoding::Json;
 use crate::args::Fanout;
 use crate::call::Call;
@@ -129,7 +129,8 @@ impl Server {
             client: self.pool.client(number),
             operation,
             namespace: namespace.clone(),
-            name: if operation.is_read() { pod_name(number % args.pods) } else { pod_name(number) },
+            name: pod_name(number),
+            pod_numbers: number * args.pods / clients..((number + 1) * args.pods).div_ceil(clients),
             turn: 0,
             object: Value::Null,
         };
@@ -158,10 +159,6 @@ impl Server {
         }
         Ok(FILLED.to_owned())
     }
-}
-
-fn pod_name(number: usize) -> String {
-    format!("web-{number}")
 }
 
 async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {

@@ -1,21 +1,23 @@
 //! One client of a row, which sends one request after the other.
 
 use super::rows::Operation;
-use crate::args::Encoding::Json;
+use crate::args::Encoding::{Json, Protobuf};
 use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::{manifests, objects};
-use http_body_util::BodyExt;
 use pintle_meta::{Object, Value};
+use std::ops::Range;
 
 pub(super) struct Worker {
     pub(super) client: Client,
     pub(super) operation: Operation,
     pub(super) namespace: String,
-    /// Name of the object that this client changes or gets, or prefix of those that it creates.
+    /// Name of the object that this client changes, or prefix of those that it creates.
     pub(super) name: String,
+    /// Numbers of the Pods that this client gets in turn; not empty.
+    pub(super) pod_numbers: Range<usize>,
     /// Number of requests so far.
     pub(super) turn: usize,
     /// The Pod or Lease that this client changes, as the server has returned it.
@@ -27,7 +29,10 @@ impl Worker {
     pub(super) async fn prepare(&mut self) -> Result<(), Failure> {
         let create = match self.operation {
             Operation::PatchStatus => Call::create(self.pods(), Json, &manifests::pod(&self.name))?,
-            Operation::RenewLease => Call::create(self.leases(), Json, &self.lease())?,
+            Operation::RenewLease => {
+                let lease = objects::lease(&self.namespace, &self.name, 0, "");
+                Call::create(self.leases(), Protobuf, &lease)?
+            }
             _ => return Ok(()),
         };
 
@@ -42,10 +47,7 @@ impl Worker {
 
             match self.operation {
                 Operation::RenewLease => self.object = call.fetch(&mut self.client).await?,
-                Operation::List(_) => self.discard_list(&call).await?,
-                _ => {
-                    self.client.must(&call.options()).await?;
-                }
+                _ => call.discard(&mut self.client).await?,
             }
         }
         Ok(())
@@ -66,9 +68,12 @@ impl Worker {
             Operation::PatchStatus => {
                 let container = if turn % 2 == 0 { Container::Waiting } else { Container::Ready };
                 let patch = status::pod(self.object.uid(), container, *turn, None);
-                Ok(Call::patch(format!("{}/{name}/status", self.pods()), Json, patch))
+                Ok(Call::patch(format!("{}/{name}/status", self.pods()), Protobuf, patch))
             }
-            Operation::RenewLease => Call::update(format!("{}/{name}", self.leases()), Json, &self.lease()),
+            Operation::RenewLease => {
+                let lease = manifests::renewed(self.object.clone(), *turn);
+                Call::update(format!("{}/{name}", self.leases()), Protobuf, &lease)
+            }
             Operation::ApplyDeployment => {
                 let deployments = self.collection("/apis/apps/v1", "deployments");
                 Call::apply(&format!("{deployments}/{name}"), &manifests::deployment(name, *turn))
@@ -77,29 +82,15 @@ impl Worker {
             Operation::ApplyCustom => {
                 Call::apply(&format!("{}/{name}", widgets()), &manifests::widget(name, *turn))
             }
-            Operation::GetPod => Ok(Call::get(format!("{}/{name}", self.pods()), Json)),
+            Operation::GetPod => {
+                let name = pod_name(self.pod_numbers.start + turn % self.pod_numbers.len());
+                Ok(Call::get(format!("{}/{name}", self.pods()), Json))
+            }
             Operation::List(encoding) => Ok(Call::get(self.pods(), encoding)),
             Operation::ListByLabel => {
                 Ok(Call::get(format!("{}?labelSelector=app%3Dnone", self.pods()), Json))
             }
         }
-    }
-
-    /// Reads a list without keeping it, as it may have a gigabyte.
-    async fn discard_list(&mut self, call: &Call) -> Result<(), Failure> {
-        let (status, mut body) = self.client.open(&call.options()).await?;
-        if !status.is_success() {
-            return Err(Failure::Server(format!("GET {}: {status}", self.pods())));
-        }
-
-        while let Some(frame) = body.frame().await {
-            frame?;
-        }
-        Ok(())
-    }
-
-    fn lease(&self) -> Value {
-        objects::lease(&self.namespace, &self.name, self.turn as u64, self.object.resource_version())
     }
 
     fn pods(&self) -> String {
@@ -113,4 +104,8 @@ impl Worker {
     fn collection(&self, prefix: &str, resource: &str) -> String {
         format!("{prefix}/namespaces/{}/{resource}", self.namespace)
     }
+}
+
+pub(super) fn pod_name(number: usize) -> String {
+    format!("web-{number}")
 }

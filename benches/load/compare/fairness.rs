@@ -1,0 +1,78 @@
+//! Checks of the machine and the programs for what would make a ratio misleading.
+
+use super::CompareArgs;
+use super::rows::Row;
+use crate::control_plane::Program;
+use crate::failure::Failure;
+use std::path::Path;
+use std::process::Command;
+
+/// `TMPFS_MAGIC` of statfs(2).
+const TMPFS: rustix::fs::FsWord = 0x0102_1994;
+
+pub(super) fn warn_if_storage_is_in_memory() -> Result<(), Failure> {
+    let directory = std::env::temp_dir();
+    let file_system = rustix::fs::statfs(&directory)
+        .map_err(|error| Failure::File { path: directory.clone(), why: error.to_string() })?;
+
+    if file_system.f_type == TMPFS {
+        eprintln!("warning: {} is in memory, where fsync costs nothing", directory.display());
+        eprintln!("help: set $TMPDIR to a directory on a disk");
+    }
+    Ok(())
+}
+
+/// The rows of `args`, without lists if an etcd keeps its API server from serving them out of the watch cache.
+pub(super) fn fair_rows(args: &CompareArgs) -> Result<Vec<Row>, Failure> {
+    let mut rows = args.rows();
+    for contender in &args.contenders {
+        let Some(Program::Upstream(etcd)) = &contender.storage else { continue };
+
+        if rows.iter().any(|row| row.is_list()) && !sends_progress(etcd_version(etcd)?) {
+            eprintln!(
+                "warning: skipping lists, as {} is too old for the watch cache to serve them",
+                etcd.display()
+            );
+            eprintln!("help: use etcd 3.5.13 or later, or pintle as the storage");
+            rows.retain(|row| !row.is_list());
+        }
+    }
+    Ok(rows)
+}
+
+fn etcd_version(etcd: &Path) -> Result<[u32; 3], Failure> {
+    let invalid = |why| Failure::File { path: etcd.to_owned(), why };
+    let output = Command::new(etcd).arg("--version").output().map_err(|error| invalid(error.to_string()))?;
+
+    let version = parse_version(&String::from_utf8_lossy(&output.stdout));
+    version.ok_or_else(|| invalid("--version prints no version of etcd".to_owned()))
+}
+
+fn parse_version(output: &str) -> Option<[u32; 3]> {
+    let version = output.lines().find_map(|line| line.strip_prefix("etcd Version: "))?;
+    let mut numbers = version.split(['.', '-', '+']).map(|number| number.parse().ok());
+    Some([numbers.next()??, numbers.next()??, numbers.next()??])
+}
+
+/// Whether etcd sends watch progress on request, which a consistent list from the watch cache needs.
+///
+/// Upstream: feature.endpointSupportsRequestWatchProgress
+fn sends_progress(version: [u32; 3]) -> bool {
+    ([3, 4, 31]..[3, 5, 0]).contains(&version) || version >= [3, 5, 13]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_patched_versions_of_etcd_send_progress() {
+        for (version, expected) in
+            [("3.4.23", false), ("3.4.31", true), ("3.5.12", false), ("3.5.13", true), ("3.6.0-rc.1", true)]
+        {
+            let parsed = parse_version(&format!("etcd Version: {version}\nGit SHA: 0\n")).unwrap();
+            assert_eq!(sends_progress(parsed), expected, "{version}");
+        }
+        assert_eq!(parse_version("etcd Version: 3.6"), None);
+    }
+}
