@@ -43,7 +43,7 @@ const APISERVER_FLAGS: &[&str] = &[
 ];
 
 /// With `--audit-policy-file=audit-policy.yaml`, all requests are logged.
-const AUDIT_POLICY: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}\n";
+const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n";
 
 /// What to start.
 #[derive(Clone, Debug)]
