@@ -4,7 +4,7 @@ use super::CompareArgs;
 use super::args::Contender;
 use super::counter::{CALLGRIND, Counter};
 use super::rows::Operation;
-use super::worker::Worker;
+use super::worker::{Worker, pod_name};
 use crate::args::Encoding::Json;
 use crate::args::Fanout;
 use crate::call::Call;
@@ -12,8 +12,9 @@ use crate::client::Client;
 use crate::control_plane::{ControlPlane, Deployment};
 use crate::failure::Failure;
 use crate::fanout;
-use crate::manifests::{self, manifest, named};
+use crate::manifests::{self, manifest};
 use crate::measure::{Measured, used};
+use crate::namespaces::create_namespace;
 use crate::pool::Pool;
 use crate::retry::retry;
 use futures_util::future::try_join_all;
@@ -128,7 +129,8 @@ impl Server {
             client: self.pool.client(number),
             operation,
             namespace: namespace.clone(),
-            name: if operation.is_read() { pod_name(number % args.pods) } else { pod_name(number) },
+            name: pod_name(number),
+            pod_numbers: number * args.pods / clients..((number + 1) * args.pods).div_ceil(clients),
             turn: 0,
             object: Value::Null,
         };
@@ -159,22 +161,10 @@ impl Server {
     }
 }
 
-fn pod_name(number: usize) -> String {
-    format!("web-{number}")
-}
-
 async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {
     try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await?;
     sleep(SETTLE).await;
     Ok(())
-}
-
-/// With the service account that Pods need; no controller creates it here.
-async fn create_namespace(client: &mut Client, name: &str) -> Result<(), Failure> {
-    Call::create("/api/v1/namespaces".to_owned(), Json, &named("Namespace", name))?.ensure(client).await?;
-
-    let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
-    Call::create(accounts, Json, &named("ServiceAccount", "default"))?.ensure(client).await
 }
 
 /// Creates a service account that RBAC allows everything, and returns its token.
