@@ -4,6 +4,7 @@
 //! panics in each call are caught and returned as errors.
 
 mod cache;
+mod lock;
 
 use super::buffered::FREE_MIN;
 use super::{Batch, BufferedDisk, Cause, Disk, DiskError, VALUE_MAX, Visit, Volume};
@@ -14,6 +15,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Prefix of a disk's directory, before its number.
@@ -22,6 +24,8 @@ const PREFIX: &str = "state-";
 const ASIDE: &str = "damaged";
 /// sled's file in the directory of a disk.
 const FILE: &str = "db";
+/// Longest wait for the lock of a database that was just closed.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Smallest cache in bytes. sled rejects a tiny one, and each eviction costs milliseconds.
 const CACHE_MIN: u64 = 1 << 20;
 /// sled writes values longer than a quarter of this to separate files, which it never syncs. It stores up to 16 values
@@ -86,6 +90,10 @@ impl SledVolume {
             let reason = format!("no space: {free_bytes} bytes are free, {FREE_MIN} are needed");
             return Err(DiskError::system("can't be opened", reason));
         }
+
+        lock::wait_for_release(&self.path(number).join(FILE), LOCK_TIMEOUT)
+            .map_err(|error| failed("can't be opened", &error))?;
+
         let config = sled::Config::new()
             .path(self.path(number))
             .cache_capacity(self.cache_bytes)
@@ -346,6 +354,24 @@ mod tests {
         disk.write(second).unwrap();
         assert_eq!(keys(&disk), [b"b1", b"b2"]);
         assert_eq!(disk.get(b"b1").unwrap(), Some(vec![2; LARGE]));
+    }
+
+    #[test]
+    fn a_disk_opens_right_after_it_was_closed() {
+        let name = format!("pintle-sled-reopen-{}", std::process::id());
+        let directory = Directory(std::env::temp_dir().join(name));
+        let volume = SledVolume::open_in(&directory.0, CACHE_MIN).unwrap();
+        drop(volume.create().unwrap());
+
+        // As a thread of sled does, whose turn has not come yet.
+        let file = fs::File::open(volume.path(1).join(FILE)).unwrap();
+        file.lock().unwrap();
+        std::thread::spawn(move || {
+            std::thread::sleep(Duration::from_millis(100));
+            drop(file);
+        });
+
+        assert!(volume.open().unwrap().is_some());
     }
 
     #[test]
