@@ -106,6 +106,9 @@ async fn status_of_the_cluster_needs_no_quorum() {
     let defrag = ctl(&["--endpoints", survivor, "--command-timeout=5s", "defrag", "--cluster"]).await;
     fails(&defrag, "help: `pintle ctl endpoint status --cluster`");
     assert_eq!(defrag.stdout, "");
+
+    let status = good(ctl(&["--endpoints", survivor, "endpoint", "status"]).await);
+    assert!(status.contains("etcdserver: no leader"), "{status}");
 }
 
 #[tokio::test]

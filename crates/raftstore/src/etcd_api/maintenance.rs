@@ -55,9 +55,15 @@ impl Maintenance for Service {
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         self.admit_to_learner(request)?;
-        let (leadership, progress, store) = (self.node.leadership(), self.node.progress(), self.node.store());
+
+        let leadership = self.node.leadership();
+        let progress = self.node.progress();
+        let store = self.node.store();
+        // openraft remembers a leader that has lost its quorum. In etcd, such a leader steps down.
+        let leader = if self.node.has_leader() { leadership.leader } else { None };
+
         let mut errors = Vec::new();
-        if leadership.leader.is_none() {
+        if leader.is_none() {
             errors.push("etcdserver: no leader".to_owned());
         }
         errors.extend(self.node.disk_stall().map(|stall| stall.to_string()));
@@ -78,7 +84,7 @@ impl Maintenance for Service {
             header: Some(self.node.header()),
             version: ETCD_VERSION.to_owned(),
             db_size: signed(size),
-            leader: leadership.leader.unwrap_or_default(),
+            leader: leader.unwrap_or_default(),
             raft_index: progress.committed,
             raft_term: leadership.term,
             raft_applied_index: progress.applied,
