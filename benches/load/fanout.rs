@@ -35,6 +35,9 @@ const SETTLE: Duration = Duration::from_secs(3);
 /// Open watches, and the objects that will change.
 pub(crate) struct Watchers {
     objects: Vec<TestObject>,
+    /// Number of changes of each object.
+    sent: Vec<AtomicU64>,
+    writers: Pool,
     meter: Arc<Meter>,
     tally: Arc<Tally>,
     _readers: JoinSet<()>,
@@ -49,7 +52,13 @@ pub(crate) struct Watchers {
 /// # Errors
 /// If the server can't be reached, or rejects a request.
 pub(crate) async fn run(args: &Fanout, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
-    Watchers::open(args, endpoint).await?.deliver(args, endpoint, pids).await
+    Watchers::open(args, endpoint).await?.deliver(args, pids).await
+}
+
+impl Fanout {
+    pub(crate) fn writes(&self) -> u64 {
+        (self.rate * self.seconds) as u64
+    }
 }
 
 impl Watchers {
@@ -88,6 +97,8 @@ impl Watchers {
         }
 
         Ok(Watchers {
+            sent: objects.iter().map(|_| AtomicU64::new(0)).collect(),
+            writers: Pool::open(endpoint, WRITERS.min(objects.len())).await?,
             objects,
             meter,
             tally,
@@ -98,25 +109,19 @@ impl Watchers {
         })
     }
 
-    /// Changes the objects, and measures the delivery of their events.
-    pub(crate) async fn deliver(
-        &self,
-        args: &Fanout,
-        endpoint: &ApiEndpoint,
-        pids: &[u32],
-    ) -> Result<Measured, Failure> {
-        let Watchers { objects, meter, tally, .. } = self;
-        let sent: Vec<AtomicU64> = objects.iter().map(|_| AtomicU64::new(0)).collect();
+    /// Changes the objects, and measures the delivery of their events. Counts and latencies include earlier calls.
+    pub(crate) async fn deliver(&self, args: &Fanout, pids: &[u32]) -> Result<Measured, Failure> {
+        let Watchers { objects, sent, writers, meter, tally, .. } = self;
         let writes = Meter::new();
         let work = async {
-            write_all(args, endpoint, objects, &sent, meter, &writes).await?;
-            drain(meter, tally, expected(args, &sent)).await;
+            write_all(args, writers, objects, sent, meter, &writes).await?;
+            drain(meter, tally, expected(args, sent)).await;
             Ok(())
         };
         let mut measured = measure(title(args), "deliveries", pids, meter, work).await?;
 
         let count = |of: &AtomicU64| of.load(Ordering::Relaxed);
-        let expected = expected(args, &sent);
+        let expected = expected(args, sent);
         let distinct = measured.count().saturating_sub(count(&tally.doubled));
         for (number, message) in [
             (expected.saturating_sub(distinct), "missed events"),
@@ -217,15 +222,14 @@ async fn open_all(
 /// Updates the objects in turn, at the configured rate.
 async fn write_all(
     args: &Fanout,
-    endpoint: &ApiEndpoint,
+    pool: &Pool,
     objects: &[TestObject],
     sent: &[AtomicU64],
     meter: &Meter,
     writes: &Meter,
 ) -> Result<(), Failure> {
     let writers = WRITERS.min(objects.len());
-    let pool = Pool::open(endpoint, writers).await?;
-    let total = (args.rate * args.seconds) as u64;
+    let total = args.writes();
     let (bar, begun) = (bar(total, "changes"), Instant::now());
     let each = (0..writers).map(|writer| {
         let (mut client, bar) = (pool.client(writer), &bar);

@@ -40,10 +40,11 @@ pub(crate) struct CompareArgs {
     /// Number of Pods for gets and lists
     #[arg(long, default_value_t = 5000, value_parser = at_least_one())]
     pub(super) pods: usize,
-    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes
+    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes. Its
+    /// background work is subtracted
     #[arg(long)]
     pub(super) instructions: bool,
-    /// Fail if the last server needs a quarter more instructions than this file lists
+    /// Fail if the last server needs 15 % more instructions than this file lists
     #[arg(long, value_name = "FILE", requires = "instructions")]
     pub(super) baseline: Option<PathBuf>,
     /// Write a chart of the ratios between the first and the last server

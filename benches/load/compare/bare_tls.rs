@@ -53,12 +53,12 @@ fn write(listener: &TcpListener, config: ServerConfig, load: &Fanout, event_size
 
     let watchers_each = load.all_watchers.div_ceil(load.connections);
     let frames = vec![b'x'; watchers_each * (FRAME_HEADER + event_size)];
-    let writes = (load.rate * load.seconds) as u32;
+    let writes = load.writes();
 
     let start = Instant::now();
     let cpu_before = thread_cpu_seconds();
     for number in 0..writes {
-        let due = start + Duration::from_secs_f64(f64::from(number) / load.rate);
+        let due = start + Duration::from_secs_f64(number as f64 / load.rate);
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
 
         for stream in &mut streams {
@@ -71,7 +71,7 @@ fn write(listener: &TcpListener, config: ServerConfig, load: &Fanout, event_size
         stream.conn.send_close_notify();
         stream.flush()?;
     }
-    Ok(cpu * 1e6 / f64::from(writes) / (watchers_each * load.connections) as f64)
+    Ok(cpu * 1e6 / writes as f64 / (watchers_each * load.connections) as f64)
 }
 
 fn accept(

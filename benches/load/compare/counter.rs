@@ -1,63 +1,73 @@
-//! What a server has spent: CPU time, or instructions.
+//! What a server spends on a batch of requests: CPU time, or instructions.
 
+use super::CompareArgs;
+use super::callgrind::Callgrind;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use crate::measure::used;
-use std::fs;
-use tokio::process::Command;
+use std::time::Duration;
+use tokio::time::sleep;
 
-/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes.
-pub(super) const CALLGRIND: &str =
-    "valgrind --quiet --tool=callgrind --instr-atstart=no --fair-sched=try --callgrind-out-file=callgrind";
+/// Time for work that follows the last response. Pintle writes its state database half a second later.
+const SETTLE: Duration = Duration::from_secs(1);
+/// CPU time of the reads of a row at the scale 1, in microseconds. The kernel reports steps of 10 ms.
+const READ_TIME_MIN: f64 = 1e6;
 
 #[derive(Debug)]
 pub(super) enum Counter {
     /// Microseconds of all processes, in user mode and in the kernel.
-    CpuTime { total: f64 },
-    /// Instructions of the API server in user mode. Callgrind numbers its dumps from 1.
-    Instructions { dumps: usize },
+    CpuTime {
+        read_time_min: f64,
+    },
+    Instructions(Callgrind),
+}
+
+/// What a batch does to the server.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Access {
+    Read,
+    Write,
 }
 
 impl Counter {
-    pub(super) async fn start(plane: &ControlPlane, instructions: bool) -> Result<Counter, Failure> {
-        if !instructions {
-            return Ok(Counter::CpuTime { total: 0.0 });
+    pub(super) async fn start(plane: &ControlPlane, args: &CompareArgs) -> Result<Counter, Failure> {
+        if args.instructions {
+            return Ok(Counter::Instructions(Callgrind::start(plane).await?));
         }
-
-        command_callgrind(plane, &["instrumentation", "on"]).await?;
-        Ok(Counter::Instructions { dumps: 0 })
+        Ok(Counter::CpuTime { read_time_min: READ_TIME_MIN * args.scale })
     }
 
-    /// What the server has spent since the previous call.
-    pub(super) async fn lap(&mut self, plane: &ControlPlane) -> Result<f64, Failure> {
-        match self {
-            Counter::CpuTime { total } => {
-                let now = used(&plane.pids())?.unwrap_or_default().cpu.as_secs_f64() * 1e6;
-                Ok(now - std::mem::replace(total, now))
-            }
-            Counter::Instructions { dumps } => {
-                command_callgrind(plane, &["dump"]).await?;
-                *dumps += 1;
+    /// Returns the cost of one batch, which may run several times.
+    pub(super) async fn measure(
+        &mut self,
+        plane: &ControlPlane,
+        access: Access,
+        mut batch: impl AsyncFnMut() -> Result<(), Failure>,
+    ) -> Result<f64, Failure> {
+        let read_time_min = match self {
+            Counter::CpuTime { read_time_min } => *read_time_min,
+            Counter::Instructions(callgrind) => return callgrind.measure(plane, batch).await,
+        };
 
-                let path = plane.path(&format!("callgrind.{dumps}"));
-                let dump = fs::read_to_string(&path)?;
-                fs::remove_file(&path)?;
+        sleep(SETTLE).await;
+        let before = cpu_time(plane)?;
+        batch().await?;
 
-                let total = dump.lines().find_map(|line| line.strip_prefix("totals:")?.trim().parse().ok());
-                total.ok_or_else(|| Failure::File { path, why: "no line with totals".to_owned() })
-            }
+        // All servers get the same number of writes, so that their memory can be compared.
+        if access == Access::Write {
+            sleep(SETTLE).await;
+            return Ok(cpu_time(plane)? - before);
         }
+
+        let mut batches = 1;
+        while cpu_time(plane)? - before < read_time_min {
+            batch().await?;
+            batches += 1;
+        }
+        Ok((cpu_time(plane)? - before) / f64::from(batches))
     }
 }
 
-async fn command_callgrind(plane: &ControlPlane, words: &[&str]) -> Result<(), Failure> {
-    let mut vgdb = Command::new("vgdb");
-    // Without ptrace, which containers may forbid, the server takes the command when it next runs.
-    vgdb.args(["--max-invoke-ms=0", &format!("--pid={}", plane.apiserver_pid())]).args(words);
-
-    let output = vgdb.kill_on_drop(true).output().await?;
-    if output.status.success() {
-        return Ok(());
-    }
-    Err(Failure::Server(format!("vgdb failed: {}", String::from_utf8_lossy(&output.stderr).trim_end())))
+fn cpu_time(plane: &ControlPlane) -> Result<f64, Failure> {
+    Ok(used(&plane.pids())?.unwrap_or_default().cpu.as_secs_f64() * 1e6)
 }

@@ -5,6 +5,7 @@
 mod args;
 mod bare_tls;
 mod baseline;
+mod callgrind;
 mod chart;
 mod counter;
 mod fairness;

@@ -1,6 +1,7 @@
 //! The rows of the comparison.
 
 use super::CompareArgs;
+use super::counter::Access;
 use crate::args::{By, Encoding, Fanout};
 use clap::ValueEnum;
 
@@ -124,8 +125,11 @@ impl Row {
 }
 
 impl Operation {
-    pub(super) fn is_read(self) -> bool {
-        matches!(self, Operation::GetPod | Operation::List(_) | Operation::ListByLabel)
+    pub(super) fn access(self) -> Access {
+        match self {
+            Operation::GetPod | Operation::List(_) | Operation::ListByLabel => Access::Read,
+            _ => Access::Write,
+        }
     }
 
     /// Number of requests at the scale 1.
@@ -139,8 +143,8 @@ impl Operation {
 }
 
 fn events(args: &CompareArgs, connections: usize, rate: f64) -> Load {
-    // Even the smallest scale has a few writes.
-    let seconds = f64::max(WATCH_SECONDS * args.scale, 4.5 / rate);
+    // Even the smallest scale has one write.
+    let seconds = f64::max(WATCH_SECONDS * args.scale, 1.5 / rate);
 
     Load::Events(Fanout {
         all_watchers: args.watchers,

@@ -2,7 +2,8 @@
 
 use super::CompareArgs;
 use super::args::Contender;
-use super::counter::{CALLGRIND, Counter};
+use super::callgrind;
+use super::counter::{Access, Counter};
 use super::rows::Operation;
 use super::worker::{Worker, pod_name};
 use crate::args::Encoding::Json;
@@ -20,16 +21,10 @@ use crate::retry::retry;
 use futures_util::future::try_join_all;
 use pintle_meta::Value;
 use pintle_transport::ApiEndpoint;
-use std::time::Duration;
-use tokio::time::sleep;
 
 const CONNECTIONS: usize = 4;
 /// Namespace of the Pods that are read.
 const FILLED: &str = "filled";
-/// Time for work that follows the last response, such as events and writes to the state database.
-const SETTLE: Duration = Duration::from_millis(300);
-/// Reads are repeated until they have taken this CPU time in microseconds, as the kernel reports steps of 10 ms.
-const READ_TIME_MIN: f64 = 1e6;
 
 pub(super) struct Server {
     pub(super) plane: ControlPlane,
@@ -47,7 +42,7 @@ impl Server {
         let deployment = Deployment {
             apiserver: contender.apiserver.clone(),
             storage: contender.storage.clone(),
-            wrapper: if args.instructions { CALLGRIND.to_owned() } else { String::new() },
+            wrapper: if args.instructions { callgrind::WRAPPER.to_owned() } else { String::new() },
             flags: vec![
                 "--audit-policy-file=audit-policy.yaml".to_owned(),
                 "--audit-log-path=audit.log".to_owned(),
@@ -65,7 +60,7 @@ impl Server {
         let widgets = Call::get("/apis/load.example.com/v1/widgets".to_owned(), Json);
         retry(async || widgets.fetch(&mut pool.client(0)).await.map(drop)).await?;
 
-        let counter = Counter::start(&plane, args.instructions).await?;
+        let counter = Counter::start(&plane, args).await?;
         Ok(Server { plane, endpoint, pool, counter, namespaces: 0, is_filled: false })
     }
 
@@ -78,14 +73,19 @@ impl Server {
     pub(super) async fn measure_events(&mut self, load: &Fanout) -> Result<(f64, Measured), Failure> {
         let watchers = fanout::Watchers::open(load, &self.endpoint).await?;
 
-        self.counter.lap(&self.plane).await?;
-        let measured = watchers.deliver(load, &self.endpoint, &[]).await?;
-        let spent = self.counter.lap(&self.plane).await?;
+        let mut last = None;
+        let batch = async || {
+            let measured = watchers.deliver(load, &[]).await?;
+            if let Some((reason, count)) = measured.failures.first_key_value() {
+                return Err(Failure::Wrong(format!("{count} {reason}")));
+            }
+            last = Some(measured);
+            Ok(())
+        };
+        let spent = self.counter.measure(&self.plane, Access::Write, batch).await?;
 
-        if let Some((reason, count)) = measured.failures.first_key_value() {
-            return Err(Failure::Wrong(format!("{count} {reason}")));
-        }
-        Ok((spent / measured.count() as f64, measured))
+        let deliveries = load.writes() as f64 * load.all_watchers as f64;
+        Ok((spent / deliveries, last.expect("each measurement runs a batch")))
     }
 
     /// Returns the cost of a request.
@@ -101,27 +101,16 @@ impl Server {
 
         try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
         send(&mut workers, each.div_ceil(10)).await?;
-        self.counter.lap(&self.plane).await?;
 
-        let mut requests = 0;
-        let mut spent = 0.0;
-        loop {
-            send(&mut workers, each).await?;
-            requests += each * workers.len();
-            spent += self.counter.lap(&self.plane).await?;
-
-            // All servers get the same number of writes, so that their memory can be compared.
-            if !operation.is_read() || spent >= READ_TIME_MIN * args.scale {
-                return Ok(spent / requests as f64);
-            }
-        }
+        let batch = async || send(&mut workers, each).await;
+        let spent = self.counter.measure(&self.plane, operation.access(), batch).await?;
+        Ok(spent / (each * workers.len()) as f64)
     }
 
     async fn workers(&mut self, operation: Operation, args: &CompareArgs) -> Result<Vec<Worker>, Failure> {
-        let namespace = if operation.is_read() {
-            self.filled_namespace(args).await?
-        } else {
-            self.new_namespace().await?
+        let namespace = match operation.access() {
+            Access::Read => self.filled_namespace(args).await?,
+            Access::Write => self.new_namespace().await?,
         };
         let clients = if matches!(operation, Operation::List(_)) { 1 } else { args.clients };
 
@@ -162,9 +151,7 @@ impl Server {
 }
 
 async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {
-    try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await?;
-    sleep(SETTLE).await;
-    Ok(())
+    try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await.map(drop)
 }
 
 /// Creates a service account that RBAC allows everything, and returns its token.

@@ -41,7 +41,7 @@ pub(crate) fn count_instructions() -> Outcome {
     let rows: Vec<&str> = lines.filter_map(|line| line.split_whitespace().next()).collect();
 
     // A single client makes the batches of storage the same in each run.
-    let flags = "compare --instructions --scale=0.001 --rounds=2 --clients=1 --watchers=96 --pods=20";
+    let flags = "compare --instructions --scale=0.0002 --rounds=1 --clients=1 --watchers=96 --pods=20";
     let mut compare = benchmark("pintle-load", flags)?;
     program::run(compare.args(["--baseline", BASELINE, "--rows", &rows.join(",")]).arg(program::server()?))
 }
