@@ -10,7 +10,7 @@ mod trust;
 
 use extension::Extension;
 use http_body_util::BodyExt;
-use pintle_meta::value::parse;
+use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, Kubectl, Protocol, Server, TOKEN, request};
 use serde_json::json;
@@ -183,6 +183,33 @@ async fn documents_of_an_extension_stay_while_it_is_down() {
     cluster.ok("DELETE", &format!("{API_SERVICES}/v1.example.com"), "").await;
     cluster.until("/openapi/v3", |index| index["paths"].get("apis/example.com/v1").is_none()).await;
     assert_eq!(cluster.status("GET", EXAMPLE, "").await, 404);
+}
+
+/// The stage `aggregation` in the trace of a GET, as JSON.
+async fn traced_stage(cluster: &mut Cluster, path: &str) -> String {
+    let reply = cluster.client.get(path, &[("authorization", TOKEN), ("pintle-trace", "true")]).await;
+    let trace = cluster.ok("GET", &format!("/debug/trace?auditID={}", reply.header("audit-id")), "").await;
+
+    let stage = trace.items_at(&["stages"]).iter().find(|stage| stage.text_at(&["name"]) == "aggregation");
+    String::from_utf8(to_json(stage.unwrap())).unwrap()
+}
+
+#[tokio::test]
+async fn trace_has_the_outcome_of_the_forwarded_request() {
+    let (mut cluster, extension) = start().await;
+    let widgets = format!("{EXAMPLE}/widgets");
+
+    let stage = traced_stage(&mut cluster, &widgets).await;
+    assert!(stage.contains(r#""name":"APIService v1.example.com","verdict":"allowed""#), "{stage}");
+    assert!(stage.contains(&format!("service: default/v1, port {}", extension.port)), "{stage}");
+
+    let stage = traced_stage(&mut cluster, &format!("{EXAMPLE}/refused")).await;
+    assert!(stage.contains("rejected") && stage.contains("extension server: 404 Not Found"), "{stage}");
+
+    drop(extension);
+    until_reason(&mut cluster, "v1.example.com", "FailedDiscoveryCheck").await;
+    let stage = traced_stage(&mut cluster, &widgets).await;
+    assert!(stage.contains("rejected") && stage.contains("unavailable: FailedDiscoveryCheck"), "{stage}");
 }
 
 #[tokio::test]

@@ -108,13 +108,13 @@ impl Authorization {
         self.check_traced(attributes, Tracer::default()).await
     }
 
-    /// Like [`check`](Self::check), as a step of a trace.
+    /// Like [`check`](Self::check), as a stage of a trace.
     ///
     /// # Errors
     /// As for `check`.
     pub async fn check_traced(&self, attributes: &Attributes<'_>, tracer: Tracer<'_>) -> Result<(), Status> {
         let evaluation = self.evaluate(attributes).await;
-        self.trace(tracer, attributes, &evaluation);
+        self.trace(tracer, "second authorization", attributes, &evaluation);
 
         match evaluation.loaded()? {
             Evaluation { decision: Decision::Allow, .. } => Ok(()),
@@ -214,7 +214,7 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     let begun = Instant::now();
     let evaluation = authorization.evaluate(&attributes).await;
     record_authorization(metric_result(&evaluation), begun.elapsed());
-    authorization.trace(received.stages.tracer(), &attributes, &evaluation);
+    authorization.trace(received.stages.tracer(), "authorization", &attributes, &evaluation);
 
     match evaluation {
         Evaluation { decision: Decision::Allow, reason, .. } => {

@@ -11,13 +11,19 @@ struct Action<'a>(&'a Attributes<'a>);
 
 impl Authorization {
     /// Records a decision with its reason.
-    pub(super) fn trace(&self, tracer: Tracer<'_>, attributes: &Attributes<'_>, evaluation: &Evaluation) {
+    pub(super) fn trace(
+        &self,
+        tracer: Tracer<'_>,
+        stage: &'static str,
+        attributes: &Attributes<'_>,
+        evaluation: &Evaluation,
+    ) {
         if !tracer.is_on() {
             return;
         }
 
         let is_allowed = evaluation.decision == Decision::Allow;
-        let mut step = tracer.report("authorization", Action(attributes));
+        let mut step = tracer.report(stage, Action(attributes));
         step.verdict(if is_allowed { Verdict::Allowed } else { Verdict::Rejected });
         if attributes.user.is_in(MASTERS) {
             step.note(Sensitivity::None, format_args!("the group {MASTERS} needs no binding"));

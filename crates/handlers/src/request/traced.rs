@@ -1,6 +1,8 @@
 //! Start and end of the trace of a request. A request is traced if its client asks for that and may read
 //! traces, or as a sample while somebody looks at the recent requests. Nothing here changes a response.
 
+mod rejection;
+
 use super::query_summary::summarize;
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
@@ -14,10 +16,13 @@ use pintle_resources::{
 use pintle_storage::trace::shorten;
 use pintle_transport::Response;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Header with which a client asks for a trace.
 const HEADER: http::HeaderName = http::HeaderName::from_static("pintle-trace");
+/// Shortest wait that is reported. A request that gets its seat at once also has a few microseconds.
+const QUEUED_MIN: Duration = Duration::from_millis(1);
 
 /// Trace of a running request, if it has one. It is stored on drop, so also if the client disconnects.
 pub(super) struct TracedRequest(Option<Box<Running>>);
@@ -132,6 +137,9 @@ impl Running {
         }
 
         self.report_flow();
+        if let Some(status) = response.and_then(|response| response.extensions().get::<Status>()) {
+            rejection::report(&self.stages, status);
+        }
         self.report_response(response, has_object);
 
         let Some(trace) = self.stages.take_trace() else { return };
@@ -166,7 +174,7 @@ impl Running {
         }
 
         let queued = self.usage.waited(Wait::Queue);
-        if !queued.is_zero() {
+        if queued >= QUEUED_MIN {
             step.note(Sensitivity::None, format_args!("time in queues: {queued:.1?}"));
         }
 

@@ -2,6 +2,8 @@
 //!
 //! Upstream: apiserver.proxyHandler
 
+mod trace;
+
 use super::connect::{self, backend_response, headers};
 use crate::server::Server;
 use bytes::Bytes;
@@ -55,6 +57,7 @@ pub(super) async fn proxy(
         return Err(Status::bad_request("the path must not contain . or .."));
     }
     if !extension.is_available() && !is_available_now(&server, &extension).await {
+        trace::unavailable(received.stages.tracer(), &extension);
         return Ok(response::text(503, "service unavailable\n"));
     }
 
@@ -80,13 +83,18 @@ pub(super) async fn proxy(
     *forwarded.uri_mut() = head.uri.clone();
     *forwarded.headers_mut() = fields;
 
+    let step = trace::begin(received.stages.tracer(), &extension);
     let waiting = pintle_flowcontrol::wait_for_webhook();
     let response = extension.send(&user, forwarded).await;
     drop(waiting);
     let response = match response {
         Ok(response) => response,
-        Err(why) => return Ok(response::text(503, format!("error trying to reach service: {why}\n"))),
+        Err(why) => {
+            trace::failed(step, &extension, &why);
+            return Ok(response::text(503, format!("error trying to reach service: {why}\n")));
+        }
     };
+    trace::responded(step, response.status());
 
     let is_redirect = response.status().is_redirection() && response.headers().contains_key(header::LOCATION);
     match client {

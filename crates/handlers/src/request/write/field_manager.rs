@@ -1,7 +1,7 @@
 //! Field managers: records in `metadata.managedFields` which client manages which fields. After defaulting,
 //! so that defaults belong to the client; before mutating admission, whose additions have no manager.
 
-use super::WriteContext;
+use super::{WriteContext, trace};
 use pintle_meta::field::is_printable;
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::ConversionTable;
@@ -20,7 +20,8 @@ pub(super) async fn with_conversions(
     ctx: &WriteContext,
     step: impl Fn() -> Result<Value, Status>,
 ) -> Result<Value, Status> {
-    ctx.conversions.complete(&ctx.server.conversions, &ctx.endpoint.resource, step).await
+    let document = ctx.conversions.complete(&ctx.server.conversions, &ctx.endpoint.resource, step).await;
+    document.inspect_err(|status| trace::invalid_document(ctx, status))
 }
 
 /// Makes the client the manager of all fields of a new object.

@@ -20,6 +20,14 @@ pub(super) fn begin(ctx: &WriteContext) {
     ctx.tracer().writes(object, ctx.subresource());
 }
 
+/// Records that the body of the request makes no object. An apply reports most of these errors with 500, so the
+/// response does not tell their stage. 404 and 409 are about the live object, and belong to other stages.
+pub(super) fn invalid_document(ctx: &WriteContext, status: &Status) {
+    if !matches!(status.code, 404 | 409) {
+        ctx.tracer().report("decoding", "body and options").fault(Verdict::Rejected, &status.message);
+    }
+}
+
 /// Records what the client changes in the live object.
 pub(super) fn requested_update(ctx: &WriteContext, live: &LiveObject, document: &Value) {
     if !ctx.tracer().takes_steps() {

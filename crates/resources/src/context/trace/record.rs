@@ -145,6 +145,11 @@ impl Trace {
         self.secrecy != Secrecy::NoObject
     }
 
+    /// Whether a step has rejected the request, or was running when the request ended.
+    pub fn has_failed_step(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.verdict, Some(Verdict::Rejected | Verdict::Interrupted)))
+    }
+
     /// Approximate size in memory, in bytes.
     pub(super) fn size(&self) -> usize {
         self.size + self.user.len() + self.sources.iter().map(ObjectRef::size).sum::<usize>()

@@ -18,17 +18,21 @@ use std::time::Duration;
 use viewer::Viewer;
 
 /// Order of the stages. Others, such as those of reads, come at the place of "".
-const ORDER: [&str; 17] = [
+const ORDER: [&str; 21] = [
     "authentication",
     "impersonation",
     "flow control",
     "authorization",
+    "routing",
+    "aggregation",
     "read body",
+    LIVE_READ,
     "decoding",
     "mutating admission",
     "allocation",
     "preparation",
     "validation",
+    "second authorization",
     "validating admission",
     "storage",
     "",
@@ -39,6 +43,8 @@ const ORDER: [&str; 17] = [
 ];
 /// Stages that most requests pass without work. They are shown only if they have a step.
 const OPTIONAL: [&str; 2] = ["impersonation", "allocation"];
+/// Name of the stage `storage` in a write that has only read from it.
+const LIVE_READ: &str = "read live object";
 
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     only_get(&request.received.head)?;
@@ -93,8 +99,18 @@ fn stages(finished: &FinishedTrace, viewer: &Viewer<'_>) -> Value {
     }
 
     let rank = |name: &str| ORDER.iter().position(|known| *known == name);
-    names.sort_by_key(|name| rank(name).or_else(|| rank("")));
+    names.sort_by_key(|name| rank(shown_name(finished, name)).or_else(|| rank("")));
     names.into_iter().map(|name| stage(finished, name, viewer)).collect()
+}
+
+/// The stage `storage` adds up two times: that of reading the live object, and that of the write. If another
+/// stage has ended the request, only the read has happened, and it came before that stage.
+fn shown_name<'a>(finished: &FinishedTrace, name: &'a str) -> &'a str {
+    let trace = &finished.trace;
+    let has_only_read =
+        name == "storage" && trace.has_failed_step() && !trace.steps.iter().any(|step| step.stage == name);
+
+    if has_only_read { LIVE_READ } else { name }
 }
 
 fn stage(finished: &FinishedTrace, name: &str, viewer: &Viewer<'_>) -> Value {
@@ -103,7 +119,7 @@ fn stage(finished: &FinishedTrace, name: &str, viewer: &Viewer<'_>) -> Value {
     let time_of_steps = || steps().filter_map(|step| step.time).reduce(Duration::saturating_add);
 
     let mut stage = Map::new();
-    stage.insert("name", name);
+    stage.insert("name", shown_name(finished, name));
     if let Some(time) = timed.map(|(_, _, time)| *time).or_else(time_of_steps) {
         stage.insert("micros", micros(time));
     }
