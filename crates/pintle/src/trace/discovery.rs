@@ -2,14 +2,21 @@
 
 use super::{TraceFailure, document};
 use crate::api_client::ApiClient;
+use crate::manifests::Manifest;
+use crate::terminal::printable;
 use http::Request;
 use http::header::ACCEPT;
 use pintle_meta::{Object, Value};
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// All resources, in the server's order of preference.
-pub(super) struct Discovery(Vec<ApiResource>);
+#[derive(Default)]
+pub(super) struct Discovery {
+    /// In the server's order of preference.
+    resources: Vec<ApiResource>,
+    /// APIServices whose resources the server does not know.
+    unavailable: Vec<String>,
+}
 
 /// A resource in one version.
 pub(super) struct ApiResource {
@@ -25,39 +32,79 @@ pub(super) struct ApiResource {
 
 impl Discovery {
     pub(super) async fn read(client: &ApiClient) -> Result<Discovery, TraceFailure> {
-        let mut resources = Vec::new();
+        let mut discovery = Discovery::default();
         for path in ["/api", "/apis"] {
             let body = client.body(Request::get(path).header(ACCEPT, AGGREGATED)).await?;
             for group in document(path, &body)?.items_at(&["items"]) {
-                for version in group.items_at(&["versions"]) {
-                    let listed = version.items_at(&["resources"]).iter();
-                    resources.extend(listed.map(|resource| ApiResource::read(group, version, resource)));
-                }
+                discovery.add(group);
             }
         }
-        Ok(Discovery(resources))
+        Ok(discovery)
+    }
+
+    fn add(&mut self, group: &Value) {
+        for version in group.items_at(&["versions"]) {
+            let listed = version.items_at(&["resources"]);
+            self.resources.extend(listed.iter().map(|resource| ApiResource::read(group, version, resource)));
+
+            if listed.is_empty() && version.text_at(&["freshness"]) == "Stale" {
+                self.unavailable.push(format!("{}.{}", version.text_at(&["version"]), group.name()));
+            }
+        }
     }
 
     /// The resource of an object.
-    pub(super) fn of_object(&self, object: &Value) -> Result<&ApiResource, TraceFailure> {
-        let api_version = object.api_version();
-        let kind = object.kind();
+    pub(super) fn of_manifest(&self, manifest: &Manifest) -> Result<&ApiResource, TraceFailure> {
+        let api_version = manifest.object.api_version();
+        let kind = manifest.object.kind();
 
-        let found =
-            self.0.iter().find(|resource| resource.api_version == api_version && resource.kind == kind);
-        found.ok_or_else(|| TraceFailure::UnknownResource(format!("kind {kind:?} in {api_version:?}")))
+        let of_kind = || self.resources.iter().filter(|resource| resource.kind.eq_ignore_ascii_case(kind));
+        if let Some(found) =
+            of_kind().find(|resource| resource.api_version == api_version && resource.kind == kind)
+        {
+            return Ok(found);
+        }
+
+        let problem = format!("{}: the server has no kind {kind:?} in {api_version:?}", manifest.location);
+        let help = match of_kind().next() {
+            Some(similar) => {
+                format!("it has the kind {:?} in {:?}; use these", similar.kind, similar.api_version)
+            }
+            None => self.help_for_unknown(),
+        };
+        Err(TraceFailure::input(problem, help))
     }
 
-    /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy` or `deploy.apps`.
+    /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy`, `deploy.apps` or
+    /// `deploy.v1.apps`.
     pub(super) fn named(&self, text: &str) -> Result<&ApiResource, TraceFailure> {
         let lower_case = text.to_lowercase();
         let (name, group) = lower_case.split_once('.').unwrap_or((&lower_case, ""));
 
-        let mut in_group = self.0.iter().filter(|resource| group.is_empty() || resource.group == group);
-        let found = in_group.find(|resource| {
-            resource.plural == name || resource.other_names.iter().any(|other| other == name)
-        });
-        found.ok_or_else(|| TraceFailure::UnknownResource(format!("resource {text:?}")))
+        let mut in_group = self.resources.iter().filter(|resource| group.is_empty() || resource.is_in(group));
+        if let Some(found) = in_group.find(|resource| resource.has_name(name)) {
+            return Ok(found);
+        }
+
+        let help = if text.contains(['/', ',']) {
+            "name one resource, and the object after a space: `pintle trace get pods web`".to_owned()
+        } else {
+            self.help_for_unknown()
+        };
+        Err(TraceFailure::input(format!("the server has no resource {text:?}"), help))
+    }
+
+    fn help_for_unknown(&self) -> String {
+        let help = "`kubectl api-resources` lists what it has; apply a CustomResourceDefinition before you trace its \
+                    objects";
+        if self.unavailable.is_empty() {
+            return help.to_owned();
+        }
+
+        let names = printable(&self.unavailable.join(" "));
+        format!(
+            "{help}\nhelp: or it belongs to an unavailable API; see `kubectl describe apiservice {names}`"
+        )
     }
 }
 
@@ -75,5 +122,17 @@ impl ApiResource {
             other_names: other_names.map(str::to_owned).collect(),
             is_namespaced: resource.text_at(&["scope"]) == "Namespaced",
         }
+    }
+
+    /// `group` may begin with a version: `v1.apps`.
+    fn is_in(&self, group: &str) -> bool {
+        let (version, rest) = group.split_once('.').unwrap_or_default();
+        self.group == group || self.api_version == format!("{rest}/{version}")
+    }
+
+    /// `name` is in lower case. An extension server may list no singular name, so the kind counts too.
+    fn has_name(&self, name: &str) -> bool {
+        let is_other_name = !name.is_empty() && self.other_names.iter().any(|other| other == name);
+        self.plural == name || self.kind.eq_ignore_ascii_case(name) || is_other_name
     }
 }

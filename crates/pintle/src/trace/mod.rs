@@ -1,12 +1,16 @@
 //! `pintle trace`: sends a dry run or a read, and prints its way through the API server.
 
 mod discovery;
+mod failure;
+mod rejection;
 mod report;
 mod requests;
 
+pub(crate) use failure::TraceFailure;
+
 use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
 use crate::failure::Failure;
-use crate::manifests::{Manifest, ManifestError};
+use crate::manifests::Manifest;
 use crate::{runtime, terminal};
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
@@ -15,6 +19,8 @@ use http::{HeaderValue, Request, StatusCode};
 use pintle_config::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use rejection::Rejection;
+use requests::PlannedRequest;
 use std::path::PathBuf;
 use tokio::runtime::Builder;
 
@@ -84,35 +90,6 @@ enum Output {
     Json,
 }
 
-/// Error of the command, with what to do next.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TraceFailure {
-    #[error(transparent)]
-    Endpoint(#[from] pintle_transport::EndpointError),
-    #[error(transparent)]
-    Api(#[from] ApiError),
-    #[error("{0}\nhelp: `pintle trace --help` lists the flags")]
-    Input(String),
-    #[error("{0}\nhelp: `pintle trace --help` lists the flags")]
-    Manifests(#[from] ManifestError),
-    #[error(
-        "the server has no {0}\nhelp: `kubectl api-resources` lists its resources; a dry run does not create a \
-         CustomResourceDefinition"
-    )]
-    UnknownResource(String),
-    #[error("{0}\nhelp: use the kubeconfig of a cluster administrator")]
-    Denied(ApiError),
-    #[error(
-        "{0} has no trace of the request\nhelp: name one Pintle API server of this release with --server, and no load \
-         balancer"
-    )]
-    NoTrace(String),
-    #[error("the response of {path} is invalid: {reason}")]
-    InvalidResponse { path: String, reason: String },
-    #[error("requests that were rejected: {rejected} of {all}")]
-    Rejected { rejected: usize, all: usize },
-}
-
 pub(crate) fn run(args: &TraceArgs) -> Result<(), Failure> {
     let manifests = requests::read_files(args)?;
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args, &manifests))
@@ -127,13 +104,10 @@ async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Fai
         None => requests::writes(args, manifests, &discovery, client.namespace())?,
     };
 
-    let all = requests.len();
-    let mut rejected = 0;
-    for (at, request) in requests.into_iter().enumerate() {
+    let mut rejections = Vec::new();
+    for (at, PlannedRequest { subject, request }) in requests.into_iter().enumerate() {
         let trace = send(&client, request).await?;
-        if report::is_rejected(&trace) {
-            rejected += 1;
-        }
+        rejections.extend(Rejection::of(&subject, &trace));
 
         let text = match args.output {
             Output::Text if at == 0 => report::text(&trace),
@@ -143,8 +117,8 @@ async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Fai
         terminal::print(&text)?;
     }
 
-    if rejected > 0 {
-        return Err(TraceFailure::Rejected { rejected, all }.into());
+    if !rejections.is_empty() {
+        return Err(TraceFailure::Rejected(rejections).into());
     }
     Ok(())
 }
@@ -160,7 +134,6 @@ async fn send(client: &ApiClient, mut request: Request<Bytes>) -> Result<Value, 
     let path = format!("/debug/trace?auditID={audit_id}");
     match client.get(&path).await {
         Ok(body) => document(&path, &body),
-        Err(error @ ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => Err(TraceFailure::Denied(error)),
         Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => {
             Err(TraceFailure::NoTrace(client.url().to_owned()))
         }

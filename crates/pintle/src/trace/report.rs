@@ -8,10 +8,6 @@ use pintle_meta::value::to_pretty_json;
 /// Column at which times and verdicts begin, unless a name is longer.
 const NAME_WIDTH: usize = 52;
 
-pub(super) fn is_rejected(trace: &Value) -> bool {
-    !trace["code"].as_int().is_some_and(|code| (200..300).contains(&code))
-}
-
 pub(super) fn json(trace: &Value) -> String {
     let json = to_pretty_json(trace);
     printable_json(String::from_utf8_lossy(&json).trim_end()) + "\n"

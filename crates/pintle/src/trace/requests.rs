@@ -13,13 +13,27 @@ use pintle_meta::{Object, names};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
+/// A request that is not sent yet.
+pub(super) struct PlannedRequest {
+    /// Its object or resource, for messages.
+    pub(super) subject: String,
+    pub(super) request: Request<Bytes>,
+}
+
 /// Checks the flags, and reads the objects of `-f`.
 pub(super) fn read_files(args: &TraceArgs) -> Result<Vec<Manifest>, TraceFailure> {
     if args.user.is_none() && !args.groups.is_empty() {
-        return Err(TraceFailure::Input("--as-group needs --as".to_owned()));
+        return Err(TraceFailure::input("--as-group needs --as", "name a user of that group with --as"));
     }
-    if args.read.is_some() && !args.files.is_empty() {
-        return Err(TraceFailure::Input("get takes no --filename".to_owned()));
+    // The server would ignore it, and the trace would show the rights of the caller.
+    if args.user.as_deref() == Some("") {
+        return Err(TraceFailure::input("--as is empty", "name a user, or leave out --as"));
+    }
+
+    let has_write_flag = !args.files.is_empty() || args.create || args.force_conflicts;
+    if args.read.is_some() && has_write_flag {
+        let problem = "get takes no --filename, --create or --force-conflicts";
+        return Err(TraceFailure::input(problem, "trace a write with -f, or a read with get"));
     }
 
     let read = if args.create { manifests::read_for_create } else { manifests::read };
@@ -32,7 +46,7 @@ pub(super) fn writes(
     manifests: &[Manifest],
     discovery: &Discovery,
     default_namespace: &str,
-) -> Result<Vec<Request<Bytes>>, TraceFailure> {
+) -> Result<Vec<PlannedRequest>, TraceFailure> {
     manifests.iter().map(|manifest| write(args, manifest, discovery, default_namespace)).collect()
 }
 
@@ -41,28 +55,32 @@ fn write(
     manifest: &Manifest,
     discovery: &Discovery,
     default_namespace: &str,
-) -> Result<Request<Bytes>, TraceFailure> {
+) -> Result<PlannedRequest, TraceFailure> {
     let Manifest { location, object } = manifest;
-    let resource = discovery.of_object(object)?;
+    let resource = discovery.of_manifest(manifest)?;
     let namespace = match (object.namespace(), args.namespace.as_deref()) {
         ("", flag) => flag.unwrap_or(default_namespace),
         (own, Some(flag)) if own != flag => {
-            return Err(TraceFailure::Input(format!(
-                "{location}: the namespace is {own:?}, but --namespace is {flag:?}"
-            )));
+            let problem = format!("{location}: the namespace is {own:?}, but --namespace is {flag:?}");
+            return Err(TraceFailure::input(problem, "leave out --namespace, or metadata.namespace"));
         }
         (own, _) => own,
     };
 
     let collection = collection(resource, Some(namespace))?;
-    let query = format!("dryRun=All&fieldManager={}", utf8_percent_encode(&args.field_manager, ESCAPED));
+    let manager = utf8_percent_encode(&args.field_manager, ESCAPED);
+    // As for kubectl, an unknown field is an error.
+    let query = format!("dryRun=All&fieldValidation=Strict&fieldManager={manager}");
     let request = if args.create {
         Request::post(format!("{collection}?{query}")).header(CONTENT_TYPE, "application/json")
     } else {
         let url = format!("{collection}/{}?{query}&force={}", segment(object.name())?, args.force_conflicts);
         Request::patch(url).header(CONTENT_TYPE, "application/apply-patch+yaml")
     };
-    build(impersonated(request, args), to_json(object).into())
+
+    let name = if object.name().is_empty() { object.generate_name() } else { object.name() };
+    let subject = format!("{} {name:?}", object.kind());
+    Ok(PlannedRequest { subject, request: build(request, args, to_json(object).into())? })
 }
 
 /// A get, or a list of one object.
@@ -71,20 +89,24 @@ pub(super) fn read(
     get: &GetArgs,
     discovery: &Discovery,
     default_namespace: &str,
-) -> Result<Request<Bytes>, TraceFailure> {
+) -> Result<PlannedRequest, TraceFailure> {
     let resource = discovery.named(&get.resource)?;
     let namespace = args.namespace.as_deref().unwrap_or(default_namespace);
     let collection = collection(resource, if get.all_namespaces { None } else { Some(namespace) })?;
 
-    let url = match &get.name {
-        Some(name) => format!("{collection}/{}", segment(name)?),
-        None => format!("{collection}?limit=1"),
+    let plural = &resource.plural;
+    let (url, subject) = match &get.name {
+        Some(name) => (format!("{collection}/{}", segment(name)?), format!("{plural} {name:?}")),
+        None => (format!("{collection}?limit=1"), plural.clone()),
     };
-    build(impersonated(Request::get(url), args), Bytes::new())
+    Ok(PlannedRequest { subject, request: build(Request::get(url), args, Bytes::new())? })
 }
 
-fn build(request: Builder, body: Bytes) -> Result<Request<Bytes>, TraceFailure> {
-    request.body(body).map_err(|error| TraceFailure::Input(format!("the request is invalid: {error}")))
+fn build(request: Builder, args: &TraceArgs, body: Bytes) -> Result<Request<Bytes>, TraceFailure> {
+    impersonated(request, args).body(body).map_err(|error| {
+        let help = "use shorter names, and no control characters in --as and --as-group";
+        TraceFailure::input(format!("the request is invalid: {error}"), help)
+    })
 }
 
 fn collection(resource: &ApiResource, namespace: Option<&str>) -> Result<String, TraceFailure> {
@@ -105,7 +127,8 @@ fn collection(resource: &ApiResource, namespace: Option<&str>) -> Result<String,
 /// subresource such as `proxy`, which has no dry run.
 fn segment(name: &str) -> Result<String, TraceFailure> {
     if name.is_empty() || !names::path_segment_name(name).is_empty() {
-        return Err(TraceFailure::Input(format!("{name:?} is not a valid name")));
+        let help = "correct the name or namespace; it must not be empty, `.` or `..`, or contain / or %";
+        return Err(TraceFailure::input(format!("{name:?} is not a valid name"), help));
     }
     Ok(utf8_percent_encode(name, ESCAPED).to_string())
 }

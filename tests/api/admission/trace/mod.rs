@@ -1,6 +1,7 @@
 //! `pintle trace` and `/debug/trace`: what a trace has, and who sees what of it. One server serves all cases.
 
 mod outcomes;
+mod rejections;
 
 use super::{ADMISSION, Backend, CONFIG_MAPS, configure, patch, respond, rules, start};
 use pintle_meta::Value;
@@ -161,6 +162,7 @@ async fn traces_explain_requests_and_leak_nothing() {
     bad_input_sends_nothing(&fixture).await;
     viewer_sees_only_what_they_may_read(&mut fixture).await;
     nobody_sees_secret_values(&mut fixture).await;
+    rejections::check(&mut fixture).await;
     outcomes::check(&mut fixture).await;
     requests_of_others_are_sampled_while_somebody_looks(&mut fixture).await;
 }
@@ -251,7 +253,7 @@ async fn apply_shows_field_managers_and_watches(fixture: &mut Fixture) {
 
 async fn read_shows_the_missing_or_the_allowing_rule(fixture: &mut Fixture) {
     let rule = r#"{APIGroups:["apps"], Resources:["deployments"], Verbs:["list"]}"#;
-    let forbidden = fixture.trace("get deploy -n shop --as jane --as-group dev", "").await;
+    let forbidden = fixture.trace("get deploy.v1.apps -n shop --as jane --as-group dev", "").await;
     assert_eq!(forbidden.code, Some(1), "{forbidden:?}");
     assert_in_order(
         &forbidden.stdout,
@@ -269,10 +271,16 @@ async fn bad_input_sends_nothing(fixture: &Fixture) {
     for (arguments, input, error) in [
         ("-f -", "apiVersion: v1\nkind: Service\nmetadata: {name: a/proxy}", "is not a valid name"),
         ("-f -", "apiVersion: v1\nkind: Nothing\nmetadata: {name: a}", "has no kind \"Nothing\""),
+        ("-f -", "apiVersion: apps/v2\nkind: Deployment\nmetadata: {name: a}", "in \"apps/v1\"; use these"),
+        ("-f -", "a: [", "valid YAML or JSON"),
         ("get pods --as-group dev", "", "--as-group needs --as"),
+        ("get pods --as=", "", "--as is empty"),
+        ("get pods/web", "", "`pintle trace get pods web`"),
+        ("--create get pods", "", "get takes no"),
     ] {
         let ended = fixture.trace(arguments, input).await;
         assert!(ended.stderr.contains(error) && ended.stdout.is_empty(), "{ended:?}");
+        assert!(ended.stderr.contains("\nhelp: "), "{ended:?}");
     }
 }
 
