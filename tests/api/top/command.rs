@@ -86,6 +86,21 @@ async fn command_adds_up_the_servers_that_it_can_verify() {
     assert_eq!(row[6..], ["1", "alice", "list", "pods"], "{table:?}");
     assert!(table.stderr.contains("the Service kubernetes has no endpoints"), "{table:?}");
 
+    let denied = json(&config, "--sort denied").await;
+    assert_eq!(denied_of_alice(&denied), Some(1));
+    assert!(denied.items_at(&["rows"]).iter().all(|row| row["denied"].as_int() > Some(0)), "{denied:?}");
+
+    let empty = settled(&config, "--sort rejected").await;
+    assert!(empty.stderr.contains("No request was rejected in the last 5m."), "{empty:?}");
+
+    let resources = json(&config, "resources --sort objects").await;
+    let rows = resources.items_at(&["rows"]);
+    assert!(rows.len() > 1 && rows.iter().rev().is_sorted_by_key(|row| row["objects"].as_int()), "{rows:?}");
+
+    let unsorted = top(&config, "resources --sort cpu").await;
+    assert_eq!(unsorted.code, Some(1));
+    assert!(unsorted.stderr.contains("help: sort it by one of size, objects, writes"), "{unsorted:?}");
+
     // Only this type of slice can have a loopback address.
     let slice = format!(
         r#"{{"metadata":{{"name":"kubernetes"}},"addressType":"FQDN",

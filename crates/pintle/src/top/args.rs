@@ -1,5 +1,6 @@
 //! Command line of `pintle top`.
 
+use super::TopFailure;
 use crate::api_client::KubeconfigArgs;
 use clap::{Args, ValueEnum};
 use std::num::NonZeroUsize;
@@ -9,6 +10,7 @@ Examples:
   pintle top
   pintle top --by user --sort requests --window 10s
   pintle top --sort denied --output table
+  pintle top resources --sort writes
   pintle top largest --limit 10
 
 On a terminal the table is live, and its last line lists the keys.
@@ -38,14 +40,14 @@ pub(super) struct Choice {
     /// Fields by which clients are grouped
     #[arg(long, value_name = "FIELDS", value_delimiter = ',', default_value = "user,agent,verb,resource")]
     pub(super) by: Vec<Field>,
-    /// Column by which clients are sorted
-    #[arg(long, value_name = "COLUMN", default_value = "cpu")]
-    pub(super) sort: Column,
+    /// Column by which rows are sorted; if not set, cpu for clients, writes for written, and else size
+    #[arg(long, value_name = "COLUMN")]
+    pub(super) sort: Option<Column>,
     /// Time to look back
     #[arg(long, value_name = "DURATION", default_value = "1m")]
     pub(super) window: Window,
     /// Maximum number of rows
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = parse_limit)]
     pub(super) limit: Option<NonZeroUsize>,
 }
 
@@ -83,10 +85,16 @@ pub(super) enum Column {
     Events,
     /// Open watches
     Watches,
-    /// Requests that flow control rejected with 429
+    /// Requests that flow control rejected with 429; hides clients without any
     Rejected,
-    /// Requests that got 401 or 403
+    /// Requests that got 401 or 403; hides clients without any
     Denied,
+    /// Stored bytes
+    Size,
+    /// Stored objects
+    Objects,
+    /// Writes in the window
+    Writes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -112,10 +120,56 @@ pub(super) struct Query {
     pub(super) window_seconds: u32,
 }
 
+impl View {
+    /// The columns by which it can be sorted. The first one is the default.
+    pub(super) fn columns(self) -> &'static [Column] {
+        use Column::{Bytes, Cpu, Denied, Events, Objects, Rejected, Requests, Size, Watches, Writes};
+
+        match self {
+            View::Clients => &[Cpu, Requests, Bytes, Events, Watches, Rejected, Denied],
+            View::Resources => &[Size, Objects, Writes],
+            View::Namespaces => &[Size, Objects],
+            View::Largest => &[Size, Writes],
+            View::Written => &[Writes, Size],
+        }
+    }
+}
+
+impl Column {
+    /// Whoever sorts by such a column looks for the clients that have failures, and for no others.
+    pub(super) fn counts_failures(self) -> bool {
+        matches!(self, Column::Rejected | Column::Denied)
+    }
+}
+
 impl Choice {
+    /// Rejects flags that would have no effect on the view.
+    pub(super) fn check(&self) -> Result<(), TopFailure> {
+        let view = name(&self.view);
+        let columns = self.view.columns();
+        if !columns.contains(&self.sort_column()) {
+            let known = columns.iter().map(name).collect::<Vec<_>>().join(", ");
+            return Err(TopFailure::NoColumn { view, column: name(&self.sort_column()), known });
+        }
+
+        let has_all_fields = Field::value_variants().iter().all(|field| self.by.contains(field));
+        if self.view != View::Clients && !has_all_fields {
+            return Err(TopFailure::NoGroups { view });
+        }
+        Ok(())
+    }
+
+    pub(super) fn sort_column(&self) -> Column {
+        self.sort.unwrap_or(self.view.columns()[0])
+    }
+
     pub(super) fn query(&self) -> Query {
         Query { is_storage: self.view != View::Clients, window_seconds: self.window as u32 }
     }
+}
+
+fn parse_limit(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "expected a whole number, 1 or more")
 }
 
 /// Name of a value on the command line.
@@ -131,5 +185,25 @@ impl Choice {
 
         let command = Choice::augment_args(clap::Command::new("top").no_binary_name(true));
         Choice::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_must_fit_the_view() {
+        for line in ["", "--by user --sort denied", "resources --sort writes", "written"] {
+            assert!(Choice::parse(line).check().is_ok(), "{line}");
+        }
+
+        let error = |line| Choice::parse(line).check().unwrap_err().to_string();
+        assert_eq!(
+            error("resources --sort cpu"),
+            "the view resources has no column cpu\nhelp: sort it by one of size, objects, writes"
+        );
+        assert!(error("--sort size").starts_with("the view clients has no column size"));
+        assert!(error("largest --by user").starts_with("the view largest can't be grouped"));
     }
 }

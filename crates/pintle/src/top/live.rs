@@ -1,6 +1,6 @@
 //! The live table: asks the servers again and again, and follows the keys meanwhile.
 
-use super::args::{Choice, Field, View, name};
+use super::args::{Choice, Field, View, Window, name};
 use super::cluster::{Cluster, Reading};
 use super::rows::Rows;
 use super::screen::{Input, Screen};
@@ -21,7 +21,7 @@ const STORAGE_INTERVAL: Duration = Duration::from_secs(10);
 const WARNINGS_MAX: usize = 5;
 
 const CLIENTS_KEYS: &str = "q quit   tab view   w window   s sort   u a v r user, agent, verb, resource";
-const STORAGE_KEYS: &str = "q quit   tab view   w window";
+const STORAGE_KEYS: &str = "q quit   tab view   w window   s sort";
 
 /// `None` until the servers have responded to the current query.
 type Latest = Option<Result<Reading, ApiError>>;
@@ -62,9 +62,13 @@ pub(super) async fn run(mut cluster: Cluster, mut choice: Choice, first: Reading
 
 fn press(choice: &mut Choice, key: &Key) {
     match key {
-        Key::Tab => choice.view = next(&choice.view),
-        Key::Char('w') => choice.window = next(&choice.window),
-        Key::Char('s') => choice.sort = next(&choice.sort),
+        Key::Tab => {
+            choice.view = next(View::value_variants(), choice.view);
+            // The next view has other columns.
+            choice.sort = None;
+        }
+        Key::Char('w') => choice.window = next(Window::value_variants(), choice.window),
+        Key::Char('s') => choice.sort = Some(next(choice.view.columns(), choice.sort_column())),
         Key::Char('u') => toggle(&mut choice.by, Field::User),
         Key::Char('a') => toggle(&mut choice.by, Field::Agent),
         Key::Char('v') => toggle(&mut choice.by, Field::Verb),
@@ -73,11 +77,10 @@ fn press(choice: &mut Choice, key: &Key) {
     }
 }
 
-/// The next value of an enum, and after the last one the first.
-fn next<T: ValueEnum + PartialEq>(current: &T) -> T {
-    let all = T::value_variants();
-    let position = all.iter().position(|value| value == current).unwrap_or_default();
-    all[(position + 1) % all.len()].clone()
+/// The next of `all` values, and after the last one the first.
+fn next<T: Copy + PartialEq>(all: &[T], current: T) -> T {
+    let position = all.iter().position(|value| *value == current).unwrap_or_default();
+    all[(position + 1) % all.len()]
 }
 
 fn toggle(fields: &mut Vec<Field>, field: Field) {
@@ -129,32 +132,33 @@ fn tabs(current: View) -> String {
 
 fn summary(choice: &Choice, reading: &Reading) -> String {
     let window = name(&choice.window);
+    let column = name(&choice.sort_column());
     if choice.view != View::Clients {
-        return format!("Writes of the last {window}");
+        return format!("Writes of the last {window}, sorted by {column}");
     }
 
     let count = reading.servers.len();
     let plural = if count == 1 { "" } else { "s" };
     let servers = printable(&reading.servers.join(", "));
-    format!("Last {window}, sorted by {}, on {count} API server{plural}: {servers}", name(&choice.sort))
+    format!("Last {window}, sorted by {column}, on {count} API server{plural}: {servers}")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::args::{Column, Window};
+    use super::super::args::Column;
     use super::super::cluster::Data;
     use super::*;
 
     #[test]
     fn keys_cycle_through_values_and_toggle_fields() {
-        let mut choice = Choice::parse("--by user --window 5m");
+        let mut choice = Choice::parse("--by user --window 5m --sort denied");
         for key in [Key::Tab, Key::Char('w'), Key::Char('s'), Key::Char('v'), Key::Char('u')] {
             press(&mut choice, &key);
         }
 
         assert_eq!(choice.view, View::Resources);
         assert_eq!(choice.window, Window::TenSeconds);
-        assert_eq!(choice.sort, Column::Requests);
+        assert_eq!(choice.sort_column(), Column::Objects);
         assert_eq!(choice.by, [Field::Verb]);
     }
 

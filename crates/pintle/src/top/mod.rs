@@ -17,7 +17,7 @@ use crate::api_client::{ApiClient, ApiError};
 use crate::failure::Failure;
 use crate::runtime;
 use crate::terminal::{self, printable, printable_json};
-use args::{Choice, Output};
+use args::{Choice, Output, name};
 use cluster::{Cluster, Reading};
 use http::StatusCode;
 use indicatif::ProgressBar;
@@ -35,6 +35,10 @@ const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) enum TopFailure {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
+    #[error("the view {view} has no column {column}\nhelp: sort it by one of {known}")]
+    NoColumn { view: String, column: String, known: String },
+    #[error("the view {view} can't be grouped\nhelp: leave out --by, which only groups clients")]
+    NoGroups { view: String },
     #[error("{0}\nhelp: the user needs the verb get on the non-resource URL /debug/top")]
     Forbidden(String),
     #[error("{0}\nhelp: check the credentials in the kubeconfig")]
@@ -71,6 +75,7 @@ struct Document<'a> {
 }
 
 pub(crate) fn run(args: &TopArgs) -> Result<(), Failure> {
+    args.choice.check()?;
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
 
@@ -94,9 +99,14 @@ async fn run_command(args: &TopArgs) -> Result<(), Failure> {
 }
 
 fn print_table(reading: &Reading, choice: &Choice) -> Result<(), Failure> {
-    let lines = Table::new(&Rows::new(&reading.data, choice), choice).lines();
+    let rows = Rows::new(&reading.data, choice);
+    let lines = Table::new(&rows, choice).lines();
     terminal::print(&format!("{}\n", lines.join("\n")))?;
 
+    let column = choice.sort_column();
+    if column.counts_failures() && matches!(&rows, Rows::Clients(clients) if clients.is_empty()) {
+        eprintln!("No request was {} in the last {}.", name(&column), name(&choice.window));
+    }
     for warning in reading.warnings(choice.view) {
         eprintln!("warning: {}", printable(&warning));
     }

@@ -1,9 +1,8 @@
 //! The rows of a view as text.
 
-use super::args::{Choice, Column, Field, name};
-use super::rows::{ClientRow, Rows};
+use super::args::{Choice, Column, Field, View, name};
+use super::rows::{ClientRow, Row, Rows};
 use crate::terminal::{columns, printable};
-use clap::ValueEnum;
 use console::{measure_text_width, truncate_str};
 use pintle_apiserver::top::{NamespaceUsage, ObjectUsage, ResourceUsage};
 
@@ -49,21 +48,20 @@ impl Table {
     }
 
     fn of_clients(rows: &[ClientRow], choice: &Choice) -> Table {
-        let numbers = Column::value_variants();
+        let numbers = View::Clients.columns();
         let mut fields = vec![Field::User, Field::Verb, Field::Resource, Field::Agent];
         fields.retain(|field| choice.by.contains(field));
 
         let mut headers: Vec<String> = numbers.iter().map(|column| header(*column).to_owned()).collect();
         headers.extend(fields.iter().map(|field| name(field).to_uppercase()));
         let cells = |row: &ClientRow| {
-            let mut cells: Vec<String> =
-                numbers.iter().map(|column| number(*column, row.load.get(*column))).collect();
+            let mut cells: Vec<String> = numbers.iter().map(|column| number(row, *column)).collect();
             cells.extend(fields.iter().map(|field| row.group.get(*field).unwrap_or_default().to_owned()));
             cells
         };
 
         Table {
-            optional: (0..numbers.len()).filter(|at| numbers[*at] != choice.sort).collect(),
+            optional: (0..numbers.len()).filter(|at| numbers[*at] != choice.sort_column()).collect(),
             ends_with_agent: fields.contains(&Field::Agent),
             ..Table::of(&headers, rows.iter().map(cells))
         }
@@ -113,15 +111,22 @@ fn header(column: Column) -> &'static str {
         Column::Watches => "WATCHES",
         Column::Rejected => "REJECTED",
         Column::Denied => "DENIED",
+        Column::Size => "SIZE",
+        Column::Objects => "OBJECTS",
+        Column::Writes => "WRITES",
     }
 }
 
-fn number(column: Column, value: f64) -> String {
+fn number(row: &impl Row, column: Column) -> String {
+    let Some(value) = row.number(column) else { return UNKNOWN.to_owned() };
+
     match column {
         Column::Cpu => format!("{value:.3}"),
         Column::Requests | Column::Events => format!("{value:.2}"),
-        Column::Bytes => size(value),
-        Column::Watches | Column::Rejected | Column::Denied => format!("{value:.0}"),
+        Column::Bytes | Column::Size => size(value),
+        Column::Watches | Column::Rejected | Column::Denied | Column::Objects | Column::Writes => {
+            format!("{value:.0}")
+        }
     }
 }
 
@@ -138,25 +143,25 @@ fn size(bytes: f64) -> String {
 fn resource(usage: &ResourceUsage) -> Vec<String> {
     vec![
         usage.resource.clone(),
-        usage.objects.map_or(UNKNOWN.to_owned(), |objects| objects.to_string()),
-        usage.bytes.map_or(UNKNOWN.to_owned(), |bytes| size(bytes as f64)),
-        usage.writes.to_string(),
+        number(usage, Column::Objects),
+        number(usage, Column::Size),
+        number(usage, Column::Writes),
     ]
 }
 
 fn namespace(usage: &NamespaceUsage) -> Vec<String> {
     vec![
         usage.namespace.clone(),
-        usage.objects.to_string(),
-        size(usage.bytes as f64),
+        number(usage, Column::Objects),
+        number(usage, Column::Size),
         format!("{} ({})", usage.largest_resource, size(usage.largest_resource_bytes as f64)),
     ]
 }
 
 fn object(usage: &ObjectUsage) -> Vec<String> {
     vec![
-        size(usage.bytes as f64),
-        usage.writes.to_string(),
+        number(usage, Column::Size),
+        number(usage, Column::Writes),
         usage.resource.clone(),
         usage.namespace.clone(),
         usage.name.clone(),
@@ -206,7 +211,7 @@ mod tests {
 
     #[test]
     fn narrow_screen_keeps_the_names_and_the_sorted_column() {
-        let mut table = table("--sort denied --limit 2");
+        let mut table = table("--sort denied");
         table.fit(60, 10);
 
         assert_eq!(
@@ -214,7 +219,6 @@ mod tests {
             [
                 r"CPU     DENIED   USER           VERB   RESOURCE   AGENT",
                 r"0.000   6        bob\u{1b}[2J   list   pods       <none>",
-                r"1.000   0        alice          list   pods       b",
             ]
         );
     }
