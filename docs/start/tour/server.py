@@ -32,8 +32,12 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         """Responds to an AdmissionReview."""
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        patch = json.dumps(PATCHES[self.path_without_query()])
+        path = self.path_without_query()
+        if path not in PATCHES:
+            self.send_error(404)
+            return
 
+        patch = json.dumps(PATCHES[path])
         response = {
             "uid": review["request"]["uid"],
             "allowed": True,
