@@ -16,12 +16,20 @@ const RECORD: &str = ".ci/installed";
 /// Directory of the installed program and of its build.
 const DIRECTORY: &str = "target/install";
 
+/// Flags of `cargo xtask install`.
+#[derive(clap::Args, Default)]
+pub(crate) struct Args {
+    /// Install an optimized program, as users do; this takes about four times as long
+    #[arg(long)]
+    release: bool,
+}
+
 /// Tests the installation, and records it.
 ///
 /// # Errors
 /// If the installation fails, or the program does not work.
-pub(crate) fn run() -> Outcome {
-    test()?;
+pub(crate) fn run(args: &Args) -> Outcome {
+    test(args)?;
     fs::write(RECORD, inputs()?).map_err(|error| Failure::file(Path::new(RECORD), error))
 }
 
@@ -35,24 +43,25 @@ pub(crate) fn run_if_changed() -> Outcome {
         println!("up to date: no manifest has changed since the installation recorded in {RECORD}");
         return Ok(());
     }
-    test()?;
+    test(&Args::default())?;
     println!("`cargo xtask install` records this installation, which is skipped until the next change");
     Ok(())
 }
 
 /// Installs `pintle` from this work tree, and tests the program.
-fn test() -> Outcome {
+fn test(args: &Args) -> Outcome {
     let directory = absolute(DIRECTORY).map_err(|error| Failure::file(Path::new(DIRECTORY), error))?;
-    let mut command = cargo(&["install", "--quiet", "--force", "--debug", "--path", "crates/pintle"]);
-    // An empty value overrides the flags of the workspace. Without debug assertions the program uses jemalloc.
-    command
-        .env("RUSTFLAGS", "")
-        .env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false")
-        .arg("--root")
-        .arg(&directory)
-        .arg("--target-dir")
-        .arg(directory.join("build"));
+
+    let mut command = cargo(&["install", "--quiet", "--force", "--path", "crates/pintle"]);
+    command.arg("--root").arg(&directory).arg("--target-dir").arg(directory.join("build"));
+    // An empty value overrides the flags of the workspace.
+    command.env("RUSTFLAGS", "");
+    if !args.release {
+        // Without debug assertions the program uses jemalloc.
+        command.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false");
+    }
     program::run(&mut command)?;
+
     let program = directory.join("bin/pintle");
     program::run(Command::new(&program).arg("version"))?;
     match releases::test(&program) {

@@ -43,7 +43,7 @@ enum Task {
     /// Write a container image in the OCI image layout; needs neither a base image nor network access
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
-    Install,
+    Install(install::Args),
     /// Run the tests, the simulation, the chaos test, the benchmarks and the fuzzers at full length
     Long(long::Args),
     /// Build a release: archive, Debian package and container image
@@ -63,7 +63,7 @@ fn main() -> ExitCode {
         Task::Catalog { facts, check } => catalog::run(&facts, check),
         Task::Conform(args) => conform::run(&args),
         Task::Image(args) => package::image(&args),
-        Task::Install => install::run(),
+        Task::Install(args) => install::run(&args),
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Verify(args) => verify::run(&args),
