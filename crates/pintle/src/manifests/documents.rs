@@ -164,6 +164,7 @@ fn with_kind(item: &Value, list: &Value) -> Value {
 
 fn check_identity(Manifest { location, object }: &Manifest) -> Result<(), ManifestError> {
     let missing = |field| Err(ManifestError::MissingField { location: location.clone(), field });
+    let name = &object["metadata"]["name"];
 
     if object.as_map().is_none() {
         Err(ManifestError::NotAnObject(location.clone()))
@@ -171,6 +172,8 @@ fn check_identity(Manifest { location, object }: &Manifest) -> Result<(), Manife
         missing("apiVersion")
     } else if object.kind().is_empty() {
         missing("kind")
+    } else if !name.is_null() && name.as_str().is_none() {
+        Err(ManifestError::NameIsNoString(location.clone()))
     } else if !has_name(object) {
         missing("metadata.name")
     } else {

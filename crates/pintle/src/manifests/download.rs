@@ -52,8 +52,9 @@ impl DownloadError {
     }
 }
 
+/// Any scheme counts, so that the password in a URL that can't be downloaded is hidden, too.
 pub(super) fn is_url(text: &str) -> bool {
-    text.starts_with("http://") || text.starts_with("https://")
+    text.split_once("://").is_some_and(|(scheme, _)| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }
 
 /// Scheme, host and path of a URL.

@@ -36,6 +36,8 @@ pub(crate) enum ManifestError {
     NeitherJsonNorYaml { name: String, json: serde_json::Error, yaml: YamlError },
     #[error("{0}: expected an object with apiVersion and kind; several go into the `items` of a List")]
     NotAnObject(String),
+    #[error("{0}: metadata.name is not a string; put it in quotes")]
+    NameIsNoString(String),
     #[error("{location}: the object has no {field}")]
     MissingField { location: String, field: &'static str },
 }

@@ -32,6 +32,8 @@ const BUILD_COMMANDS: [BuildCommand; 2] = [
 pub(super) struct Kustomization {
     directory: PathBuf,
     file: PathBuf,
+    /// An error only counts if no program builds the kustomization. The program has its own message.
+    content: Result<Value, ManifestError>,
 }
 
 /// The kustomization in the directory `path`, or the one that is the file `path`.
@@ -40,25 +42,33 @@ pub(super) fn find(path: &Path) -> Option<Kustomization> {
     let directory = if names_the_file { path.parent()? } else { path };
 
     let file = FILE_NAMES.iter().map(|name| directory.join(name)).find(|file| file.is_file())?;
-    if has_other_group(&file) {
+    let content = read_content(&file);
+    if content.as_ref().is_ok_and(has_other_group) {
         return None;
     }
-    Some(Kustomization { directory: directory.to_owned(), file })
+    Some(Kustomization { directory: directory.to_owned(), file, content })
 }
 
-/// Flux has a kind Kustomization, too, whose manifests often have the same file name. Errors are reported when
-/// the file is built or read.
-fn has_other_group(file: &Path) -> bool {
-    let Ok(bytes) = read_file(file) else { return false };
-    let Ok(document) = yaml::first_document(&bytes) else { return false };
+/// Whether a file that is named like a kustomization is a manifest.
+pub(super) fn is_manifest(file: &Path) -> bool {
+    read_content(file).as_ref().is_ok_and(has_other_group)
+}
 
-    let api_version = document.parsed.value.api_version();
-    api_version.split_once('/').is_some_and(|(group, _)| group != API_GROUP)
+fn read_content(file: &Path) -> Result<Value, ManifestError> {
+    match yaml::first_document(&read_file(file)?) {
+        Ok(document) => Ok(document.parsed.value),
+        Err(source) => Err(ManifestError::Yaml { name: file.display().to_string(), source }),
+    }
+}
+
+/// Flux has a kind Kustomization, too, whose manifests often have the same file name.
+fn has_other_group(content: &Value) -> bool {
+    content.api_version().split_once('/').is_some_and(|(group, _)| group != API_GROUP)
 }
 
 impl Kustomization {
     /// `depth` is the number of directories and kustomizations that lead to this one.
-    pub(super) fn read(&self, depth: usize) -> Result<Vec<Manifest>, ManifestError> {
+    pub(super) fn read(self, depth: usize) -> Result<Vec<Manifest>, ManifestError> {
         for command in &BUILD_COMMANDS {
             if let Some(manifests) = self.build(command)? {
                 return Ok(manifests);
@@ -97,41 +107,39 @@ impl Kustomization {
         documents::objects(&name, &output).map(Some)
     }
 
-    fn read_listed_resources(&self, depth: usize) -> Result<Vec<Manifest>, ManifestError> {
-        let name = self.file.display().to_string();
-        let document = yaml::first_document(&read_file(&self.file)?);
-        let document = document.map_err(|source| ManifestError::Yaml { name: name.clone(), source })?;
-        let kustomization = document.parsed.value;
-        let paths = self.resource_paths(&kustomization)?;
+    fn read_listed_resources(self, depth: usize) -> Result<Vec<Manifest>, ManifestError> {
+        let content = self.content?;
+        let paths = resource_paths(&self.file, &self.directory, &content)?;
 
+        let name = self.file.display();
         eprintln!("warning: {name}: neither kubectl nor kustomize is installed; loading only its resources");
-        let ignored = ignored_fields(&kustomization);
+        let ignored = ignored_fields(&content);
         if !ignored.is_empty() {
             eprintln!("warning: {name}: ignoring {}", ignored.join(", "));
         }
 
         read_each(paths, |path| read_path(&path, depth + 1))
     }
+}
 
-    fn resource_paths(&self, kustomization: &Value) -> Result<Vec<PathBuf>, ManifestError> {
-        let mut paths = Vec::new();
-        for field in RESOURCE_FIELDS {
-            let invalid = || ManifestError::InvalidResources { file: self.file.clone(), field };
-            if !matches!(kustomization.get(field), None | Some(Value::Null | Value::List(_))) {
-                return Err(invalid());
-            }
-
-            for resource in kustomization.items_at(&[field]) {
-                let resource = resource.as_str().ok_or_else(invalid)?;
-                let path = self.directory.join(resource);
-                if is_remote(resource) && !path.exists() {
-                    return Err(ManifestError::RemoteResource(self.file.clone()));
-                }
-                paths.push(path);
-            }
+fn resource_paths(file: &Path, directory: &Path, content: &Value) -> Result<Vec<PathBuf>, ManifestError> {
+    let mut paths = Vec::new();
+    for field in RESOURCE_FIELDS {
+        let invalid = || ManifestError::InvalidResources { file: file.to_owned(), field };
+        if !matches!(content.get(field), None | Some(Value::Null | Value::List(_))) {
+            return Err(invalid());
         }
-        Ok(paths)
+
+        for resource in content.items_at(&[field]) {
+            let resource = resource.as_str().ok_or_else(invalid)?;
+            let path = directory.join(resource);
+            if is_remote(resource) && !path.exists() {
+                return Err(ManifestError::RemoteResource(file.to_owned()));
+            }
+            paths.push(path);
+        }
     }
+    Ok(paths)
 }
 
 /// Whether a resource is a URL or a Git repository.

@@ -90,10 +90,14 @@ fn read_directory(directory: &Path, depth: usize) -> Result<Vec<Manifest>, Manif
 
 fn may_have_manifests(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy().to_lowercase();
-    if name.starts_with('.') || name.starts_with("kustomization.") {
+    if name.starts_with('.') {
         return false;
     }
-    EXTENSIONS.iter().any(|extension| name.ends_with(extension)) || entry.path().is_dir()
+    if !EXTENSIONS.iter().any(|extension| name.ends_with(extension)) {
+        return entry.path().is_dir();
+    }
+
+    !name.starts_with("kustomization.") || kustomization::is_manifest(&entry.path())
 }
 
 fn read_standard_input() -> Result<Vec<Manifest>, ManifestError> {

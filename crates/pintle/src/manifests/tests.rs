@@ -81,6 +81,7 @@ fn named_object_with_items_is_no_list() {
 fn errors_have_the_line_in_the_file() {
     assert_eq!(error("\n---\napiVersion: v1\nkind: A\n"), "f:2: the object has no metadata.name");
     assert_eq!(error("kind: List\nitems: {a: b}"), "f:1: the object has no apiVersion");
+    assert_eq!(error(&yaml("2024")), "f:1: metadata.name is not a string; put it in quotes");
     assert!(error("[{}]").starts_with("f:1: expected an object"));
     assert!(error("\n\n\n---\na: b\n c: d\n").contains("line 6"));
 
@@ -93,6 +94,7 @@ fn urls_are_named_without_secrets() {
     let name = |url: &str| sources::name(Path::new(url));
 
     assert_eq!(name("https://me:se,cret@example.com:1/a.yaml?token=se,cret"), "https://example.com:1/a.yaml");
+    assert_eq!(name("ftp://me:secret@example.com/a.yaml"), "ftp://example.com/a.yaml");
     assert_eq!(name("http://example.com?secret"), "http://example.com");
     assert_eq!(name("https://me:se/cret@example.com/a.yaml"), "https://...");
     assert_eq!(name("https://[::1]/chart@1/a.yaml"), "https://[::1]/chart@1/a.yaml");
@@ -105,10 +107,14 @@ fn kustomization_of_another_api_group_is_a_manifest() {
     let text = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps}";
     fs::create_dir_all(&top).unwrap();
     fs::write(&file, text).unwrap();
+    fs::write(top.join("kustomization.old.yaml"), "resources: []").unwrap();
 
-    let manifests = read(&[file]).unwrap();
+    for source in [file, top.clone()] {
+        let manifests = read(&[source]).unwrap();
 
-    assert_eq!(manifests[0].object.name(), "apps");
+        let names: Vec<&str> = manifests.iter().map(|manifest| manifest.object.name()).collect();
+        assert_eq!(names, ["apps"]);
+    }
     fs::remove_dir_all(&top).unwrap();
 }
 
