@@ -1,14 +1,21 @@
 //! Data directory of `pintle dev`, locked while it runs.
 
-use super::users::User;
+use super::cluster::PLAN_FILE;
+use super::users::{USERS, User};
 use crate::failure::Failure;
 use crate::pki::{make_directory, write_atomically};
+use crate::storage::MEMBER_FILE;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 
 /// Excludes the directory, which contains private keys, from version control.
 const GITIGNORE: &[u8] = b"*\n";
 const HELP: &str = "choose a writable directory with --data-dir";
+
+const LOCK_FILE: &str = "lock";
+const GITIGNORE_FILE: &str = ".gitignore";
+const STORAGE_DIRECTORY: &str = "storage";
+const CLUSTER_DIRECTORY: &str = "cluster";
 
 /// Locked data directory.
 #[derive(Debug)]
@@ -22,11 +29,19 @@ impl DataDir {
     /// Creates the directory if it is missing, and locks it.
     ///
     /// # Errors
-    /// If the directory is not writable, or locked by another process.
+    /// If the directory is not writable, locked by another process, or has files that would be destroyed.
     pub(super) fn lock(path: &Path) -> Result<DataDir, Failure> {
         make_directory(path, HELP)?;
         let path = path.canonicalize().map_err(|error| Failure::file(path, &error, HELP))?;
-        let lock = path.join("lock");
+        if let Some(foreign) = foreign_entry(&path) {
+            return Err(Failure::File {
+                path: foreign,
+                reason: "it was not written by `pintle dev`, which would replace or delete it".to_owned(),
+                help: "choose a new directory with --data-dir".to_owned(),
+            });
+        }
+
+        let lock = path.join(LOCK_FILE);
         let file = OpenOptions::new().create(true).truncate(false).write(true).open(&lock);
         let file = file.map_err(|error| Failure::file(&lock, &error, HELP))?;
         match file.try_lock() {
@@ -36,7 +51,7 @@ impl DataDir {
         }
         let directory = DataDir { path, _lock: file };
         make_directory(&directory.pki(), HELP)?;
-        write_atomically(&directory.path.join(".gitignore"), GITIGNORE)?;
+        write_atomically(&directory.path.join(GITIGNORE_FILE), GITIGNORE)?;
         Ok(directory)
     }
 
@@ -66,12 +81,12 @@ impl DataDir {
 
     /// Data directory of the embedded storage.
     pub(super) fn storage(&self) -> PathBuf {
-        self.path.join("storage")
+        self.path.join(STORAGE_DIRECTORY)
     }
 
     /// Directory of a cluster of processes.
     pub(super) fn cluster(&self) -> PathBuf {
-        self.path.join("cluster")
+        self.path.join(CLUSTER_DIRECTORY)
     }
 
     /// Policy of `--audit`.
@@ -95,9 +110,57 @@ impl DataDir {
     }
 }
 
+/// An entry that a start or `--reset` would destroy, in a directory that `pintle dev` has never used.
+fn foreign_entry(directory: &Path) -> Option<PathBuf> {
+    let gitignore = directory.join(GITIGNORE_FILE);
+    let has_own_gitignore = std::fs::read(&gitignore).is_ok_and(|text| text == GITIGNORE);
+    if has_own_gitignore || directory.join(LOCK_FILE).exists() {
+        return None;
+    }
+
+    let mut replaced = vec![gitignore];
+    replaced.extend(USERS.map(|user| directory.join(user.kubeconfig)));
+    if let Some(file) = replaced.into_iter().find(|file| file.exists()) {
+        return Some(file);
+    }
+
+    // A restored or copied storage is welcome.
+    for (name, marker) in [(STORAGE_DIRECTORY, MEMBER_FILE), (CLUSTER_DIRECTORY, PLAN_FILE)] {
+        let deleted = directory.join(name);
+        if deleted.exists() && !deleted.join(marker).exists() {
+            return Some(deleted);
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn directory_with_files_that_would_be_destroyed_is_rejected_and_unchanged() {
+        let path = std::env::temp_dir().join(format!("pintle-foreign-{}", std::process::id()));
+        for (name, is_rejected) in [
+            (".gitignore", true),
+            ("kubeconfig", true),
+            ("storage/main.go", true),
+            ("cluster/up.sh", true),
+            ("storage/member.json", false),
+            ("notes.txt", false),
+        ] {
+            let file = path.join(name);
+            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+            std::fs::write(&file, "mine").unwrap();
+
+            let locked = DataDir::lock(&path);
+
+            assert_eq!(locked.is_err(), is_rejected, "{name}: {locked:?}");
+            assert_eq!(path.join(LOCK_FILE).exists(), !is_rejected, "{name}");
+            assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
+            std::fs::remove_dir_all(&path).unwrap();
+        }
+    }
 
     #[test]
     fn directory_is_locked_exclusively() {

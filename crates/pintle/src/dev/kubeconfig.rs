@@ -39,6 +39,12 @@ pub(super) fn write(
 /// If the file has something else than an earlier copy.
 pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
     let help = "give --kubeconfig the path of a new file; KUBECONFIG=FIRST:SECOND combines two";
+
+    // A device such as /dev/null would be replaced, and reading a pipe would block.
+    if path.exists() && !path.is_file() {
+        return Err(Failure::file(path, &io::Error::other("not a regular file"), help));
+    }
+
     match fs::read(path) {
         Ok(text) if text.is_empty() || text.starts_with(COPY_MARK.as_bytes()) => Ok(()),
         Ok(_) => Err(Failure::file(
@@ -113,6 +119,13 @@ current-context: {current}
 mod tests {
     use super::*;
     use std::process::Command;
+
+    #[test]
+    fn device_is_not_replaceable() {
+        let failure = check_replaceable(Path::new("/dev/null")).unwrap_err().to_string();
+
+        assert!(failure.starts_with("/dev/null: not a regular file"), "{failure}");
+    }
 
     #[test]
     fn kubectl_reads_the_kubeconfig() {

@@ -25,7 +25,7 @@ use tracing::Level;
 const REQUEST_MAX: usize = 16 << 20;
 
 /// File in the data directory with the member's identity; written at its first start.
-pub(super) const MEMBER_FILE: &str = "member.json";
+pub(crate) const MEMBER_FILE: &str = "member.json";
 
 /// Flags of `pintle storage`.
 #[derive(Clone, Debug, clap::Args)]

@@ -12,7 +12,7 @@ mod threads;
 mod tls;
 mod tracing_args;
 
-pub(crate) use args::{StorageArgs, initial_members};
+pub(crate) use args::{MEMBER_FILE, StorageArgs, initial_members};
 
 use crate::child;
 use crate::failure::Failure;

@@ -12,7 +12,9 @@ mod process;
 mod second_storage;
 mod table;
 
-use super::{DevArgs, Prepared, reachable};
+pub(super) use plan::PLAN_FILE;
+
+use super::{DevArgs, Prepared, greeting, reachable};
 use crate::clock;
 use crate::failure::Failure;
 use crate::pki::Renewal;

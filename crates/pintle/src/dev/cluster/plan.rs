@@ -11,6 +11,8 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
+/// Name of the plan in the directory of the cluster.
+pub(in crate::dev) const PLAN_FILE: &str = "cluster.json";
 /// Range of automatically chosen ports: outside of the ephemeral ports of common systems.
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
 const HELP: &str = "remove the directory `cluster` to create a new cluster";
@@ -56,7 +58,7 @@ impl Plan {
     /// If the stored plan has other storage nodes, the file can't be read or written, or no port is free.
     pub(super) fn load_or_create(directory: &Path, requested: ClusterSize) -> Result<Plan, Failure> {
         make_directory(directory, HELP)?;
-        let path = directory.join("cluster.json");
+        let path = directory.join(PLAN_FILE);
         let mut plan = read(&path)?.unwrap_or_default();
         if !plan.nodes.is_empty() && plan.nodes.len() != requested.nodes {
             let (directory, has) = (directory.to_owned(), plan.nodes.len());
