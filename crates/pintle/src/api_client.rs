@@ -1,4 +1,4 @@
-//! Requests of the commands `encryption`, `top` and `trace` to an API server.
+//! Requests of the commands `dev`, `encryption`, `top` and `trace` to an API server.
 
 use crate::terminal::printable;
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use pintle_meta::value::parse;
 use pintle_transport::{
     ApiEndpoint, EndpointError, FetchOptions, HttpClient, HttpOptions, KubeconfigChoice, Redirects,
 };
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -77,6 +77,11 @@ impl ApiClient {
 
         let http = HttpClient::new(endpoint.dialer(), HttpOptions::default());
         Ok(ApiClient { endpoint, http })
+    }
+
+    /// Client of the current context of one file.
+    pub(crate) fn of_kubeconfig(path: &Path) -> Result<ApiClient, EndpointError> {
+        ApiClient::new(&KubeconfigArgs { kubeconfig: Some(path.to_owned()), context: None, server: None })
     }
 
     /// Client of another server of the cluster, with the same credentials. Its certificate must verify, and

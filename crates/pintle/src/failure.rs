@@ -37,9 +37,11 @@ pub(crate) enum Failure {
     /// Manifests that can't be read.
     #[error("{0}\nhelp: correct the manifests, or start without --load")]
     Manifests(#[from] ManifestError),
-    /// Manifests that can't be applied, with a line for each problem.
-    #[error("{0}\nhelp: correct the manifests, or start without --load")]
-    Load(String),
+    /// Manifests that can't be applied.
+    #[error(
+        "{0}\nhelp: correct the manifests, or start without --load; --reset deletes the objects of earlier starts"
+    )]
+    Load(#[from] crate::dev::LoadError),
     /// The data directory is locked by another process.
     #[error(
         "{0} is in use by another `pintle dev`\nhelp: stop that one, or choose another directory with --data-dir \

@@ -1,4 +1,4 @@
-//! Sources of `--load` that need a process: standard input, URLs and kustomizations.
+//! `--load` in a process: standard input, URLs and kustomizations, its requests and its messages.
 
 use pintle_tests::member::fails;
 use pintle_tests::{Directory, Kubectl, Planned, WebhookServer, pintle, program};
@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 const LOADED: &str = "get configmaps --selector=loaded --output=jsonpath={.items[*].metadata.name}";
@@ -141,4 +141,75 @@ async fn unusable_sources_end_the_start_before_anything_is_written() {
         fails(&ended, error);
     }
     assert!(!project.path().join(".pintle").exists());
+}
+
+#[tokio::test]
+async fn objects_arrive_unchanged_from_the_agent_pintle_and_warnings_are_shown() {
+    if !Kubectl::is_here().await {
+        return;
+    }
+    let project = project();
+    project.write("text.yaml", &(config_map("text") + r#"data: {text: "a\u0085b\u007f"}"#));
+    project.write("old.yaml", "{apiVersion: v1, kind: Endpoints, metadata: {name: old}}");
+
+    let _server = start(&project, dev(&project, &["--audit", "--load", "text.yaml,old.yaml"])).await;
+
+    let kubectl = Kubectl::with_config(&project.path().join(".pintle/kubeconfig"));
+    assert_eq!(
+        kubectl.run("get configmap text --output=jsonpath={.data.text}").await.good(),
+        "a\u{85}b\u{7f}"
+    );
+    let managers =
+        "get clusterrolebinding pintle-dev:viewer --output=jsonpath={.metadata.managedFields[*].manager}";
+    assert_eq!(kubectl.run(managers).await.good(), "pintle-dev");
+
+    let log = log(&project);
+    assert!(log.contains(r#"warning: old.yaml:1: Endpoints "old": v1 Endpoints is deprecated"#), "{log}");
+
+    let audit_log = fs::read_to_string(project.path().join(".pintle/audit.log")).unwrap();
+    let setup: Vec<&str> =
+        audit_log.lines().filter(|line| line.contains("fieldManager=pintle-dev")).collect();
+    assert!(!setup.is_empty(), "{audit_log}");
+    for event in setup {
+        assert!(event.contains(r#""userAgent":"pintle/"#), "{event}");
+    }
+}
+
+#[tokio::test]
+async fn rejections_have_no_secret_value_and_no_control_character() {
+    let project = project();
+    let manifests = [
+        "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {pin: 987654321}}",
+        r#"{apiVersion: v1, kind: "\e[2J", metadata: {name: a}}"#,
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: default/services/web/proxy}}",
+    ];
+    project.write("all.yaml", &manifests.join("\n---\n"));
+
+    let ended = program::run(dev(&project, &["--load", "all.yaml"]), "", START_TIMEOUT).await;
+
+    fails(&ended, ".stringData.pin: expected string\n");
+    fails(&ended, r#"\u{1b}[2J "a": v1 has no such kind"#);
+    fails(&ended, r#""default/services/web/proxy" may not contain '/'"#);
+    assert!(!ended.stderr.contains("987654321"), "{ended:#?}");
+}
+
+#[tokio::test]
+async fn server_keeps_running_if_nobody_reads_its_greeting() {
+    let project = project();
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut command = dev(&project, &["--kubeconfig=ready"]);
+    command.stdout(writer).stderr(File::create(project.path().join("log")).unwrap());
+    let mut child = command.spawn().unwrap();
+
+    // The greeting follows this file at once.
+    while !project.path().join("ready").exists() {
+        assert!(child.try_wait().unwrap().is_none(), "{}", log(&project));
+        sleep(Duration::from_millis(50)).await;
+    }
+    let pid = child.id().unwrap().to_string();
+    assert!(Command::new("kill").arg(pid).status().await.unwrap().success());
+
+    let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
+    assert!(status.success(), "{}", log(&project));
 }

@@ -2,7 +2,7 @@
 
 use super::data_dir::DataDir;
 use super::users::USERS;
-use crate::version;
+use crate::{terminal, version};
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -58,6 +58,13 @@ pub(super) fn users(directory: &DataDir) -> String {
 /// Line with the file that opens the web page.
 pub(super) fn web_page(directory: &DataDir) -> String {
     format!("\nTo watch the server at work, open file://{} in a browser.\n", directory.web_page().display())
+}
+
+/// Prints to standard output. The server goes on if nobody reads that, as after `pintle dev | head -1`.
+pub(super) fn print(text: &str) {
+    if let Err(failure) = terminal::print(text) {
+        tracing::warn!(%failure, "printing failed; the server continues");
+    }
 }
 
 /// Quotes a word for a shell if necessary.

@@ -27,12 +27,17 @@ use crate::shutdown::ShutdownListener;
 use crate::umask;
 use credentials::Credentials;
 use data_dir::DataDir;
+use load::Existing;
 use pintle_config::ShutdownSignals;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 use user_flags::UserFlags;
 use users::USERS;
+
+pub(crate) use load::LoadError;
 
 /// After the help text.
 pub(crate) const EXAMPLES: &str = "\
@@ -53,6 +58,9 @@ Objects, certificates and kubeconfig stay in --data-dir. --reset starts over.";
 
 /// Cluster IP of the `kubernetes` Service with the default range.
 const KUBERNETES_SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+
+/// Time for which the start waits for the roles of the users and the web page.
+const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Context of the single server in the kubeconfig.
 const CONTEXT: &str = "pintle";
@@ -167,7 +175,7 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
     let storage = if prepared.args.in_memory { None } else { Some(directory.storage()) };
     let details = prepared.greeting_details(&directory.audit_log());
     let greet = |address, kubeconfig: &Path| {
-        print!("{}", greeting::greeting(address, kubeconfig, &details, storage.as_deref()));
+        greeting::print(&greeting::greeting(address, kubeconfig, &details, storage.as_deref()));
     };
 
     server::block_on(async {
@@ -241,24 +249,37 @@ impl Prepared<'_> {
     async fn complete(&self, servers: &[(String, SocketAddr)]) -> Result<PathBuf, Failure> {
         kubeconfig::write(&self.directory, servers, &self.credentials)?;
         let own = self.directory.kubeconfig(&USERS[0]);
-        users::bind(&own).await;
-
         if let Some((_, first)) = servers.first() {
             web_page::write_link(&self.directory, &self.credentials.tokens, *first)?;
         }
-        let roles = manifests::of_text("roles of the web page", web_page::ROLES)?;
-        // A stored webhook that is down may reject them, and the server is needed to delete it.
-        if let Err(failure) = load::apply(&own, &roles).await {
-            tracing::warn!(%failure, "roles of the web page can't be created");
-        }
 
-        load::apply(&own, &self.manifests).await?;
+        grant_roles(&own).await?;
+        load::apply(&own, &self.manifests, Existing::Update).await?;
 
         match &self.args.kubeconfig {
             Some(path) => kubeconfig::copy(&own, path),
             None => Ok(own),
         }
     }
+}
+
+/// Grants the users and the web page their roles. A failure is only logged: a stored webhook that is down may
+/// reject them, and the server is needed to delete it.
+async fn grant_roles(kubeconfig: &Path) -> Result<(), Failure> {
+    let bindings = users::bindings();
+    let page_roles = manifests::of_text("roles of the web page", web_page::ROLES)?;
+
+    let granting = async {
+        for (manifests, existing) in [(&bindings, Existing::Keep), (&page_roles, Existing::Update)] {
+            if let Err(error) = load::apply(kubeconfig, manifests, existing).await {
+                tracing::warn!(%error, "roles can't be granted; those of an earlier start stay");
+            }
+        }
+    };
+    if timeout(GRANT_TIMEOUT, granting).await.is_err() {
+        tracing::warn!("granting roles timed out; those of an earlier start stay");
+    }
+    Ok(())
 }
 
 /// Runs the single server until it is stopped. Calls `ready` with its address and the administrator's kubeconfig.

@@ -1,15 +1,8 @@
 //! Users of a development server, and the roles that they are bound to.
 
-use pintle_config::Sources;
+use crate::manifests::Manifest;
 use pintle_meta::Value;
-use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
-use std::path::Path;
-use std::time::Duration;
 
-/// Timeout of a request to the server.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
-/// Path for new bindings.
-const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings?fieldManager=pintle-dev";
 const GROUP: &str = "rbac.authorization.k8s.io";
 
 /// User with a client certificate and a kubeconfig.
@@ -46,26 +39,10 @@ pub(super) const USERS: [User; 3] = [
     User { name: "viewer", group: None, role: Some("view"), file: "viewer", kubeconfig: "viewer.kubeconfig" },
 ];
 
-/// Creates the ClusterRoleBindings of all users, with the administrator's kubeconfig. Existing ones stay. A failure is
-/// logged, because the server can be used without them.
-pub(super) async fn bind(kubeconfig: &Path) {
-    let client = match client(kubeconfig) {
-        Ok(client) => client,
-        Err(error) => return tracing::warn!(%error, "role bindings of the users can't be created"),
-    };
-    for user in USERS {
-        let Some(binding) = binding(&user) else { continue };
-        let created = WebhookRetry::default().retry(Sources, || client.post(&binding, TIMEOUT)).await;
-        match created {
-            Ok(_) => {}
-            Err(WebhookError::Rejected { code, .. }) if code.as_u16() == 409 => {}
-            Err(error) => tracing::warn!(user = user.name, %error, "role binding can't be created"),
-        }
-    }
-}
-
-pub(super) fn client(kubeconfig: &Path) -> Result<WebhookClient, KubeconfigError> {
-    WebhookClient::new(Kubeconfig::read(kubeconfig)?.with_path(BINDINGS))
+/// The ClusterRoleBindings of all users that have a role.
+pub(super) fn bindings() -> Vec<Manifest> {
+    let objects = USERS.iter().filter_map(binding);
+    objects.map(|object| Manifest { location: "roles of the users".to_owned(), object }).collect()
 }
 
 fn binding(user: &User) -> Option<Value> {

@@ -109,7 +109,7 @@ impl Setup<'_> {
         terminal.until_all_serve(first..all).await?;
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
-        print!("{}", terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
+        greeting::print(&terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
         terminal.print_events().await;
         Ok(())
     }
@@ -239,7 +239,7 @@ impl Terminal {
     /// Prints events until the channel is closed.
     async fn print_events(&mut self) {
         while let Some((index, event)) = self.events.recv().await {
-            println!("{}", self.line(index, event));
+            greeting::print(&format!("{}\n", self.line(index, event)));
         }
     }
 
