@@ -19,7 +19,7 @@ use http::{HeaderValue, Method, Request, StatusCode, Uri};
 use kubeconfig::Credentials;
 use metrics::{counter, histogram};
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
+use pintle_meta::value::to_json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -181,35 +181,9 @@ impl WebhookClient {
         response::document(&self.read_response(body, timeout).await?)
     }
 
-    /// Sends any request to a path of the same server, and returns the document of the response.
-    ///
-    /// # Errors
-    /// [`WebhookError`].
-    pub async fn request(
-        &self,
-        method: Method,
-        path: &str,
-        (content_type, body): (&'static str, Bytes),
-        timeout: Duration,
-    ) -> Result<Value, WebhookError> {
-        let scheme = self.url.scheme_str().unwrap_or("https");
-        let authority = self.url.authority().map_or("", |authority| authority.as_str());
-        let url = format!("{scheme}://{authority}{path}");
-        let parsed = url
-            .parse()
-            .map_err(|error| WebhookError::Unreachable { url: url.clone(), reason: format!("{error}") })?;
-
-        let Ok(response) =
-            tokio::time::timeout(timeout, self.exchange(method, &parsed, content_type, body)).await
-        else {
-            return Err(WebhookError::TimedOut { url });
-        };
-        parse(&response?).map_err(|error| WebhookError::Invalid(error.to_string()))
-    }
-
     async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
         let started = Instant::now();
-        let result = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
+        let result = match timeout_at(deadline, self.exchange(url, body)).await {
             Ok(result) => result,
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
@@ -243,14 +217,8 @@ impl WebhookClient {
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
-    /// Sends a request with the credentials, and returns the body of a successful response.
-    async fn exchange(
-        &self,
-        method: Method,
-        url: &Uri,
-        content_type: &'static str,
-        body: Bytes,
-    ) -> Result<Bytes, WebhookError> {
+    /// Posts JSON with the credentials, and returns the body of a successful response.
+    async fn exchange(&self, url: &Uri, body: Bytes) -> Result<Bytes, WebhookError> {
         let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
         let body_max = RESPONSE_MAX + ECHO_GROWTH * body.len();
         let options = FetchOptions { redirects: self.redirects, body_max, compression: self.compression };
@@ -258,12 +226,12 @@ impl WebhookClient {
         let headers = self.credentials.headers(&self.client.dialer.tls).await;
         let mut headers = headers.map_err(|error| unreachable(error.to_string()))?;
         let authorization = headers.get(AUTHORIZATION).cloned();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
         headers.insert(ACCEPT, HeaderValue::from_static("application/json, */*"));
         headers.insert(USER_AGENT, HeaderValue::from_static(self.user_agent));
 
         let mut request = Request::new(body);
-        *request.method_mut() = method;
+        *request.method_mut() = Method::POST;
         *request.uri_mut() = url.clone();
         *request.headers_mut() = headers;
         let (head, body) = self.client.fetch(request, options).await.map_err(unreachable)?.into_parts();

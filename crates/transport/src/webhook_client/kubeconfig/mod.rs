@@ -22,7 +22,6 @@ use credentials::{Authorization, bearer};
 use error::SettingError;
 use file::{Cluster, Context, File, User};
 use http::Uri;
-use http::uri::PathAndQuery;
 use pintle_config::Egress;
 use pintle_meta::url::Url;
 use pintle_meta::{Map, Value, base64};
@@ -189,15 +188,6 @@ impl Kubeconfig {
     #[must_use]
     pub fn with_authorities(mut self, pem: Vec<u8>) -> Kubeconfig {
         self.files.ca = Some(Pem::CaBundle(pem));
-        self
-    }
-
-    /// The same server with this path.
-    #[must_use]
-    pub fn with_path(mut self, path: &'static str) -> Kubeconfig {
-        let mut parts = self.server.into_parts();
-        parts.path_and_query = Some(PathAndQuery::from_static(path));
-        self.server = Uri::from_parts(parts).expect("a server URL has a scheme and a host");
         self
     }
 
@@ -467,7 +457,6 @@ mod tests {
         assert_eq!(config.files.ca, Some(Pem::File("/etc/hook/ca.crt".into())));
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
         assert!(!format!("{config:?}").contains("Bearer"));
-        assert_eq!(config.with_path("/api").server, "https://a:1/api");
 
         let config = parse("server: a", "username: u, password: p").unwrap();
         assert_eq!(headers(&config).await.unwrap()["authorization"], "Basic dTpw");
