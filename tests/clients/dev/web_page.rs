@@ -78,8 +78,9 @@ async fn queries_are_only_in_traces_and_without_secrets() {
 
     let list = format!("{CONFIG_MAPS}?limit=7&labelSelector=hunter2&token=hunter2&hunter2");
     assert_eq!(send(&server, "GET", &list, "").await.status, 200);
-    let proxied = "/api/v1/namespaces/default/services/absent/proxy/?limit=hunter2";
+    let proxied = "/api/v1/namespaces/default/services/absent/proxy/hunter2?limit=hunter2";
     assert_eq!(send(&server, "GET", proxied, "").await.status, 404);
+    assert_eq!(send(&server, "GET", &format!("{CONFIG_MAPS}/proxy%2Dconfig"), "").await.status, 404);
 
     let traces = send(&server, "GET", "/debug/trace", "").await;
     assert!(traces.text().contains("labelSelector=(hidden)"), "{}", traces.text());
@@ -88,6 +89,8 @@ async fn queries_are_only_in_traces_and_without_secrets() {
 
     let state = send(&server, "GET", "/ui/state", "").await;
     assert!(!state.text().contains("limit=7"), "{}", state.text());
+    assert!(!state.text().contains("hunter2"), "{}", state.text());
+    assert!(state.text().contains("/configmaps/proxy-config"), "{}", state.text());
 }
 
 /// One test, because the start of a browser costs more than all of its steps.
@@ -112,6 +115,10 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     rejected_request_has_its_details(&mut browser, &server).await;
     top_has_clients_and_storage(&mut browser, &server).await;
     nothing_is_cut_off(&mut browser, &server).await;
+    link_reveals_its_row_and_reaches_no_subresource(&mut browser).await;
+    table_follows_its_crd(&mut browser, &server).await;
+    restarts_have_an_age(&mut browser, &server).await;
+    server_that_hangs_is_reported(&mut browser).await;
 
     browser
         .until("performance.getEntriesByType('resource').every(({name}) => name.startsWith(location.origin))")
@@ -282,4 +289,72 @@ async fn nothing_is_cut_off(browser: &mut Browser, server: &Server) {
             browser.until(&format!("!{IS_CUT_OFF}")).await;
         }
     }
+}
+
+async fn link_reveals_its_row_and_reaches_no_subresource(browser: &mut Browser) {
+    browser
+        .evaluate("location.hash = 'objects?resource=clusterroles.rbac.authorization.k8s.io&object=view'")
+        .await;
+    browser.until(&shows("object-title", "ClusterRole view")).await;
+    browser.until("document.getElementById('objects-region').scrollTop > 0").await;
+
+    browser.evaluate("location.hash = 'objects?resource=pods&namespace=default/services/web/proxy'").await;
+    browser.until(&shows("objects-note", "The name of a namespace has only")).await;
+}
+
+async fn table_follows_its_crd(browser: &mut Browser, server: &Server) {
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/soups.example.com";
+    let apply = format!("{path}?fieldManager=cook");
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, \
+        metadata: {name: soups.example.com}, \
+        spec: {group: example.com, scope: Cluster, names: {plural: soups, kind: Soup}, versions: [VERSIONS]}}";
+    let version = "schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}, \
+        additionalPrinterColumns: [{name: Name, type: string, jsonPath: .title}, \
+        {name: Peas, type: integer, jsonPath: .peas}]";
+    let first = format!("{{name: v1, served: true, storage: true, {version}}}");
+    assert_eq!(send(server, "PATCH", &apply, &crd.replace("VERSIONS", &first)).await.status, 201);
+    browser.evaluate("location.hash = 'objects?resource=soups.example.com'").await;
+    browser.until(&shows("objects-note", "No objects")).await;
+
+    let soup = r#"{"apiVersion":"example.com/v1","kind":"Soup","metadata":{"name":"pea"},
+        "title":"Green","peas":9007199254740993,"note":"a\u202eb"}"#;
+    assert_eq!(send(server, "POST", "/apis/example.com/v1/soups", soup).await.status, 201);
+    browser.until(&shows("objects", "Green\t9007199254740993")).await;
+
+    browser.evaluate("document.getElementById('objects-region').focus()").await;
+    browser.press(DOWN).await;
+    browser.until(&shows("object", r#"note: "a\u202eb""#)).await;
+
+    let second = format!(
+        "{{name: v1, served: false, storage: true, {version}}}, {{name: v2, served: true, storage: false, {version}}}"
+    );
+    assert_eq!(send(server, "PATCH", &apply, &crd.replace("VERSIONS", &second)).await.status, 200);
+    browser.until(&shows("object", "apiVersion: example.com/v2")).await;
+
+    assert_eq!(send(server, "DELETE", path, "").await.status, 200);
+    browser.until(&shows("objects-note", "no such resource")).await;
+}
+
+/// The page has the clock of [`ages_advance`].
+async fn restarts_have_an_age(browser: &mut Browser, server: &Server) {
+    let pods = "/api/v1/namespaces/default/pods";
+    let pod = r#"{"metadata":{"name":"oven"},"spec":{"containers":[{"name":"a","image":"a"}]}}"#;
+    let status = "{apiVersion: v1, kind: Pod, metadata: {name: oven}, status: {containerStatuses: [\
+        {name: a, image: a, imageID: a, ready: false, restartCount: 2, state: {waiting: {}}, \
+        lastState: {terminated: {exitCode: 1, finishedAt: '2001-01-01T00:00:00Z'}}}]}}";
+    assert_eq!(send(server, "POST", pods, pod).await.status, 201);
+    let path = format!("{pods}/oven/status?fieldManager=kubelet");
+    assert_eq!(send(server, "PATCH", &path, status).await.status, 200);
+
+    browser.evaluate("location.hash = 'objects?resource=pods'").await;
+    browser.until(&shows("objects", "y ago)")).await;
+
+    browser.evaluate("clock += 1000 * 365 * 86400e3").await;
+    browser.until(r"/2 \(1\d\d\dy ago\)/.test(document.getElementById('objects').innerText)").await;
+}
+
+async fn server_that_hangs_is_reported(browser: &mut Browser) {
+    browser.evaluate("window.fetch = () => new Promise(() => {})").await;
+
+    browser.until(&shows("problem", "The server does not respond")).await;
 }

@@ -3,6 +3,7 @@
 
 use super::Stages;
 use parking_lot::Mutex;
+use percent_encoding::percent_decode_str;
 use pintle_meta::Value;
 use pintle_storage::trace::shorten;
 use std::collections::VecDeque;
@@ -51,7 +52,8 @@ impl RecentRequests {
         renewed.requests.iter().cloned().collect()
     }
 
-    /// Queries and the paths behind a proxy are left out: they may have secrets.
+    /// The query is left out: it may have secrets. So may the path behind a proxy, but such requests are
+    /// long-running.
     pub(super) fn record(
         &self,
         head: &http::request::Parts,
@@ -68,11 +70,11 @@ impl RecentRequests {
         let stage = |(name, runs, time): (&str, u32, Duration)| {
             Value::from([("name", name.into()), ("runs", i64::from(runs).into()), ("micros", micros(time))])
         };
-        let path = head.uri.path().split_inclusive("/proxy").next().unwrap_or_default();
+        let path = percent_decode_str(head.uri.path()).decode_utf8_lossy();
         let request = Value::from([
             ("id", shorten(audit_id).into()),
             ("method", shorten(head.method.as_str()).into()),
-            ("path", shorten(path).into()),
+            ("path", shorten(&path).into()),
             ("code", i64::from(status.as_u16()).into()),
             ("micros", micros(arrived.elapsed())),
             ("stages", stages.times().into_iter().map(stage).collect()),

@@ -1,5 +1,8 @@
 // Shows the view that the address names, and refreshes all views.
 
+// A paused server keeps its connections open, so no request fails.
+const SLOW_REFRESH_MS = 5000;
+
 // A token in the address is moved out of it, and so out of the history.
 function takeToken() {
   const token = new URLSearchParams(location.hash.slice(1)).get("token");
@@ -36,15 +39,22 @@ function explainFailure(error) {
   return `The server does not respond: ${error.message}. Retrying.`;
 }
 
+function reportSlowRefresh() {
+  byId("problem").textContent = "The server does not respond. What you see may be out of date.";
+}
+
 addEventListener("hashchange", showView);
 showView();
 
 for (;;) {
+  const slowTimer = setTimeout(reportSlowRefresh, SLOW_REFRESH_MS);
   try {
     await refreshViews();
     byId("problem").textContent = "";
   } catch (error) {
     byId("problem").textContent = explainFailure(error);
   }
+  clearTimeout(slowTimer);
+
   await sleep(POLL_MS);
 }

@@ -2,6 +2,7 @@
 
 const POLL_MS = 1000;
 const ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
+const NAMESPACE_NAME = /^[a-z0-9-]+$/;
 
 class StatusError extends Error {
   constructor(code, message) {
@@ -31,7 +32,13 @@ async function get(path, { accept = "application/json", signal } = {}) {
 
 async function getJson(path, options) {
   const response = await get(path, options);
-  return response.json();
+  return JSON.parse(await response.text(), keepLargeInteger);
+}
+
+// A number of JavaScript would round an int64.
+function keepLargeInteger(_key, value, context) {
+  const isRounded = typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source);
+  return isRounded ? BigInt(context.source) : value;
 }
 
 async function* watchEvents(path, options) {
@@ -46,15 +53,18 @@ async function* watchEvents(path, options) {
     const lines = (incomplete + chunk.value).split("\n");
     incomplete = lines.pop();
     for (const line of lines.filter(Boolean)) {
-      yield JSON.parse(line);
+      yield JSON.parse(line, keepLargeInteger);
     }
   }
 }
 
 // Without a namespace, the path covers all namespaces.
 function collectionPath(resource, namespace) {
-  if (resource.namespaced && namespace) {
-    return `${resource.base}/namespaces/${encodeURIComponent(namespace)}/${resource.plural}`;
+  if (!resource.namespaced || !namespace) return `${resource.base}/${resource.plural}`;
+
+  // Escapes would not do: the server decodes a path before it splits it, so a link could reach a proxy.
+  if (!NAMESPACE_NAME.test(namespace)) {
+    throw new Error("The name of a namespace has only lower case letters, digits and dashes.");
   }
-  return `${resource.base}/${resource.plural}`;
+  return `${resource.base}/namespaces/${namespace}/${resource.plural}`;
 }

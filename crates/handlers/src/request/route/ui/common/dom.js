@@ -19,10 +19,16 @@ function tableRow(contents, cellTag = "td") {
   return element("tr", {}, ...cells);
 }
 
+// Escapes the characters that are invisible or change the direction of text, so that no name looks like another.
+function printable(text) {
+  const escape = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return text.replace(/[\x7f-\x9f\u2028\u2029\p{Bidi_Control}]/gu, escape);
+}
+
 // A name or path that wraps after its separators, so that it never has to be cut off.
 function wrapping(text) {
   const span = element("span", { className: "wrapping" });
-  for (const part of text.split(/(?<=[/.:&?])/)) {
+  for (const part of printable(text).split(/(?<=[/.:&?])/)) {
     span.append(part, element("wbr"));
   }
   return span;

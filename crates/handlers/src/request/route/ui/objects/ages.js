@@ -16,24 +16,34 @@ const AGE_FORMATS = [
   { below: Infinity, units: ["y"] },
 ];
 
-function isAge(column, text) {
+// The parts of a cell's text, with an element in place of its age. Null if it has none.
+function withAdvancingAge(column, text) {
+  // As in "2 (5m ago)".
+  if (column.name === "Restarts") {
+    const match = /^(\d+ \()((?:\d+[smhdy])+)( ago\))$/.exec(text);
+    if (!match) return null;
+
+    const [, before, age, after] = match;
+    return [before, advancingAge(age), after];
+  }
+
   const isAgeColumn = column.type === "date" || AGE_COLUMNS.includes(column.name);
-  return isAgeColumn && /^(\d+[smhdy])+$/.test(text);
+  return isAgeColumn && /^(\d+[smhdy])+$/.test(text) ? [advancingAge(text)] : null;
 }
 
 // It counts on from the server's text, so the browser's clock need not agree with the server's.
-function ageCell(text) {
-  const cell = element("td", {}, text);
-  cell.dataset.since = Date.now() - 1000 * parseAge(text);
-  return cell;
+function advancingAge(text) {
+  const age = element("span", {}, text);
+  age.dataset.since = Date.now() - 1000 * parseAge(text);
+  return age;
 }
 
 function advanceAges() {
-  for (const cell of document.querySelectorAll("[data-since]")) {
-    const seconds = (Date.now() - Number(cell.dataset.since)) / 1000;
+  for (const age of document.querySelectorAll("[data-since]")) {
+    const seconds = (Date.now() - Number(age.dataset.since)) / 1000;
     const text = formatAge(Math.max(0, seconds));
-    if (cell.textContent !== text) {
-      cell.textContent = text;
+    if (age.textContent !== text) {
+      age.textContent = text;
     }
   }
 }
@@ -60,3 +70,5 @@ function formatAge(seconds) {
   }
   return text || "0s";
 }
+
+setInterval(advanceAges, 1000);

@@ -9,8 +9,7 @@ async function loadObject(resource, key) {
   const escapedName = name.replace(/[\\,=]/g, "\\$&");
   const query = new URLSearchParams({ fieldSelector: `metadata.name=${escapedName}` });
 
-  const response = await get(`${collectionPath(resource, namespace)}?${query}`);
-  const list = JSON.parse(await response.text(), keepLargeInteger);
+  const list = await getJson(`${collectionPath(resource, namespace)}?${query}`);
   const [item] = list.items;
   if (!item) return null;
 
@@ -21,12 +20,6 @@ async function loadObject(resource, key) {
   // The items of built-in lists have no kind. The order is that of a manifest.
   const kind = list.kind.replace(/List$/, "");
   return { apiVersion: list.apiVersion, kind, metadata: item.metadata, ...item };
-}
-
-// A number of JavaScript would round an int64.
-function keepLargeInteger(_key, value, context) {
-  const isRounded = typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source);
-  return isRounded ? BigInt(context.source) : value;
 }
 
 // Annotations are hidden too: `kubectl apply` copies the whole Secret into one.

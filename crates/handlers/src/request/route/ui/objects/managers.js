@@ -21,15 +21,19 @@ class FieldManagers {
   }
 
   item(value, index) {
-    return this.descend((fields) => Object.keys(fields).find((step) => selectsItem(step, value, index)));
+    return this.descend((set) => {
+      // Parsed once for all items, because a list may have thousands.
+      set.selectors ??= Object.keys(set.fields).map((step) => ({ step, selects: itemSelector(step) }));
+      return set.selectors.find(({ selects }) => selects(value, index))?.step;
+    });
   }
 
   descend(findStep) {
     const sets = [];
-    for (const { manager, fields } of this.sets) {
-      const below = fields[findStep(fields)];
+    for (const set of this.sets) {
+      const below = set.fields[findStep(set)];
       if (below) {
-        sets.push({ manager, fields: below });
+        sets.push({ manager: set.manager, fields: below });
       }
     }
 
@@ -43,16 +47,17 @@ function isEmpty(collection) {
 }
 
 // FieldsV1 names an item of a list by its keys, its value or its index.
-function selectsItem(step, item, index) {
+function itemSelector(step) {
   const argument = step.slice(2);
 
   if (step.startsWith("k:")) {
     const keys = Object.entries(JSON.parse(argument));
     // An item may omit a key that has a default.
-    return keys.every(([key, value]) => item?.[key] === undefined || item[key] === value);
+    return (item) => keys.every(([key, value]) => item?.[key] === undefined || item[key] === value);
   }
   if (step.startsWith("v:")) {
-    return JSON.parse(argument) === item;
+    const value = JSON.parse(argument);
+    return (item) => item === value;
   }
-  return step === `i:${index}`;
+  return (_item, index) => step === `i:${index}`;
 }

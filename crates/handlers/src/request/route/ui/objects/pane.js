@@ -62,7 +62,7 @@ function showPaneNote(text) {
 function showObject(object, selection) {
   const { managedFields = [], ...metadata } = object.metadata;
   const managers = [...new Set(managedFields.map((entry) => entry.manager ?? ""))];
-  const lines = yamlLines({ ...object, metadata }, FieldManagers.of(managedFields));
+  const lines = yamlLines({ ...object, metadata }, FieldManagers.of(managedFields), YAML_LINES_MAX + 1);
 
   const isCut = lines.length > YAML_LINES_MAX;
   showPaneNote(isCut ? `Only the first ${YAML_LINES_MAX} lines are shown.` : "");

@@ -12,6 +12,13 @@ class ObjectTable {
     this.rows = new Map();
     this.selectedKey = "";
     this.isCut = false;
+    this.isListed = false;
+  }
+
+  // The path of a custom resource changes with its versions.
+  shows(resource, namespace) {
+    const isSameResource = resource?.name === this.resource.name && resource.base === this.resource.base;
+    return isSameResource && namespace === this.namespace;
   }
 
   // Lists again whenever the watch ends, until `stop` is called.
@@ -42,6 +49,18 @@ class ObjectTable {
     this.selectedKey = key;
   }
 
+  // `scrollIntoView` would also scroll a narrow page away from the pane.
+  revealSelection() {
+    const row = this.rows.get(this.selectedKey);
+    if (!row) return;
+
+    const region = byId("objects-region");
+    const top = row.offsetTop - region.scrollTop;
+    if (top < 0 || top + row.offsetHeight / 2 > region.clientHeight) {
+      region.scrollTop = row.offsetTop - region.clientHeight / 2;
+    }
+  }
+
   async listAndWatch(signal) {
     const path = collectionPath(this.resource, this.namespace);
     const options = { accept: ACCEPT_TABLE, signal };
@@ -61,7 +80,9 @@ class ObjectTable {
 
   showList(table) {
     const columns = table.columnDefinitions.map((column, index) => ({ ...column, index }));
-    this.columns = columns.filter((column) => !column.priority && column.name !== "Name");
+    // A CRD may add another column of that name.
+    const nameColumn = columns.find((column) => column.name === "Name");
+    this.columns = columns.filter((column) => !column.priority && column !== nameColumn);
     const titles = this.columns.map((column) => column.name);
     byId("objects-head").replaceChildren(tableRow(["Name", ...titles], "th"));
 
@@ -73,6 +94,11 @@ class ObjectTable {
 
     this.isCut = Boolean(table.metadata.continue);
     this.showNote();
+
+    if (!this.isListed) {
+      this.isListed = true;
+      this.revealSelection();
+    }
   }
 
   showEvent(type, row) {
@@ -133,6 +159,8 @@ const CELL_LENGTH_MAX = 24;
 
 function objectCell(column, value) {
   const text = String(value ?? "");
-  if (isAge(column, text)) return ageCell(text);
+  const parts = withAdvancingAge(column, text);
+  if (parts) return element("td", {}, ...parts);
+
   return element("td", {}, text.length > CELL_LENGTH_MAX ? wrapping(text) : text);
 }

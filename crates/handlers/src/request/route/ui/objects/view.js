@@ -4,7 +4,6 @@ let objectSelection = selectionInAddress();
 let objectTable = null;
 
 function followSelection() {
-  const previous = objectSelection;
   objectSelection = selectionInAddress();
   const { namespace, object } = objectSelection;
   const resource = findResource(objectSelection.resource);
@@ -16,8 +15,8 @@ function followSelection() {
   byId("namespace").disabled = !resource?.namespaced;
   showResourceList(objectSelection);
 
-  if (objectSelection.resource !== previous.resource || namespace !== previous.namespace) {
-    objectTable?.stop();
+  if (objectTable && !objectTable.shows(resource, namespace)) {
+    objectTable.stop();
     objectTable = null;
   }
   if (!resource) {
@@ -34,6 +33,7 @@ function followSelection() {
 
   if (object) {
     openPane(resource, objectSelection);
+    objectTable.revealSelection();
     revealPane("object-pane");
   } else {
     closePane();
@@ -54,10 +54,11 @@ function filterByNamespace() {
   location.hash = selectionAddress({ resource: objectSelection.resource, namespace });
 }
 
-// The arrow keys move the selection.
+// The arrow keys move the selection. Without one, the down arrow selects the first row.
 function selectNeighbor(event) {
-  const row = event.target.closest("tr");
-  const neighbors = { ArrowUp: row.previousSibling, ArrowDown: row.nextSibling };
+  const body = byId("objects");
+  const row = event.target.closest("tr") ?? body.querySelector("[aria-current]");
+  const neighbors = { ArrowUp: row?.previousSibling, ArrowDown: row ? row.nextSibling : body.firstChild };
   const link = neighbors[event.key]?.querySelector("a");
   if (!link) return;
 
@@ -69,16 +70,15 @@ function selectNeighbor(event) {
 function refreshObjects(_state, isShown) {
   if (!isShown) return;
 
-  // The address may name a resource that was unknown until now.
-  if (!objectTable) {
+  // The CRD of the resource may be new, changed or deleted.
+  if (!objectTable?.shows(findResource(objectSelection.resource), objectSelection.namespace)) {
     followSelection();
   }
   showResourceList(objectSelection);
-  advanceAges();
 }
 
 byId("filter").addEventListener("input", () => showResourceList(objectSelection));
 byId("namespace").addEventListener("focus", suggestNamespaces);
 byId("namespace").addEventListener("change", filterByNamespace);
-byId("objects").addEventListener("keydown", selectNeighbor);
+byId("objects-region").addEventListener("keydown", selectNeighbor);
 views.set("objects", { refresh: refreshObjects, navigate: followSelection });

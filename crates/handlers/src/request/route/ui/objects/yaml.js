@@ -5,10 +5,16 @@ const PLAIN_STRING = /^[A-Za-z_/][\w./@=+-]*(?:[ :][\w./@=+-]+)*$/;
 const PLAIN_WITH_DIGIT = /^(?:\d+(?:m|[KMGTPE]i)|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})$/;
 const RESERVED_WORD = /^(?:y|n|yes|no|on|off|true|false|null)$/i;
 // A block can't show control characters, leading space, or empty lines at its end.
-const UNFIT_FOR_BLOCK = /^\s|\n\n$|[^\P{Cc}\n\t]|[\u2028\u2029]/u;
+const UNFIT_FOR_BLOCK = /^\s|\n\n$|[^\P{Cc}\n\t]|[\u2028\u2029\p{Bidi_Control}]/u;
 
-function yamlLines(object, managers) {
-  return [...mapLines(object, managers, "", "")];
+// Stops after `limit` lines.
+function yamlLines(object, managers, limit) {
+  const lines = [];
+  for (const line of mapLines(object, managers, "", "")) {
+    if (lines.length === limit) break;
+    lines.push(line);
+  }
+  return lines;
 }
 
 // The first line has an indent of its own, which has the dash if the map is an item of a list.
@@ -68,5 +74,5 @@ function yamlScalar(value) {
   if (typeof value !== "string" || RESERVED_WORD.test(value)) return JSON.stringify(value);
 
   const isPlain = PLAIN_STRING.test(value) || PLAIN_WITH_DIGIT.test(value);
-  return isPlain ? value : JSON.stringify(value);
+  return isPlain ? value : printable(JSON.stringify(value));
 }
