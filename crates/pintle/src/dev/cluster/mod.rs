@@ -12,7 +12,9 @@ mod process;
 mod second_storage;
 mod table;
 
-use super::{DevArgs, Prepared, reachable};
+pub(super) use plan::PLAN_FILE;
+
+use super::{DevArgs, Prepared, greeting, reachable};
 use crate::clock;
 use crate::failure::Failure;
 use crate::pki::Renewal;
@@ -107,7 +109,7 @@ impl Setup<'_> {
         terminal.until_all_serve(first..all).await?;
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
-        print!("{}", terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
+        greeting::print(&terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
         terminal.print_events().await;
         Ok(())
     }
@@ -237,7 +239,7 @@ impl Terminal {
     /// Prints events until the channel is closed.
     async fn print_events(&mut self) {
         while let Some((index, event)) = self.events.recv().await {
-            println!("{}", self.line(index, event));
+            greeting::print(&format!("{}\n", self.line(index, event)));
         }
     }
 
