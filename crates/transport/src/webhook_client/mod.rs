@@ -68,8 +68,6 @@ pub enum WebhookError {
     Rejected {
         /// HTTP status code.
         code: StatusCode,
-        /// Message of the response.
-        text: String,
         /// Delay in the `Retry-After` header, with which the server asks for a retry.
         retry_after: Option<Duration>,
         /// What client-go reports for the response.

@@ -27,7 +27,6 @@ pub(super) fn successful(head: &Parts, body: Result<Bytes, UnreadableBody>) -> R
     let body = body.unwrap_or_default();
     Err(WebhookError::Rejected {
         code: head.status,
-        text: text_of(&body),
         retry_after: retry_after(head),
         reported: reported(head, &body),
     })

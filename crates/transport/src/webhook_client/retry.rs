@@ -84,7 +84,6 @@ mod tests {
                     let code = StatusCode::from_u16(code).unwrap();
                     std::future::ready(Err(WebhookError::Rejected {
                         code,
-                        text: String::new(),
                         retry_after: None,
                         reported: String::new(),
                     }))
