@@ -2,7 +2,7 @@
 //! into the object. Fields that the manager dropped are removed unless others own them. Different values of fields that
 //! others own are conflicts.
 
-use super::change::{Changes, Conflicts, Live, ManagedFieldsError, Write, reconcile_all};
+use super::change::{ChangedFields, Changes, Conflicts, Live, ManagedFieldsError, Write, reconcile_all};
 use super::check::Duplicates;
 use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
@@ -119,7 +119,9 @@ fn merged(
         }
         _ => document,
     };
-    let changes = Changes::find(write, live, &document, NewDocument::Merged, &managers)?;
+
+    let changed = ChangedFields::between(write.schema, live.document, &document, NewDocument::Merged)?;
+    let changes = Changes::find(write, live, &document, changed.without(write.ignored), &managers)?;
     let conflicts = changes.conflicts(write, &managers, &writer);
     if !force && !conflicts.is_empty() {
         return Err(ApplyError::Conflict(conflicts));

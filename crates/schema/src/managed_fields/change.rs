@@ -144,29 +144,56 @@ pub(super) fn reconcile_all(write: &Write<'_>, managers: &mut ManagedFields) -> 
     is_changed
 }
 
+/// Fields that a write changes, in one version.
+pub(super) struct ChangedFields {
+    /// Modified or added.
+    pub(super) written: FieldSet,
+    pub(super) removed: FieldSet,
+}
+
+impl ChangedFields {
+    /// Compares two documents of type `schema`.
+    ///
+    /// # Errors
+    /// The documents cannot be compared.
+    pub(super) fn between(
+        schema: &Struct,
+        live: &Value,
+        after: &Value,
+        new_document: NewDocument,
+    ) -> Result<ChangedFields, ManagedFieldsError> {
+        let Comparison { removed, modified, added } = Comparison::with(schema, live, after, new_document)
+            .map_err(|error| ManagedFieldsError(format!("failed to compare objects: {error}")))?;
+        Ok(ChangedFields { written: modified.union(added), removed })
+    }
+
+    /// The changes without the fields in or below `ignored`.
+    pub(super) fn without(self, ignored: &FieldSet) -> ChangedFields {
+        ChangedFields {
+            written: self.written.without_below(ignored),
+            removed: self.removed.without_below(ignored),
+        }
+    }
+}
+
 /// Changes of a write by version.
 pub(super) struct Changes {
-    /// In the version of the write.
-    pub(super) in_write_version: Comparison,
-    others: Vec<(Str, Comparison)>,
+    pub(super) in_write_version: ChangedFields,
+    others: Vec<(Str, ChangedFields)>,
 }
 
 impl Changes {
-    /// Changes between `live` and `after`, in the version of the write and of each of `managers`.
+    /// Adds the changes between `live` and `after` in the other versions of `managers`.
+    ///
+    /// # Errors
+    /// The documents cannot be converted or compared.
     pub(super) fn find(
         write: &Write<'_>,
         live: &Live<'_>,
         after: &Value,
-        new_document: NewDocument,
+        in_write_version: ChangedFields,
         managers: &ManagedFields,
     ) -> Result<Changes, ManagedFieldsError> {
-        let compare = |schema: &Struct, live: &Value, after: &Value, new_document| {
-            Comparison::with(schema, live, after, new_document)
-                .map_err(|error| ManagedFieldsError(format!("failed to compare objects: {error}")))
-        };
-        let in_write_version =
-            compare(write.schema, live.document, after, new_document)?.without(write.ignored);
-
         let mut others = Vec::new();
         for Versioned { api_version, schema, document } in &live.others {
             // An applier that changes its version may have been the only manager in the old one.
@@ -176,20 +203,20 @@ impl Changes {
 
             let after = write.convert(after, write.api_version, api_version);
             let after = after.map_err(|error| error.within("failed to convert new object"))?;
-            let mut comparison = compare(schema, document, &after, NewDocument::Decoded)?;
+            let mut changed = ChangedFields::between(schema, document, &after, NewDocument::Decoded)?;
             if write.versions.ignores_reset_fields(api_version, write.subresource) {
-                comparison = comparison.without(write.ignored);
+                changed = changed.without(write.ignored);
             }
-            others.push((api_version.clone(), comparison));
+            others.push((api_version.clone(), changed));
         }
         Ok(Changes { in_write_version, others })
     }
 
-    fn in_version(&self, write: &Write<'_>, version: &str) -> Option<&Comparison> {
+    fn in_version(&self, write: &Write<'_>, version: &str) -> Option<&ChangedFields> {
         if version == write.api_version {
             return Some(&self.in_write_version);
         }
-        self.others.iter().find(|(have, _)| have == version).map(|(_, comparison)| comparison)
+        self.others.iter().find(|(have, _)| have == version).map(|(_, changed)| changed)
     }
 
     /// Modified or added fields that other managers than `writer` own.
@@ -199,16 +226,17 @@ impl Changes {
         managers: &ManagedFields,
         writer: &Manager,
     ) -> Conflicts {
-        let others = managers.0.iter().filter(|(manager, _)| *manager != writer);
-        let conflicts = others.filter_map(|(manager, owned)| {
-            let changed = self.in_version(write, &owned.api_version)?;
-            let modified = owned.fields.intersection(&changed.modified);
-            let set = modified.union(owned.fields.intersection(&changed.added));
-            (!set.is_empty()).then(|| (manager.clone(), set))
-        });
-        let mut conflicts = Conflicts(conflicts.collect());
-        conflicts.0.sort_by_key(|(manager, _)| manager.identifier());
-        conflicts
+        let mut conflicts = Vec::new();
+        for (manager, owned) in managers.0.iter().filter(|(manager, _)| *manager != writer) {
+            let Some(changed) = self.in_version(write, &owned.api_version) else { continue };
+            let fields = owned.fields.intersection(&changed.written);
+            if !fields.is_empty() {
+                conflicts.push((manager.clone(), fields));
+            }
+        }
+
+        conflicts.sort_by_key(|(manager, _)| manager.identifier());
+        Conflicts(conflicts)
     }
 
     /// Removes the changed fields from all managers but `writer`. Managers without fields and those of unknown versions
@@ -223,8 +251,7 @@ impl Changes {
             if Some(manager) != writer {
                 let Some(changed) = self.in_version(write, &owned.api_version) else { return false };
                 let fields = std::mem::take(&mut owned.fields);
-                let fields = fields.difference(&changed.modified).difference(&changed.added);
-                owned.fields = fields.difference(&changed.removed);
+                owned.fields = fields.difference(&changed.written).difference(&changed.removed);
             }
             !owned.fields.is_empty()
         });

@@ -58,16 +58,6 @@ impl Comparison {
         level.members(Shape::Struct(ty), before.as_map(), after.as_map())?;
         Ok(level.done())
     }
-
-    /// The changes without the fields in or below `ignored`.
-    #[must_use]
-    pub fn without(self, ignored: &FieldSet) -> Comparison {
-        Comparison {
-            removed: self.removed.without_below(ignored),
-            modified: self.modified.without_below(ignored),
-            added: self.added.without_below(ignored),
-        }
-    }
 }
 
 /// Depth to which values are compared as a whole before their members are. Each level needs a pass over everything

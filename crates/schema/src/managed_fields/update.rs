@@ -1,7 +1,7 @@
 //! Managed fields after a create or update: the manager owns the fields that it changed.
 
 use super::cap::cap;
-use super::change::{Changes, Live, ManagedFieldsError, Write, reconcile_all};
+use super::change::{ChangedFields, Changes, Live, ManagedFieldsError, Write, reconcile_all};
 use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, RequestedFields};
 use super::{FieldSet, unowned};
@@ -46,10 +46,10 @@ pub(super) fn updated(
 ) -> Result<ManagedFields, ManagedFieldsError> {
     reconcile_all(write, &mut managers);
     let live = Live::new(write, live, &managers)?;
-    let changes = Changes::find(write, &live, object, NewDocument::Decoded, &managers)?;
+    let changed = ChangedFields::between(write.schema, live.document, object, NewDocument::Decoded)?;
+    let changes = Changes::find(write, &live, object, changed.without(write.ignored), &managers)?;
     changes.take_from(write, &mut managers, None);
-    let taken = changes.in_write_version.modified.union(changes.in_write_version.added);
-    take(write, &mut managers, taken.difference(unowned()));
+    take(write, &mut managers, changes.in_write_version.written.difference(unowned()));
     cap(&mut managers);
     Ok(managers)
 }
