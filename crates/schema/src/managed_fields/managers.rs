@@ -1,10 +1,11 @@
 //! `metadata.managedFields`: entries by manager, operation, version and subresource.
 
+use super::entry::{self, Entry};
 use super::{FieldSet, fields_v1};
 use crate::object_meta::set_meta;
 use crate::types::Struct;
 use pintle_meta::field::go_quote;
-use pintle_meta::{Map, Object, ObjectMut, Str, Value};
+use pintle_meta::{Object, ObjectMut, Str, Value};
 use std::collections::BTreeMap;
 
 /// Identity of a manager. That of an applier does not depend on the version.
@@ -76,11 +77,10 @@ impl ManagedFields {
             return RequestedFields::Nothing;
         };
         let Some(entries) = list.as_list() else { return RequestedFields::Nothing };
-        match &entries[..] {
-            [] => RequestedFields::Reset,
-            [one] if one.as_map().is_some_and(Map::is_empty) => RequestedFields::Reset,
-            _ => read_all(entries).map_or(RequestedFields::Nothing, RequestedFields::These),
+        if entry::is_reset(entries) {
+            return RequestedFields::Reset;
         }
+        read_all(entries).map_or(RequestedFields::Nothing, RequestedFields::These)
     }
 
     /// Managed fields of a stored object. Invalid entries are ignored.
@@ -101,73 +101,33 @@ impl ManagedFields {
 
     /// Entries in kube-apiserver's order; `None` if there are none.
     pub fn to_document(&self) -> Option<Value> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let key = |(manager, owned): &(&Manager, &ManagedSet)| {
-            let (name, subresource) = (manager.name.clone(), manager.subresource.clone());
-            (!manager.applies, owned.time.clone(), name, owned.api_version.clone(), subresource)
-        };
-        let mut sorted: Vec<(&Manager, &ManagedSet)> = self.0.iter().collect();
-        sorted.sort_by_cached_key(key);
-        Some(sorted.into_iter().map(|(manager, owned)| entry(manager, owned)).collect())
+        entry::to_list(self.entries().collect())
+    }
+
+    /// Parses the fields of `entry`, which replaces an earlier one of its manager. `None` if they are invalid.
+    pub(super) fn insert(&mut self, entry: Entry) -> Option<()> {
+        let Entry { manager, api_version, time, fields_v1 } = entry;
+        let fields = fields_v1::from_document(&fields_v1)?;
+        self.0.insert(manager, ManagedSet { fields, api_version, time });
+        Some(())
+    }
+
+    /// Prints the fields of each manager.
+    pub(super) fn entries(&self) -> impl Iterator<Item = Entry> {
+        self.0.iter().map(|(manager, owned)| Entry {
+            manager: manager.clone(),
+            api_version: owned.api_version.clone(),
+            time: owned.time.clone(),
+            fields_v1: fields_v1::to_document(&owned.fields),
+        })
     }
 }
 
-fn entry(manager: &Manager, owned: &ManagedSet) -> Value {
-    let mut map = Map::with_capacity(7);
-    let mut push_text = |key: &str, text: &Str| {
-        if !text.is_empty() {
-            map.push(key.into(), Value::String(text.clone()));
-        }
-    };
-    push_text("manager", &manager.name);
-    push_text("operation", &Str::from(if manager.applies { "Apply" } else { "Update" }));
-    push_text("apiVersion", &owned.api_version);
-    push_text("time", &owned.time);
-    push_text("fieldsType", &Str::from("FieldsV1"));
-
-    map.push("fieldsV1".into(), fields_v1::to_document(&owned.fields));
-    if !manager.subresource.is_empty() {
-        map.push("subresource".into(), Value::String(manager.subresource.clone()));
-    }
-    Value::Map(map)
-}
-
-/// Parses all entries; `None` if kube-apiserver rejects one. Of several entries of a manager the last one counts.
+/// Parses all entries; `None` if kube-apiserver rejects one.
 fn read_all(entries: &[Value]) -> Option<ManagedFields> {
     let mut managers = ManagedFields::default();
-    for entry in entries {
-        let (manager, owned) = read(entry)?;
-        managers.0.insert(manager, owned);
+    for document in entries {
+        managers.insert(Entry::read(document)?)?;
     }
     Some(managers)
-}
-
-/// Parses an entry; `None` if kube-apiserver rejects it.
-fn read(entry: &Value) -> Option<(Manager, ManagedSet)> {
-    let text = |key: &str| match entry.get(key) {
-        Some(Value::String(text)) => text.clone(),
-        _ => Str::new(),
-    };
-    let applies = match entry.text_at(&["operation"]) {
-        "Apply" => true,
-        "Update" => false,
-        _ => return None,
-    };
-    let api_version = text("apiVersion");
-    if api_version.is_empty() || entry.text_at(&["fieldsType"]) != "FieldsV1" {
-        return None;
-    }
-    let fields = match entry.get("fieldsV1") {
-        Some(document) => fields_v1::from_document(document)?,
-        None => FieldSet::new(),
-    };
-    let manager = Manager {
-        name: text("manager"),
-        applies,
-        api_version: if applies { Str::new() } else { api_version.clone() },
-        subresource: text("subresource"),
-    };
-    Some((manager, ManagedSet { fields, api_version, time: text("time") }))
 }

@@ -18,6 +18,7 @@ mod check;
 mod compare;
 mod conflict;
 mod element;
+mod entry;
 mod fields;
 pub mod fields_v1;
 mod go_text;
