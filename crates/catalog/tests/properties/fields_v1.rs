@@ -3,9 +3,11 @@
 use super::documents::Choices;
 use super::object::Kind;
 use pintle_meta::value::{parse, to_json};
+use pintle_meta::{ObjectMut, Value};
 use pintle_schema::managed_fields::{FieldSet, fields_of, fields_v1};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::Index;
 
 fn sets(bytes: &[u8]) -> [FieldSet; 2] {
     let mut choices = Choices(bytes);
@@ -13,8 +15,40 @@ fn sets(bytes: &[u8]) -> [FieldSet; 2] {
     [(); 2].map(|()| fields_of(kind.schema(), &kind.document(&mut choices)))
 }
 
+/// The same object with each FieldsV1 as an ordinary map, which an update always parses and prints.
+fn without_text(object: &Value) -> Value {
+    let entries = object.items_at(&["metadata", "managedFields"]).iter().cloned().map(|mut entry| {
+        let parsed = parse(&to_json(&entry["fieldsV1"])).unwrap();
+        entry.as_map_mut().unwrap().insert("fieldsV1", parsed);
+        entry
+    });
+
+    let mut object = object.clone();
+    object.set_meta("managedFields", entries.collect::<Value>());
+    object
+}
+
 proptest! {
     #![proptest_config(super::config())]
+
+    #[test]
+    fn kept_text_equals_parsed_and_printed_fields(
+        kind in any::<[u8; 3]>(),
+        mut bytes in vec(any::<u8>(), 1..300),
+        edits in vec((any::<Index>(), any::<u8>(), "[ab]"), 1..6),
+    ) {
+        let kind = Kind::chosen(&mut Choices(&kind));
+        let mut live = kind.created(kind.document(&mut Choices(&bytes)), "a");
+
+        for (position, byte, manager) in edits {
+            *position.get_mut(&mut bytes) = byte;
+            let document = kind.document(&mut Choices(&bytes));
+
+            let expected = kind.updated(&without_text(&live), document.clone(), &manager);
+            live = kind.updated(&live, document, &manager);
+            prop_assert_eq!(String::from_utf8(to_json(&live)), String::from_utf8(to_json(&expected)));
+        }
+    }
 
     #[test]
     fn field_sets_survive_a_round_trip_through_fields_v1(bytes in vec(any::<u8>(), 0..300)) {

@@ -8,9 +8,8 @@ use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::merge::merge;
 use super::prune::prune;
-use super::update::updated;
+use super::update::created;
 use super::{check, compare, fields_of, last_applied, unowned};
-use crate::decode;
 use pintle_meta::{Object, ObjectMut, Value};
 
 /// Manager of fields that existed before the first apply.
@@ -64,8 +63,7 @@ pub fn apply(
     let is_first = managers.0.is_empty();
     if is_first {
         let before = Write { manager: BEFORE_FIRST, ..*write };
-        let made = updated(&before, managers, &decode::zero(write.schema), &bare);
-        managers = made.map_err(|error| untracked(write, &bare, error))?;
+        managers = created(&before, &bare).map_err(|error| untracked(write, &bare, error))?;
     }
     // Lists with other items fail the type check.
     let managed = config.metadata().and_then(|meta| meta.get("managedFields")).and_then(Value::as_list);

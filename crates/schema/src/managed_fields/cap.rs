@@ -4,7 +4,7 @@ use super::managers::{ManagedFields, Manager};
 use pintle_meta::Str;
 
 /// Managers that update.
-const UPDATERS_MAX: usize = 10;
+pub(super) const UPDATERS_MAX: usize = 10;
 /// Name of the merged managers.
 const ANCIENT: &str = "ancient-changes";
 

@@ -77,6 +77,14 @@ impl PathElement {
         PathElement::Value(canonical(value.clone()))
     }
 
+    /// Name of a field; `None` for the items of lists.
+    pub(super) fn name(&self) -> Option<&str> {
+        match self {
+            PathElement::Field(name) => Some(name),
+            _ => None,
+        }
+    }
+
     fn rank(&self) -> u8 {
         match self {
             PathElement::Field(_) => 0,

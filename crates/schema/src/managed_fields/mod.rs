@@ -21,6 +21,7 @@ mod element;
 mod entry;
 mod fields;
 pub mod fields_v1;
+mod fields_v1_scan;
 mod go_text;
 mod last_applied;
 mod managers;

@@ -1,9 +1,9 @@
 //! Update of stored managed fields after a change of the schema. Like structured-merge-diff's
 //! ReconcileFieldSetWithSchema.
 
+use super::FieldSet;
 use super::set::Node;
 use super::shape::{FieldType, Shape};
-use super::{FieldSet, PathElement};
 use crate::types::Struct;
 
 /// `set` by the current rules of type `ty`: fields below an atomic value become the value itself, and an atomic value
@@ -15,13 +15,13 @@ pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
 
 fn needs(set: &FieldSet, shape: Shape<'_>) -> bool {
     set.nodes().iter().filter(|node| !node.below.is_empty()).any(|node| {
-        let Some(field_type) = place_of(shape, &node.element) else { return false };
+        let Some(field_type) = type_at(shape, node.element.name()) else { return false };
         is_atomic(field_type) || needs(&node.below, field_type.shape())
     })
 }
 
 fn below(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
-    let nodes = set.nodes().iter().map(|node| match place_of(shape, &node.element) {
+    let nodes = set.nodes().iter().map(|node| match type_at(shape, node.element.name()) {
         Some(field_type) if !node.below.is_empty() && is_atomic(field_type) => {
             Node::member(node.element.clone())
         }
@@ -36,16 +36,16 @@ fn below(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
 }
 
 /// Whether this is an atomic list or map.
-fn is_atomic(field_type: FieldType<'_>) -> bool {
+pub(super) fn is_atomic(field_type: FieldType<'_>) -> bool {
     field_type.is_atomic() && !matches!(field_type.shape(), Shape::Scalar(_) | Shape::Any)
 }
 
-/// Type at `element`; `None` if it is unknown.
-fn place_of<'a>(shape: Shape<'a>, element: &PathElement) -> Option<FieldType<'a>> {
-    match (shape, element) {
-        (Shape::List(ty), _) => Some(FieldType::of(&ty.item)),
-        (Shape::Map(value), _) => Some(FieldType::of(value)),
-        (Shape::Struct(_), PathElement::Field(name)) => shape.member(name),
-        (Shape::Struct(_) | Shape::Scalar(_) | Shape::Any, _) => None,
+/// Type of the field `name`, or without a name that of an item; `None` if it is unknown.
+pub(super) fn type_at<'a>(shape: Shape<'a>, name: Option<&str>) -> Option<FieldType<'a>> {
+    match shape {
+        Shape::List(ty) => Some(FieldType::of(&ty.item)),
+        Shape::Map(value) => Some(FieldType::of(value)),
+        Shape::Struct(_) => shape.member(name?),
+        Shape::Scalar(_) | Shape::Any => None,
     }
 }

@@ -41,6 +41,11 @@ impl FieldSet {
         self.nodes.is_empty()
     }
 
+    /// Number of fields at all levels.
+    pub(super) fn len(&self) -> usize {
+        self.nodes.iter().map(|node| usize::from(node.member) + node.below.len()).sum()
+    }
+
     /// Adds the field at `path`. The empty path is ignored.
     pub fn insert(&mut self, path: &[PathElement]) {
         let Some((first, rest)) = path.split_first() else { return };

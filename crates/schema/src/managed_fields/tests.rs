@@ -4,7 +4,7 @@ use super::*;
 use crate::decode;
 use crate::types::{Field, IntType, ListMarker, ListType, MapType, Struct, Type};
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, Value};
+use pintle_meta::{Object, ObjectMut, Value};
 use std::sync::Arc;
 
 fn field(name: &str, ty: Type) -> Field {
@@ -41,6 +41,7 @@ pub(super) fn kind() -> Arc<Struct> {
         "Meta",
         vec![
             field("name", Type::String),
+            field("uid", Type::String),
             field("labels", map_of_text()),
             field("managedFields", list(raw, ListMarker::Atomic)),
         ],
@@ -131,6 +132,101 @@ fn merges_oldest_managers() {
     assert_eq!(entries.as_list().unwrap().len(), 10);
     assert_eq!(entries.as_list().unwrap()[0].text_at(&["manager"]), "ancient-changes");
     assert_eq!(managed.matches("f:l0").count() + managed.matches("f:l1").count(), 15);
+}
+
+/// Object with these entries of managed fields, whose FieldsV1 stay text.
+fn stored(entries: &[String]) -> Value {
+    let entries = entries.join(",");
+    let metadata =
+        format!(r#"{{"name":"x","uid":"u","labels":{{"a":"1","b":"1"}},"managedFields":[{entries}]}}"#);
+    parse(format!(r#"{{"metadata":{metadata},"spec":{{}}}}"#).as_bytes()).unwrap()
+}
+
+fn entry_json(manager: &str, operation: &str, api_version: &str, fields_v1: &str) -> String {
+    format!(
+        r#"{{"manager":"{manager}","operation":"{operation}","apiVersion":"{api_version}","time":"1",
+            "fieldsType":"FieldsV1","fieldsV1":{fields_v1}}}"#
+    )
+}
+
+fn entries_of(object: &Value) -> &[Value] {
+    object.items_at(&["metadata", "managedFields"])
+}
+
+/// The same object with each FieldsV1 as an ordinary map, which an update always parses and prints.
+fn without_text(mut object: Value) -> Value {
+    let entries = entries_of(&object).iter().cloned().map(|mut entry| {
+        let parsed = parse(&to_json(&entry["fieldsV1"])).unwrap();
+        entry.as_map_mut().unwrap().insert("fieldsV1", parsed);
+        entry
+    });
+    let entries: Value = entries.collect();
+    object.set_meta("managedFields", entries);
+    object
+}
+
+#[test]
+fn entries_whose_fields_stay_keep_their_text() {
+    let live = stored(&[
+        entry_json("writer", "Update", "v1", r#"{"f:metadata":{"f:labels":{"f:a":{}}}}"#),
+        entry_json("other", "Update", "v1", r#"{"f:metadata":{"f:labels":{".":{},"f:b":{}}}}"#),
+    ]);
+    let mut story = Scenario { kind: kind(), live: live.clone() };
+    story.write("writer", "2", r#"{"metadata":{"name":"x","uid":"u","labels":{"a":"2","b":"1"}}}"#);
+
+    let [other, writer] = entries_of(&story.live) else { panic!("{:?}", story.live) };
+    let shares_text = |entry: &Value, before: &Value| {
+        entry["fieldsV1"].as_map().unwrap().shares(before["fieldsV1"].as_map().unwrap())
+    };
+    assert!(shares_text(writer, &entries_of(&live)[0]));
+    assert!(shares_text(other, &entries_of(&live)[1]));
+    assert_eq!(writer.text_at(&["time"]), "2");
+    assert_eq!(other.text_at(&["time"]), "1");
+}
+
+#[test]
+fn kept_text_equals_parsed_and_printed_fields() {
+    let sets = [
+        r#"{"f:metadata":{"f:labels":{"f:a":{}}}}"#,
+        r#"{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b":{}}}}"#,
+        // With a field that cannot have a manager.
+        r#"{"f:metadata":{"f:labels":{"f:b":{}},"f:name":{}}}"#,
+        // Unsorted, below an atomic list, empty, invalid.
+        r#"{"f:metadata":{"f:labels":{"f:b":{},"f:a":{}}}}"#,
+        r#"{"f:spec":{"f:whole":{"v:1":{}}}}"#,
+        "{}",
+        r#"{"a":{}}"#,
+    ];
+    let managers = [
+        ("writer", "Update", "v1"),
+        ("writer", "Apply", "v1"),
+        ("other", "Update", "v1"),
+        ("old", "Update", "v0"),
+    ];
+    let requests = [
+        r#"{"metadata":{"name":"x","labels":{"a":"1","b":"1"}}}"#,
+        r#"{"metadata":{"name":"x","labels":{"a":"2","b":"1"}}}"#,
+        r#"{"metadata":{"name":"y","labels":{"a":"2","b":"1"}}}"#,
+        r#"{"metadata":{"name":"x","labels":{"a":"2","b":"1","c":"1"}}}"#,
+        r#"{"metadata":{"name":"x","labels":{"a":"2"}}}"#,
+        r#"{"metadata":{"name":"x"}}"#,
+    ];
+
+    let mut entries = Vec::new();
+    for (manager, operation, api_version) in managers {
+        entries.extend(sets.map(|set| entry_json(manager, operation, api_version, set)));
+    }
+
+    let kind = kind();
+    let after = |live: Value, request| Scenario { kind: kind.clone(), live }.write("writer", "2", request);
+    for (first, second) in entries.iter().flat_map(|first| entries.iter().map(move |second| (first, second)))
+    {
+        let live = stored(&[first.clone(), second.clone()]);
+        for request in requests {
+            let expected = after(without_text(live.clone()), request);
+            assert_eq!(after(live.clone(), request), expected, "{first} {second} {request}");
+        }
+    }
 }
 
 #[test]

@@ -1,66 +1,160 @@
 //! Managed fields after a create or update: the manager owns the fields that it changed.
+//!
+//! Most updates leave the fields of most managers as they are, also those of the writer. Such entries keep
+//! their FieldsV1, and only the others are parsed and printed.
 
-use super::cap::cap;
+use super::cap::{UPDATERS_MAX, cap};
 use super::change::{ChangedFields, Changes, Live, ManagedFieldsError, Write, reconcile_all};
 use super::compare::NewDocument;
-use super::managers::{ManagedFields, ManagedSet, RequestedFields};
+use super::entry::{self, Entry};
+use super::fields_v1_scan::count_written;
+use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::{FieldSet, unowned};
+use crate::decode;
+use crate::object_meta::set_meta;
 use pintle_meta::{Object, ObjectMut, Value};
 
 /// Sets the managed fields of `object`, which replaces `live` (a zero document if the object is new).
 ///
 /// If they cannot be computed, they are removed, as in kube-apiserver.
 pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
+    let mut live = live.clone();
+    let stored = live.remove_meta("managedFields");
+    let sent = object.remove_meta("managedFields");
+
     // Requests to a subresource cannot set managed fields.
-    let requested = if write.subresource.is_empty() {
-        ManagedFields::requested_by(object)
-    } else {
-        RequestedFields::Nothing
-    };
-    let managers = match requested {
-        RequestedFields::These(managers) => managers,
-        RequestedFields::Reset => ManagedFields::default(),
-        RequestedFields::Nothing => ManagedFields::of(live),
-    };
-    object.remove_meta("managedFields");
-    // After a reset only an apply adds managed fields again.
-    let after = if managers.0.is_empty() && !live.uid().is_empty() {
-        ManagedFields::default()
-    } else {
-        let mut bare = live.clone();
-        bare.remove_meta("managedFields");
-        updated(write, managers, &bare, object).unwrap_or_default()
-    };
-    after.write_to(write.schema, object);
+    let requested = if write.subresource.is_empty() { sent } else { None };
+    let update = Update { write, writer: write.writer(false), live: &live, object };
+    let entries = update.entries_after(requested, stored).unwrap_or_default();
+
+    if let Some(list) = entry::to_list(entries) {
+        set_meta(write.schema, object, "managedFields", list);
+    }
 }
 
-/// Managers after `object` replaced `live`, both without managed fields.
+/// Managed fields in which the writer owns all of `object`, which has no managed fields.
 ///
 /// # Errors
-/// The documents cannot be converted or compared.
-pub(super) fn updated(
-    write: &Write<'_>,
-    mut managers: ManagedFields,
-    live: &Value,
-    object: &Value,
-) -> Result<ManagedFields, ManagedFieldsError> {
-    reconcile_all(write, &mut managers);
-    let live = Live::new(write, live, &managers)?;
-    let changed = ChangedFields::between(write.schema, live.document, object, NewDocument::Decoded)?;
-    let changes = Changes::find(write, &live, object, changed.without(write.ignored), &managers)?;
-    changes.take_from(write, &mut managers, None);
-    take(write, &mut managers, changes.in_write_version.written.difference(unowned()));
-    cap(&mut managers);
+/// A list item has no key.
+pub(super) fn created(write: &Write<'_>, object: &Value) -> Result<ManagedFields, ManagedFieldsError> {
+    let update = Update { write, writer: write.writer(false), live: &decode::zero(write.schema), object };
+
+    let mut managers = ManagedFields::default();
+    update.add_to_writer(&mut managers, update.changed_fields()?.written);
     Ok(managers)
 }
 
-/// Adds the changed fields to the manager.
-fn take(write: &Write<'_>, managers: &mut ManagedFields, taken: FieldSet) {
-    if taken.is_empty() {
-        return;
+/// Replacement of `live` by `object`, both without managed fields.
+struct Update<'a> {
+    write: &'a Write<'a>,
+    writer: Manager,
+    live: &'a Value,
+    object: &'a Value,
+}
+
+/// Managers before an update.
+#[derive(Default)]
+struct Managers {
+    /// Those whose fields stay as they are.
+    kept: Vec<Entry>,
+    parsed: ManagedFields,
+}
+
+impl Update<'_> {
+    /// Entries after the update, in any order. It starts from the `requested` ones if they are valid, and else
+    /// from the `stored` ones.
+    fn entries_after(
+        &self,
+        requested: Option<Value>,
+        stored: Option<Value>,
+    ) -> Result<Vec<Entry>, ManagedFieldsError> {
+        // After a reset only an apply adds managed fields again.
+        let exists = !self.live.uid().is_empty();
+        if exists && requested.is_none() && stored.is_none() {
+            return Ok(Vec::new());
+        }
+
+        let changed = self.changed_fields()?;
+        let read = |list: Option<Value>| self.read_managers(list?.as_list()?, &changed);
+        let Managers { mut kept, mut parsed } = read(requested).or_else(|| read(stored)).unwrap_or_default();
+        if exists && kept.is_empty() && parsed.0.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        reconcile_all(self.write, &mut parsed);
+        let live = Live::new(self.write, self.live, &parsed)?;
+        let changes = Changes::find(self.write, &live, self.object, changed, &parsed)?;
+        changes.take_from(self.write, &mut parsed, None);
+
+        let written = changes.in_write_version.written;
+        match kept.iter_mut().find(|entry| entry.manager == self.writer) {
+            Some(_) if written.is_empty() => {}
+            Some(entry) => entry.time = self.write.now.into(),
+            None => self.add_to_writer(&mut parsed, written),
+        }
+        cap(&mut parsed);
+
+        kept.extend(parsed.entries());
+        Ok(kept)
     }
-    let writer = write.writer(false);
-    let (api_version, time) = (write.api_version.into(), write.now.into());
-    let before = managers.0.remove(&writer).map(|owned| owned.fields).unwrap_or_default();
-    managers.0.insert(writer, ManagedSet { fields: before.union(taken), api_version, time });
+
+    /// Changes in the version of the write. The writer gets all written fields: those that cannot have a
+    /// manager count as removed.
+    fn changed_fields(&self) -> Result<ChangedFields, ManagedFieldsError> {
+        let changed =
+            ChangedFields::between(self.write.schema, self.live, self.object, NewDocument::Decoded)?;
+        let ChangedFields { written, removed } = changed.without(self.write.ignored);
+
+        let removed = removed.union(written.intersection(unowned()));
+        Ok(ChangedFields { written: written.difference(unowned()), removed })
+    }
+
+    /// `None` if kube-apiserver rejects one of the entries.
+    fn read_managers(&self, entries: &[Value], changed: &ChangedFields) -> Option<Managers> {
+        let mut managers = Managers::default();
+        if entry::is_reset(entries) {
+            return Some(managers);
+        }
+
+        // The writer may be one more, and any manager may then be merged with another.
+        let may_exceed_cap = entries.len() >= UPDATERS_MAX;
+        for document in entries {
+            let entry = Entry::read(document)?;
+
+            // Of several entries of a manager the last one counts.
+            managers.kept.retain(|earlier| earlier.manager != entry.manager);
+            managers.parsed.0.remove(&entry.manager);
+
+            if !may_exceed_cap && self.keeps_fields(&entry, changed) {
+                managers.kept.push(entry);
+            } else {
+                managers.parsed.insert(entry)?;
+            }
+        }
+        Some(managers)
+    }
+
+    /// Whether it is certain that the FieldsV1 of `entry` is valid, and the same after the update.
+    fn keeps_fields(&self, entry: &Entry, changed: &ChangedFields) -> bool {
+        if entry.api_version != self.write.api_version {
+            return false;
+        }
+
+        let written_afterwards = if entry.manager == self.writer { changed.written.len() } else { 0 };
+        count_written(&entry.fields_v1, self.write.schema, changed) == Some(written_afterwards)
+    }
+
+    fn add_to_writer(&self, managers: &mut ManagedFields, written: FieldSet) {
+        if written.is_empty() {
+            return;
+        }
+
+        let before = managers.0.remove(&self.writer).map(|owned| owned.fields).unwrap_or_default();
+        let owned = ManagedSet {
+            fields: before.union(written),
+            api_version: self.write.api_version.into(),
+            time: self.write.now.into(),
+        };
+        managers.0.insert(self.writer.clone(), owned);
+    }
 }
