@@ -59,12 +59,14 @@ pub fn apply(
 ) -> Result<Option<Applied>, ApplyError> {
     let mut bare = live.clone();
     bare.remove_meta("managedFields");
+
     let mut managers = ManagedFields::of(live);
     let is_first = managers.0.is_empty();
     if is_first {
         let before = Write { manager: BEFORE_FIRST, ..*write };
         managers = created(&before, &bare).map_err(|error| untracked(write, &bare, error))?;
     }
+
     // Lists with other items fail the type check.
     let managed = config.metadata().and_then(|meta| meta.get("managedFields")).and_then(Value::as_list);
     if managed.is_some_and(|entries| entries.iter().all(|entry| entry.as_map().is_some())) {
@@ -72,6 +74,7 @@ pub fn apply(
     }
     check::check(write.schema, config, Duplicates::Rejected)
         .map_err(|why| ApplyError::Config { about: about(config), why })?;
+
     let is_reconciled = reconcile_all(write, &mut managers);
     let live = Live::new(write, &bare, &managers)?;
     let applied = match merged(write, &live, config, &managers, force) {
@@ -88,8 +91,9 @@ pub fn apply(
     if write.manager == last_applied::MANAGER {
         last_applied::update_annotation(&mut applied.document, &bare, config);
     }
-    let is_same = applied.document.is_none() && applied.managers == managers;
-    Ok(Some(applied).filter(|_| is_first || is_reconciled || !is_same))
+
+    let is_changed = is_first || is_reconciled || applied.document.is_some() || applied.managers != managers;
+    if is_changed { Ok(Some(applied)) } else { Ok(None) }
 }
 
 fn merged(
@@ -103,6 +107,7 @@ fn merged(
     let document = merge(write.schema, live.document, config)
         .map_err(|error| ManagedFieldsError(format!("failed to merge config: {error}")))?
         .unwrap_or_else(|| live.document.clone());
+
     let fields = fields_of(write.schema, config).without_below(write.ignored);
     let last = before.0.get(&writer);
     let others = before.0.iter().filter(|(manager, _)| **manager != writer);
@@ -111,6 +116,7 @@ fn merged(
 
     let time = last.map(|last| last.time.clone()).unwrap_or_default();
     managers.0.insert(writer.clone(), ManagedSet { fields, api_version: write.api_version.into(), time });
+
     let document = match last {
         Some(last) if !last.fields.is_empty() => {
             prune(write, document, &managers, last).map_err(|error| error.within("failed to prune fields"))?
@@ -126,13 +132,14 @@ fn merged(
     }
     changes.take_from(write, &mut managers, Some(&writer));
     strip(&mut managers, &writer);
-    let document = Some(document).filter(|document| !compare::same(live.document, document));
-    if document.is_some()
-        && let Some(owned) = managers.0.get_mut(&writer)
-    {
+
+    if compare::same(live.document, &document) {
+        return Ok(Applied { document: None, managers });
+    }
+    if let Some(owned) = managers.0.get_mut(&writer) {
         owned.time = write.now.into();
     }
-    Ok(Applied { document, managers })
+    Ok(Applied { document: Some(document), managers })
 }
 
 /// Removes fields that cannot be owned from the set of the writer.

@@ -125,16 +125,15 @@ impl<'a> Live<'a> {
 pub(super) fn reconcile_all(write: &Write<'_>, managers: &mut ManagedFields) -> bool {
     let mut is_changed = false;
     managers.0.retain(|_, owned| {
-        let schema = match owned.api_version == write.api_version {
-            true => None,
-            false => match write.versions.schema(&owned.api_version) {
-                Some(schema) => Some(schema),
-                None => {
-                    is_changed = true;
-                    return false;
-                }
-            },
-        };
+        let mut schema = None;
+        if owned.api_version != write.api_version {
+            schema = write.versions.schema(&owned.api_version);
+            if schema.is_none() {
+                is_changed = true;
+                return false;
+            }
+        }
+
         if let Some(fields) = reconcile(&owned.fields, schema.as_deref().unwrap_or(write.schema)) {
             owned.fields = fields;
             is_changed = true;

@@ -23,14 +23,14 @@ pub(super) enum Duplicates {
 ///
 /// # Errors
 /// kube-apiserver's text: one error alone, several on separate lines.
-pub(super) fn check(ty: &Struct, document: &Value, repeated: Duplicates) -> Result<(), String> {
-    let mut mistakes = TypeErrors { repeated, path: Vec::with_capacity(16), found: Vec::new() };
+pub(super) fn check(ty: &Struct, document: &Value, duplicates: Duplicates) -> Result<(), String> {
+    let mut errors = TypeErrors { duplicates, path: Vec::with_capacity(16), found: Vec::new() };
     match document {
-        Value::Map(map) => mistakes.members(Shape::Struct(ty), map),
+        Value::Map(map) => errors.members(Shape::Struct(ty), map),
         Value::Null => {}
-        other => mistakes.add(format!("expected map, got {}", go_text::printed(other))),
+        other => errors.add(format!("expected map, got {}", go_text::printed(other))),
     }
-    match &mistakes.found[..] {
+    match &errors.found[..] {
         [] => Ok(()),
         [one] => Err(one.clone()),
         many => Err(format!("errors:\n  {}", many.join("\n  "))),
@@ -48,7 +48,7 @@ fn accepts(scalar: Scalar, value: &Value) -> bool {
 }
 
 struct TypeErrors {
-    repeated: Duplicates,
+    duplicates: Duplicates,
     path: Vec<PathElement>,
     found: Vec<String>,
 }
@@ -80,50 +80,54 @@ impl TypeErrors {
     }
 
     fn scalar(&mut self, scalar: Scalar, value: &Value) {
-        let text = match (scalar, value) {
-            _ if accepts(scalar, value) => return,
-            (Scalar::Anything, _) => return,
-            (Scalar::Number, other) => {
-                format!("expected numeric (int or float), got {}", other.go_type())
-            }
-            (Scalar::Text, other) => format!("expected string, got {}", go_text::syntax(other)),
-            (Scalar::Flag, other) => format!("expected boolean, got {}", go_text::printed(other)),
-            (Scalar::Untyped, other) => format!("expected any scalar, got {}", go_text::printed(other)),
+        if accepts(scalar, value) {
+            return;
+        }
+
+        let text = match scalar {
+            Scalar::Anything => return,
+            Scalar::Number => format!("expected numeric (int or float), got {}", value.go_type()),
+            Scalar::Text => format!("expected string, got {}", go_text::syntax(value)),
+            Scalar::Flag => format!("expected boolean, got {}", go_text::printed(value)),
+            Scalar::Untyped => format!("expected any scalar, got {}", go_text::printed(value)),
         };
         self.add(text);
     }
 
     fn members(&mut self, shape: Shape<'_>, map: &Map) {
         for (name, value) in map.iter() {
-            match shape.member(name) {
-                // Most members are valid scalars, which need no path.
-                Some(field_type) if matches!(field_type.shape(), Shape::Scalar(scalar) if accepts(scalar, value)) =>
-                    {}
-                Some(field_type) => self.step(PathElement::field(name), field_type, value),
-                None => {
-                    self.path.push(PathElement::field(name));
-                    self.add("field not declared in schema".to_owned());
-                    self.path.pop();
-                    return;
-                }
+            let Some(field_type) = shape.member(name) else {
+                self.path.push(PathElement::field(name));
+                self.add("field not declared in schema".to_owned());
+                self.path.pop();
+                return;
+            };
+
+            // Most members are valid scalars, which need no path.
+            let is_valid_scalar =
+                matches!(field_type.shape(), Shape::Scalar(scalar) if accepts(scalar, value));
+            if !is_valid_scalar {
+                self.step(PathElement::field(name), field_type, value);
             }
         }
     }
 
     fn items(&mut self, ty: &ListType, list: &[Value]) {
         let is_associative = matches!(ty.list_marker, ListMarker::Set | ListMarker::Map(_));
+        let seeks_duplicates = is_associative && list.len() > 1 && self.duplicates == Duplicates::Rejected;
+
         let mut seen = BTreeSet::new();
         for (index, item) in list.iter().enumerate() {
-            let element = match is_associative.then(|| item_element(ty, item)) {
-                None => PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX)),
-                Some(Ok(element)) => element,
-                Some(Err(error)) => return self.add(format!("element {index}: {error}")),
+            let element = if is_associative {
+                match item_element(ty, item) {
+                    Ok(element) => element,
+                    Err(error) => return self.add(format!("element {index}: {error}")),
+                }
+            } else {
+                PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX))
             };
-            if is_associative
-                && list.len() > 1
-                && !seen.insert(element.clone())
-                && self.repeated == Duplicates::Rejected
-            {
+
+            if seeks_duplicates && !seen.insert(element.clone()) {
                 self.add(format!("duplicate entries for key {element}"));
             }
             self.step(element, FieldType::of(&ty.item), item);

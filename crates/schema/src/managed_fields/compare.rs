@@ -74,9 +74,6 @@ struct Level {
     added: Vec<Node>,
 }
 
-/// Old and new value, at least one of them.
-type Pair<'a> = (Option<&'a Value>, Option<&'a Value>);
-
 /// Change of a value as a whole.
 #[derive(Clone, Copy)]
 enum ChangeKind {
@@ -95,12 +92,12 @@ impl Level {
     }
 
     /// Whether the values share memory or are equal.
-    fn is_unchanged(&self, pair: Pair<'_>) -> bool {
-        self.depth < EQUAL_DEPTH_MAX && pair.0 == pair.1
+    fn is_unchanged(&self, old: Option<&Value>, new: Option<&Value>) -> bool {
+        self.depth < EQUAL_DEPTH_MAX && old == new
     }
 
-    fn mark(&mut self, element: PathElement, fate: ChangeKind) {
-        let nodes = match fate {
+    fn mark(&mut self, element: PathElement, change: ChangeKind) {
+        let nodes = match change {
             ChangeKind::Removed => &mut self.removed,
             ChangeKind::Modified => &mut self.modified,
             ChangeKind::Added => &mut self.added,
@@ -108,21 +105,22 @@ impl Level {
         nodes.push(Node::member(element));
     }
 
-    /// Compares the values at `element`.
-    fn step(
+    /// Compares the values at `element`; `None` stands for a missing one.
+    fn values(
         &mut self,
         element: PathElement,
         field_type: FieldType<'_>,
-        pair: Pair<'_>,
+        old: Option<&Value>,
+        new: Option<&Value>,
     ) -> Result<(), Unkeyed> {
-        match pair {
-            (Some(before), Some(after)) => return self.both(element, field_type, before, after),
+        match (old, new) {
+            (Some(old), Some(new)) => self.both(element, field_type, old, new)?,
             (None, Some(added)) => {
-                let below = fields_below(field_type, added, self.new_document == NewDocument::Merged)?;
+                let below = fields_below(field_type, added, self.new_document)?;
                 self.added.push(Node { element, member: true, below });
             }
             (Some(removed), None) => {
-                let below = fields_below(field_type, removed, false)?;
+                let below = fields_below(field_type, removed, NewDocument::Decoded)?;
                 self.removed.push(Node { element, member: true, below });
             }
             (None, None) => {}
@@ -135,46 +133,45 @@ impl Level {
         &mut self,
         element: PathElement,
         field_type: FieldType<'_>,
-        before: &Value,
-        after: &Value,
+        old: &Value,
+        new: &Value,
     ) -> Result<(), Unkeyed> {
         let mut below = Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
-        let is_leaf =
-            field_type.is_atomic() || !below.inside(field_type.shape(), (Some(before), Some(after)))?;
-        if is_leaf && !same(before, after) {
+        let has_parts = !field_type.is_atomic() && below.parts(field_type.shape(), old, new)?;
+        if !has_parts && !same(old, new) {
             self.mark(element.clone(), ChangeKind::Modified);
         }
 
-        let Comparison { removed, modified, added } = below.done();
-        for (found, nodes) in
-            [(removed, &mut self.removed), (modified, &mut self.modified), (added, &mut self.added)]
-        {
-            if !found.is_empty() {
-                nodes.push(Node { element: element.clone(), member: false, below: found });
-            }
-        }
+        let below = below.done();
+        push_parent(&mut self.removed, &element, below.removed);
+        push_parent(&mut self.modified, &element, below.modified);
+        push_parent(&mut self.added, &element, below.added);
         Ok(())
     }
 
-    /// Compares members or items. False if there are none, or if the value cannot have any.
-    fn inside(&mut self, shape: Shape<'_>, pair: Pair<'_>) -> Result<bool, Unkeyed> {
+    /// Compares members or items. False if there are none, or if one of the values cannot have any.
+    fn parts(&mut self, shape: Shape<'_>, old: &Value, new: &Value) -> Result<bool, Unkeyed> {
         match shape {
             Shape::Scalar(_) => Ok(false),
             Shape::List(ty) => {
-                let (before, after) = (items(pair.0), items(pair.1));
-                let is_bare = before.is_empty() && after.is_empty();
-                if !is_bare {
-                    self.list(ty, before, after)?;
+                let before = items(Some(old));
+                let after = items(Some(new));
+                if before.is_empty() && after.is_empty() {
+                    return Ok(false);
                 }
-                Ok(!is_bare)
+
+                self.list(ty, before, after)?;
+                Ok(true)
             }
             Shape::Struct(_) | Shape::Map(_) | Shape::Any => {
-                // If both are missing or empty, only the value itself can differ.
-                let (before, after) = (shape::members(pair.0), shape::members(pair.1));
+                let before = shape::members(Some(old));
+                let after = shape::members(Some(new));
+                if before.is_none() && after.is_none() {
+                    return Ok(false);
+                }
+
                 self.members(shape, before, after)?;
-                let is_leaf = |value: &Value| !shape.has_members(value);
-                let is_other = pair.0.is_some_and(is_leaf) || pair.1.is_some_and(is_leaf);
-                Ok((before.is_some() || after.is_some()) && !is_other)
+                Ok(shape.has_members(old) && shape.has_members(new))
             }
         }
     }
@@ -189,41 +186,49 @@ impl Level {
         for (name, old) in before.into_iter().flat_map(Map::iter) {
             let new = after.and_then(|map| map.get(name));
             in_both += usize::from(new.is_some());
-            self.member(shape, name, (Some(old), new))?;
+            self.member(shape, name, Some(old), new)?;
         }
 
-        let Some(after) = after.filter(|after| after.len() > in_both) else { return Ok(()) };
+        let Some(after) = after else { return Ok(()) };
+        if after.len() == in_both {
+            return Ok(());
+        }
+
         for (name, new) in after.iter() {
             if before.is_none_or(|map| !map.contains_key(name)) {
-                self.member(shape, name, (None, Some(new)))?;
+                self.member(shape, name, None, Some(new))?;
             }
         }
         Ok(())
     }
 
-    fn member(&mut self, shape: Shape<'_>, name: &Str, (old, new): Pair<'_>) -> Result<(), Unkeyed> {
+    fn member(
+        &mut self,
+        shape: Shape<'_>,
+        name: &Str,
+        old: Option<&Value>,
+        new: Option<&Value>,
+    ) -> Result<(), Unkeyed> {
         // An omitted value that the live document has, too, was not applied.
         let is_applied = || self.new_document == NewDocument::Merged && old != new;
-        let pair = (
-            old.filter(|old| shape.prints(name, old)),
-            new.filter(|new| shape.prints(name, new) || is_applied()),
-        );
-        if matches!(pair, (None, None)) || self.is_unchanged(pair) {
+        let new = new.filter(|new| shape.prints(name, new) || is_applied());
+        let old = old.filter(|old| shape.prints(name, old));
+        if self.is_unchanged(old, new) {
             return Ok(());
         }
 
         match shape.member(name) {
-            Some(field_type) => self.step(PathElement::field(name), field_type, pair),
+            Some(field_type) => self.values(PathElement::field(name), field_type, old, new),
             None => Ok(()),
         }
     }
 
     fn list(&mut self, ty: &ListType, before: &[Value], after: &[Value]) -> Result<(), Unkeyed> {
-        let (before, after) = (sorted(ty, before)?, sorted(ty, after)?);
-        let (mut before, mut after) = (&before[..], &after[..]);
-        while let Some(element) = first_of(before, after) {
-            let old = take_while_known_by(element, &mut before);
-            let new = take_while_known_by(element, &mut after);
+        let mut before = &sorted(ty, before)?[..];
+        let mut after = &sorted(ty, after)?[..];
+        while let Some(element) = lowest_key(before, after) {
+            let old = take_with_key(element, &mut before);
+            let new = take_with_key(element, &mut after);
             self.item(ty, element, old, new)?;
         }
         Ok(())
@@ -238,11 +243,13 @@ impl Level {
         after: &[Keyed<'_>],
     ) -> Result<(), Unkeyed> {
         let field_type = FieldType::of(&ty.item);
-        let (old, new) = (before.first().map(|(_, item)| *item), after.first().map(|(_, item)| *item));
+        let old = before.first().map(|(_, item)| *item);
+        let new = after.first().map(|(_, item)| *item);
+
         match (before, after) {
             ([] | [_], [] | [_]) => {
-                if !self.is_unchanged((old, new)) {
-                    self.step(element.clone(), field_type, (old, new))?;
+                if !self.is_unchanged(old, new) {
+                    self.values(element.clone(), field_type, old, new)?;
                 }
             }
             ([_, _, ..], [_, _, ..]) => {
@@ -251,15 +258,11 @@ impl Level {
                 }
             }
             ([_, _, ..], _) => {
-                if let Some(item) = new {
-                    self.step(element.clone(), field_type, (None, Some(item)))?;
-                }
+                self.values(element.clone(), field_type, None, new)?;
                 self.mark(element.clone(), ChangeKind::Removed);
             }
             (_, _) => {
-                if let Some(item) = old {
-                    self.step(element.clone(), field_type, (Some(item), None))?;
-                }
+                self.values(element.clone(), field_type, old, None)?;
                 self.mark(element.clone(), ChangeKind::Added);
             }
         }
@@ -267,12 +270,15 @@ impl Level {
     }
 }
 
-/// Fields below a value that only one of the documents has. With `keeps_unprinted`, those that Go omits count too.
-fn fields_below(
-    field_type: FieldType<'_>,
-    value: &Value,
-    keeps_unprinted: bool,
-) -> Result<FieldSet, Unkeyed> {
+/// Adds the node of `element`, which is not in the set itself, if there are fields below it.
+fn push_parent(nodes: &mut Vec<Node>, element: &PathElement, below: FieldSet) {
+    if !below.is_empty() {
+        nodes.push(Node { element: element.clone(), member: false, below });
+    }
+}
+
+/// Fields below a value that only one of the documents has.
+fn fields_below(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -> Result<FieldSet, Unkeyed> {
     if !matches!(value, Value::Map(_) | Value::List(_)) || field_type.is_atomic() {
         return Ok(FieldSet::new());
     }
@@ -283,7 +289,7 @@ fn fields_below(
             nodes.reserve_exact(items.len());
             for (element, item) in unique_items(sorted(ty, items)?) {
                 let below = match item {
-                    Some(item) => fields_below(FieldType::of(&ty.item), item, keeps_unprinted)?,
+                    Some(item) => fields_below(FieldType::of(&ty.item), item, origin)?,
                     None => FieldSet::new(),
                 };
                 nodes.push(Node { element, member: true, below });
@@ -292,12 +298,13 @@ fn fields_below(
         (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(members)) => {
             nodes.reserve_exact(members.len());
             for (name, member) in members.iter() {
-                if (keeps_unprinted || shape.prints(name, member))
-                    && let Some(field_type) = shape.member(name)
-                {
-                    let below = fields_below(field_type, member, keeps_unprinted)?;
-                    nodes.push(Node { element: PathElement::field(name), member: true, below });
+                if origin == NewDocument::Decoded && !shape.prints(name, member) {
+                    continue;
                 }
+
+                let Some(field_type) = shape.member(name) else { continue };
+                let below = fields_below(field_type, member, origin)?;
+                nodes.push(Node { element: PathElement::field(name), member: true, below });
             }
         }
         _ => {}
@@ -310,25 +317,26 @@ type Keyed<'a> = (PathElement, &'a Value);
 
 /// Items sorted by key; duplicates keep their order.
 fn sorted<'a>(ty: &ListType, items: &'a [Value]) -> Result<Vec<Keyed<'a>>, Unkeyed> {
-    let mut known = Vec::with_capacity(items.len());
+    let mut keyed = Vec::with_capacity(items.len());
     for item in items {
-        known.push((item_element(ty, item)?, item));
+        keyed.push((item_element(ty, item)?, item));
     }
-    known.sort_by(|(a, _), (b, _)| a.cmp(b));
-    Ok(known)
+    keyed.sort_by(|(a, _), (b, _)| a.cmp(b));
+    Ok(keyed)
 }
 
-fn first_of<'a>(before: &'a [Keyed<'_>], after: &'a [Keyed<'_>]) -> Option<&'a PathElement> {
+fn lowest_key<'a>(before: &'a [Keyed<'_>], after: &'a [Keyed<'_>]) -> Option<&'a PathElement> {
     match (before.first(), after.first()) {
         (Some((a, _)), Some((b, _))) => Some(a.min(b)),
         (a, b) => a.or(b).map(|(element, _)| element),
     }
 }
 
-fn take_while_known_by<'a, 'v>(element: &PathElement, known: &mut &'a [Keyed<'v>]) -> &'a [Keyed<'v>] {
-    let count = known.iter().take_while(|(other, _)| other == element).count();
-    let (taken, rest) = known.split_at(count);
-    *known = rest;
+/// Removes the items with the key `element` from the start of `keyed`, and returns them.
+fn take_with_key<'a, 'v>(element: &PathElement, keyed: &mut &'a [Keyed<'v>]) -> &'a [Keyed<'v>] {
+    let count = keyed.iter().take_while(|(other, _)| other == element).count();
+    let (taken, rest) = keyed.split_at(count);
+    *keyed = rest;
     taken
 }
 

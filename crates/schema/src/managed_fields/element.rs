@@ -172,10 +172,13 @@ fn compare_names(a: &str, b: &str) -> Ordering {
 
 #[inline(never)]
 fn compare_keys(a: &[(Str, Value)], b: &[(Str, Value)]) -> Ordering {
-    let pairs = a.iter().zip(b).map(|((name, value), (other_name, other_value))| {
-        name.cmp(other_name).then_with(|| compare_values(value, other_value))
-    });
-    pairs.into_iter().find(|order| order.is_ne()).unwrap_or_else(|| a.len().cmp(&b.len()))
+    for ((name, value), (other_name, other_value)) in a.iter().zip(b) {
+        let order = name.cmp(other_name).then_with(|| compare_values(value, other_value));
+        if order.is_ne() {
+            return order;
+        }
+    }
+    a.len().cmp(&b.len())
 }
 
 /// Total order of values: numbers, texts, booleans, lists, maps, null.

@@ -92,11 +92,12 @@ fn read(reader: &mut JsonReader<'_>, pending: &mut Vec<Node>) -> Option<(bool, F
     let first = pending.len();
     let mut has_itself = false;
     reader.object(|reader, key| {
-        // Kinds of steps that a later release may add are passed over.
+        // Kinds of elements that a later release may add are skipped.
         let is_unknown = matches!(key.as_bytes(), [kind, b':', ..] if !b"fkvi".contains(kind));
         if key == "." || is_unknown {
             has_itself |= key == ".";
-            return reader.value().map(drop);
+            reader.value()?;
+            return Some(());
         }
 
         let (member, below) = read(reader, pending)?;

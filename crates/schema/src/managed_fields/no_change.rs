@@ -7,12 +7,14 @@ use pintle_meta::{List, Map, Object, ObjectMut, Value};
 /// Whether `object` differs from `old` in the timestamps of managed fields only. Such a write is not stored. Empty
 /// lists and maps equal missing ones.
 pub fn only_times_differ(ty: &Struct, object: &Value, old: &Value) -> bool {
-    let (Some(now), Some(before)) = (entries(object), entries(old)) else { return false };
-    let is_same = |(now, before): (&Value, &Value)| is_same_but_time(now, before);
-    if now == before || now.len() != before.len() || !now.iter().zip(before.iter()).all(is_same) {
+    let Some(now) = entries(object) else { return false };
+    let Some(before) = entries(old) else { return false };
+    if now.len() != before.len() || now == before {
         return false;
     }
-    unmanaged(ty, object) == unmanaged(ty, old)
+
+    let has_same_entries = now.iter().zip(before.iter()).all(|(entry, old)| is_same_but_time(entry, old));
+    has_same_entries && unmanaged(ty, object) == unmanaged(ty, old)
 }
 
 fn entries(object: &Value) -> Option<&List> {

@@ -10,13 +10,13 @@ use crate::types::Struct;
 /// that became granular is dropped. Unknown fields stay. `None` if nothing changes, as for most sets.
 pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
     let shape = Shape::Struct(ty);
-    needs(set, shape).then(|| below(set, shape))
+    if has_parts_of_atomic(set, shape) { Some(below(set, shape)) } else { None }
 }
 
-fn needs(set: &FieldSet, shape: Shape<'_>) -> bool {
+fn has_parts_of_atomic(set: &FieldSet, shape: Shape<'_>) -> bool {
     set.nodes().iter().filter(|node| !node.below.is_empty()).any(|node| {
         let Some(field_type) = type_at(shape, node.element.name()) else { return false };
-        is_atomic(field_type) || needs(&node.below, field_type.shape())
+        is_atomic(field_type) || has_parts_of_atomic(&node.below, field_type.shape())
     })
 }
 

@@ -77,24 +77,25 @@ impl FieldSet {
     /// Fields in either set.
     #[must_use]
     pub fn union(self, other: FieldSet) -> FieldSet {
-        if self.is_empty() || other.is_empty() {
-            return if self.is_empty() { other } else { self };
+        if self.is_empty() {
+            return other;
         }
+        if other.is_empty() {
+            return self;
+        }
+
         let mut nodes = Vec::with_capacity(self.nodes.len() + other.nodes.len());
-        let (mut ours, mut theirs) = (self.nodes.into_iter().peekable(), other.nodes.into_iter().peekable());
-        while let (Some(a), Some(b)) = (ours.peek(), theirs.peek()) {
-            match a.element.cmp(&b.element) {
-                Ordering::Less => nodes.extend(ours.next()),
-                Ordering::Greater => nodes.extend(theirs.next()),
-                Ordering::Equal => {
-                    if let (Some(a), Some(b)) = (ours.next(), theirs.next()) {
-                        let member = a.member || b.member;
-                        nodes.push(Node { element: a.element, member, below: a.below.union(b.below) });
-                    }
-                }
+        let mut theirs = other.nodes.into_iter().peekable();
+        for mut node in self.nodes {
+            while let Some(earlier) = theirs.next_if(|next| next.element < node.element) {
+                nodes.push(earlier);
             }
+            if let Some(same) = theirs.next_if(|next| next.element == node.element) {
+                node.member |= same.member;
+                node.below = node.below.union(same.below);
+            }
+            nodes.push(node);
         }
-        nodes.extend(ours);
         nodes.extend(theirs);
         FieldSet { nodes }
     }
@@ -123,13 +124,16 @@ impl FieldSet {
     /// Fields in both sets.
     #[must_use]
     pub fn intersection(&self, other: &FieldSet) -> FieldSet {
-        let both = self.nodes.iter().filter_map(|node| {
-            let theirs = other.node(&node.element)?;
+        let mut nodes = Vec::new();
+        for node in &self.nodes {
+            let Some(theirs) = other.node(&node.element) else { continue };
             let member = node.member && theirs.member;
             let below = node.below.intersection(&theirs.below);
-            (member || !below.is_empty()).then(|| Node { element: node.element.clone(), member, below })
-        });
-        FieldSet { nodes: both.collect() }
+            if member || !below.is_empty() {
+                nodes.push(Node { element: node.element.clone(), member, below });
+            }
+        }
+        FieldSet { nodes }
     }
 
     /// Whether all fields are in `other`.

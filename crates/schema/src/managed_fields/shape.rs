@@ -106,9 +106,12 @@ impl<'a> Shape<'a> {
     #[inline]
     pub(super) fn prints(self, name: &str, value: &Value) -> bool {
         // Most values are not empty and need no look at the type.
-        let is_unprinted = value.is_empty()
-            && matches!(self, Shape::Struct(ty) if ty.field(name).is_some_and(|(_, field)| is_unprinted(field, value)));
-        !is_unprinted
+        if !value.is_empty() {
+            return true;
+        }
+
+        let Shape::Struct(ty) = self else { return true };
+        ty.field(name).is_none_or(|(_, field)| !is_unprinted(field, value))
     }
 
     /// Whether `name` is a field of the struct.
