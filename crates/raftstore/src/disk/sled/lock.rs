@@ -13,8 +13,10 @@ const RETRY: Duration = Duration::from_millis(5);
 /// # Errors
 /// If it is still locked after `timeout`.
 pub(super) fn wait_for_release(path: &Path, timeout: Duration) -> io::Result<()> {
+    // On NFS, an exclusive lock needs a file that is open for writing.
+    let opened = File::options().write(true).open(path);
     // sled creates a missing file, and reports one that can't be opened.
-    let Ok(file) = File::open(path) else { return Ok(()) };
+    let Ok(file) = opened else { return Ok(()) };
 
     let mut waited = Duration::ZERO;
     loop {
