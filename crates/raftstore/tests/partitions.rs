@@ -106,6 +106,8 @@ async fn an_isolated_leader_serves_no_linearizable_reads_and_no_writes() {
         tokio::join!(cluster.nodes[old].linearize(), cluster.nodes[old].put(put("key", "lost")));
     assert!(read.is_err(), "a read without a quorum");
     assert!(matches!(written, Err(error) if error.to_string().contains("timed out")));
+    let status = Embedded::new(cluster.nodes[old].clone()).status().await.unwrap();
+    assert_eq!(status.leader, None);
     let others: Vec<usize> = (0..3).filter(|index| *index != old).collect();
     let new = cluster.leader(&others).await;
     cluster.nodes[new].put(put("key", "after")).await.unwrap();
@@ -115,6 +117,29 @@ async fn an_isolated_leader_serves_no_linearizable_reads_and_no_writes() {
     let read = cluster.nodes[old].range(&range("key", false)).await.unwrap();
     assert_eq!(read.kvs[0].value, "after", "its unfinished write was dropped");
     assert_eq!(cluster.leader(&[0, 1, 2]).await, new, "a returning member does not cause an election");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_leader_reports_itself_before_its_followers_respond() {
+    let cluster = Cluster::start(3).await;
+    let old = cluster.leader(&[0, 1, 2]).await;
+    let next = (old + 1) % 3;
+    let successor = &cluster.nodes[next];
+    // A member refuses the leadership while it lacks entries.
+    cluster.nodes[old].put(put("key", "before")).await.unwrap();
+    successor.linearize().await.unwrap();
+
+    let first_report = async {
+        let mut seen = successor.leadership();
+        while !seen.is_leader {
+            seen = successor.leadership_after(seen).await?;
+        }
+        Ok(successor.reported_leader())
+    };
+    let transfer = cluster.nodes[old].move_leader(cluster.id(next));
+    let (reported, ()) = tokio::try_join!(first_report, transfer).unwrap();
+
+    assert_eq!(reported, Some(cluster.id(next)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

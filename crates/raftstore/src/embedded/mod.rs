@@ -72,7 +72,7 @@ impl Embedded {
             size: size + self.node.log_bytes(),
             size_in_use: store.size_in_use(),
             member: identity.member,
-            leader: self.node.leadership().leader,
+            leader: self.node.reported_leader(),
             learner: self.node.is_learner(),
         }
     }

@@ -56,11 +56,9 @@ impl Maintenance for Service {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         self.admit_to_learner(request)?;
 
-        let leadership = self.node.leadership();
+        let leader = self.node.reported_leader();
         let progress = self.node.progress();
         let store = self.node.store();
-        // openraft remembers a leader that has lost its quorum. In etcd, such a leader steps down.
-        let leader = if self.node.has_leader() { leadership.leader } else { None };
 
         let mut errors = Vec::new();
         if leader.is_none() {
@@ -86,7 +84,7 @@ impl Maintenance for Service {
             db_size: signed(size),
             leader: leader.unwrap_or_default(),
             raft_index: progress.committed,
-            raft_term: leadership.term,
+            raft_term: self.node.leadership().term,
             raft_applied_index: progress.applied,
             errors,
             db_size_in_use: signed(in_use),

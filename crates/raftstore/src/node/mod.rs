@@ -193,6 +193,11 @@ impl Node {
         self.inner.consensus.has_leader_contact()
     }
 
+    /// The leader in this member's status. `None` also for one that has lost its quorum or is out of contact.
+    pub fn reported_leader(&self) -> Option<u64> {
+        self.inner.consensus.reported_leader()
+    }
+
     /// Whether this member has a leader and keeps up with it. Otherwise clients should use another member.
     pub fn follows_leader(&self) -> bool {
         self.inner.follows_leader()

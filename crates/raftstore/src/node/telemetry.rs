@@ -124,12 +124,14 @@ impl Node {
     /// Sets all gauges to their current values.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
     pub fn observe(&self) {
-        let (store, progress, leadership) = (self.store(), self.progress(), self.leadership());
+        let store = self.store();
+        let progress = self.progress();
+        let is_leader = self.reported_leader() == Some(self.identity().member);
         let counters = &self.inner.counters;
         let number = |atomic: &AtomicU64| atomic.load(Ordering::Relaxed);
         let yes = |yes: bool| f64::from(u8::from(yes));
         gauge!("etcd_server_has_leader").set(yes(self.has_leader()));
-        gauge!("etcd_server_is_leader").set(yes(leadership.is_leader));
+        gauge!("etcd_server_is_leader").set(yes(is_leader));
         gauge!("etcd_server_is_learner").set(yes(self.is_learner()));
         gauge!("etcd_server_id", "server_id" => format!("{:x}", self.identity().member)).set(1.0);
         gauge!("etcd_server_version", "server_version" => super::ETCD_VERSION).set(1.0);

@@ -86,6 +86,16 @@ impl Consensus {
         }
     }
 
+    /// The leader that this member reports to clients. openraft remembers one that has lost its quorum; in etcd, such a
+    /// leader steps down.
+    pub fn reported_leader(&self) -> Option<u64> {
+        // A leader that has just taken over has no acknowledgement yet, but has recently heard its predecessor.
+        let is_unacknowledged = self.metrics.borrow_watched().last_quorum_acked.is_none();
+        let is_taking_over = is_unacknowledged && self.leader_contact.is_recent();
+
+        if is_taking_over || self.has_leader_contact() { self.leadership().leader } else { None }
+    }
+
     /// Whether a message of a leader has arrived within this time.
     pub fn has_heard_leader_within(&self, time: Duration) -> bool {
         self.leader_contact.is_within(time)
