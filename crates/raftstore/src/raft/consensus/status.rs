@@ -1,10 +1,11 @@
 //! Leadership, members and log progress, as this member knows them.
 
 use super::super::leader_contact::Lag;
-use super::super::types::Member;
+use super::super::types::{Config, Member};
 use super::{Consensus, ConsensusError};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftMetrics;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -61,7 +62,7 @@ impl Consensus {
     /// become voters only through entries that this member writes, so it always knows of them.
     pub fn sole_voter_term(&self) -> Option<u64> {
         let metrics = self.metrics.borrow_watched();
-        let is_alone = metrics.membership_config.membership().voter_ids().all(|voter| voter == self.id);
+        let is_alone = voters(&metrics).all(|voter| voter == self.id);
         let is_leader = metrics.state.is_leader() && metrics.current_leader == Some(self.id);
         (is_leader && is_alone).then_some(metrics.current_term)
     }
@@ -69,7 +70,7 @@ impl Consensus {
     /// Whether a member is not a voter, as far as this member knows. Also true for IDs that are not members.
     pub fn is_learner(&self, id: u64) -> bool {
         let metrics = self.metrics.borrow_watched();
-        !metrics.membership_config.membership().voter_ids().any(|voter| voter == id)
+        !voters(&metrics).any(|voter| voter == id)
     }
 
     /// Whether this member is in contact with the cluster: a leader with a quorum, another member with its leader. It
@@ -81,7 +82,7 @@ impl Consensus {
             None => false,
             Some(leader) if leader != self.id => self.leader_contact.is_recent(),
             // A single voter is its own quorum.
-            Some(_) if metrics.membership_config.voter_ids().count() < 2 => true,
+            Some(_) if !has_several_voters(&metrics) => true,
             Some(_) => metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() < timeout),
         }
     }
@@ -145,14 +146,12 @@ impl Consensus {
     /// Returns all members, ordered by ID.
     pub fn members(&self) -> Vec<MemberStatus> {
         let metrics = self.metrics.borrow_watched();
-        let membership = metrics.membership_config.membership();
-        let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let nodes = membership.nodes();
+        let nodes = metrics.membership_config.membership().nodes();
         nodes
             .map(|(id, member)| MemberStatus {
                 id: *id,
                 member: member.clone(),
-                is_learner: !voters.contains(id),
+                is_learner: !voters(&metrics).any(|voter| voter == *id),
             })
             .collect()
     }
@@ -203,4 +202,16 @@ impl Consensus {
         let metrics = self.metrics.borrow_watched();
         metrics.heartbeat.as_ref()?.get(&id)?.as_ref().map(|sent| sent.elapsed())
     }
+}
+
+/// IDs of the voters; some occur twice during a joint consensus. openraft's `voter_ids` allocates a set, and this is
+/// called for every request.
+fn voters(metrics: &RaftMetrics<Config>) -> impl Iterator<Item = u64> {
+    metrics.membership_config.get_joint_config().iter().flatten().copied()
+}
+
+fn has_several_voters(metrics: &RaftMetrics<Config>) -> bool {
+    let mut voters = voters(metrics);
+    let Some(first) = voters.next() else { return false };
+    voters.any(|voter| voter != first)
 }
