@@ -70,7 +70,11 @@ impl KeyVersions {
     pub fn push(&mut self, version: Version) {
         assert!(self.latest.at.revision < version.at.revision, "a key changes at most once in a revision");
         let before = std::mem::replace(&mut self.latest, version);
-        self.older.get_or_insert_default().push(before);
+        match &mut self.older {
+            Some(older) => older.push(before),
+            // A push would allocate room for four, and many keys change only once between two compactions.
+            None => self.older = Some(Box::new(vec![before])),
+        }
     }
 
     /// Removes the versions that neither a read nor a watch at `revision` or later can see, and calls `forgotten` for
