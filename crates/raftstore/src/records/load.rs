@@ -5,6 +5,7 @@ use super::block::{self, BLOCK_KEYS, DEAD_KEYS, Frames, META_KEY, UNFINISHED_KEY
 use super::block_index::{BlockEntry, BlockIndex};
 use super::lease_set::{CHECKPOINT_KEYS, LEASE_KEYS, LeaseChecksums, LeaseReader};
 use super::metadata::{DiskMetadata, StateMetadata};
+use super::read_ahead;
 use super::set_checksum::{self, SetChecksum};
 use crate::disk::{Disk, DiskError, VALUE_MAX};
 use crate::key_index::{ChangeId, LeaseRecord, Record};
@@ -54,11 +55,11 @@ pub(super) fn load(disk: &dyn Disk, visit: VisitRecord<'_>) -> Result<Option<Loa
         open: None,
         visit,
     };
-    each(disk, DEAD_KEYS, |key, value| reading.dead(key, value))?;
+    each(disk, DEAD_KEYS, |key, value| reading.dead(key, &value))?;
     each(disk, BLOCK_KEYS, |key, value| reading.piece(key, value))?;
     let mut leases = LeaseReader::default();
-    each(disk, LEASE_KEYS, |key, value| leases.lease(key, value))?;
-    each(disk, CHECKPOINT_KEYS, |key, value| leases.checkpoint(key, value))?;
+    each(disk, LEASE_KEYS, |key, value| leases.lease(key, &value))?;
+    each(disk, CHECKPOINT_KEYS, |key, value| leases.checkpoint(key, &value))?;
     reading.finish(leases).map(Some).map_err(LoadError::Damaged)
 }
 
@@ -91,11 +92,11 @@ impl DiskReader<'_> {
         Ok(())
     }
 
-    fn piece(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
+    fn piece(&mut self, key: &[u8], value: Bytes) -> Result<(), String> {
         let (first, piece) = block::read_block_key(key).ok_or("a key is damaged")?;
         let open = match self.open.take() {
             None if piece == 0 => {
-                let first_piece = block::read_first_piece(Bytes::copy_from_slice(value));
+                let first_piece = block::read_first_piece(value);
                 let (frames, length) = first_piece.ok_or_else(|| format!("block {first:?} is damaged"))?;
                 if frames.len() == length {
                     return self.block(first, frames);
@@ -107,7 +108,7 @@ impl DiskReader<'_> {
                     return Err(format!("block {first:?} is damaged"));
                 }
                 open.next += 1;
-                open.frames.extend_from_slice(value);
+                open.frames.extend_from_slice(&value);
                 open
             }
             _ => return Err(format!("a piece of block {first:?} or of the previous one is missing")),
@@ -172,10 +173,10 @@ impl DiskReader<'_> {
 fn each(
     disk: &dyn Disk,
     keys: Range<&[u8]>,
-    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
+    mut visit: impl FnMut(&[u8], Bytes) -> Result<(), String>,
 ) -> Result<(), LoadError> {
     let mut damage = None;
-    disk.scan(keys.start, keys.end, &mut |key, value| match visit(key, value) {
+    read_ahead::scan(disk, keys, |key, value| match visit(key, value) {
         Ok(()) => ControlFlow::Continue(()),
         Err(reason) => {
             damage = Some(reason);

@@ -23,6 +23,7 @@ mod load;
 mod metadata;
 mod queue;
 mod read;
+mod read_ahead;
 mod read_blocks;
 mod recent;
 mod set_checksum;
