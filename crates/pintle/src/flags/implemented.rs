@@ -137,7 +137,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "embedded-storage-max-cluster-version",
         "Limit of the embedded storage's cluster version, which keeps a downgrade possible; 0 means no limit",
     ),
-    ("embedded-storage-state-cache-bytes", "Size of the disk cache of the embedded storage, in bytes"),
+    (
+        "embedded-storage-state-cache-bytes",
+        "Size of the disk cache of the embedded storage, in bytes; it may be exceeded by this size or by 32 MiB, whichever is more",
+    ),
     (
         "watch-history-bytes",
         "Memory for past events in the watch cache, from which watches resume at an older resourceVersion, in bytes",
