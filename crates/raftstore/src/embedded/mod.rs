@@ -63,7 +63,7 @@ impl Embedded {
     }
 
     fn current_status(&self) -> Status {
-        let (identity, store) = (self.node.identity(), self.node.store());
+        let store = self.node.store();
         // If the size can't be measured, use the size in use.
         let size = store.size().unwrap_or_else(|_| store.size_in_use());
         Status {
@@ -71,7 +71,7 @@ impl Embedded {
             revision: Revision::new(self.node.revision()),
             size: size + self.node.log_bytes(),
             size_in_use: store.size_in_use(),
-            member: identity.member,
+            member: self.node.identity().member,
             leader: self.node.reported_leader(),
             learner: self.node.is_learner(),
         }

@@ -165,7 +165,7 @@ impl KeyIndex {
     pub fn push(&mut self, record: &Record) -> Option<Record> {
         let version = record.version;
         let is_kept = self.keeps_values && !version.is_deletion();
-        let kept = is_kept.then(|| Bytes::copy_from_slice(&record.value));
+        let kept = if is_kept { Some(Bytes::copy_from_slice(&record.value)) } else { None };
         let value = kept.as_ref().unwrap_or(&record.value).clone();
 
         // Copying a key that exists costs less than searching twice for one that is new.

@@ -36,7 +36,10 @@ pub(super) struct Recovered {
 pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered, OpenError> {
     let numbers = numbers(files)?;
     let mut index = Index::new(options.cached_bytes);
-    let (mut sealed_segments, mut open, mut total) = (VecDeque::new(), None, 0);
+    let mut sealed_segments = VecDeque::new();
+    let mut open = None;
+    let mut total = 0;
+
     // All segments use one buffer: allocating memory for each takes longer than reading it.
     let mut buffer = BytesMut::new();
     let mut progress = Progress::begin();
@@ -52,12 +55,14 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
             discard(files, number)?;
             break;
         };
+
         let last = replay(&mut index, &found)?;
         total += found.size;
         if newest {
             check_beginning(&index, numbers[0])?;
             make_end_durable(&found, last)?;
         }
+
         if found.sealed {
             sealed_segments.push_back(SealedSegment { number, size: found.size, last });
         } else {
@@ -67,6 +72,7 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
         buffer = found.bytes.try_into_mut().unwrap_or_default();
     }
     files.sync().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
+
     let size = Arc::new(AtomicU64::new(total));
     let sync_seconds = metrics::histogram!(LOG_SYNC);
     let newest = open.as_ref().map(|open| open.number).or(sealed_segments.back().map(|sealed| sealed.number));

@@ -153,15 +153,18 @@ struct SimulatedWriter {
 
 impl SimulatedWriter {
     fn start(self) -> Driver {
-        let (writer, notifier) = (Arc::new(Mutex::new(self)), Arc::new(Notify::new()));
-        let (writing, rung) = (Arc::clone(&writer), Arc::clone(&notifier));
+        let writer = Arc::new(Mutex::new(self));
+        let notifier = Arc::new(Notify::new());
+
+        let task_writer = Arc::clone(&writer);
+        let task_notifier = Arc::clone(&notifier);
         let mut task = JoinSet::new();
         task.spawn(async move {
             loop {
-                rung.notified().await;
+                task_notifier.notified().await;
                 tokio::time::sleep(executor::latency()).await;
                 executor::wait_for(Device::Log).await;
-                writing.lock().take_all();
+                task_writer.lock().take_all();
             }
         });
         Driver::Task { writer, notifier, _task: task }
@@ -223,8 +226,13 @@ impl WriterState {
             }
             batch = self.add(batch, command);
             batch.callbacks.push(callback);
-            next = (batch.record.len() < self.options.batch_bytes).then(|| waiting.try_recv().ok()).flatten();
+
+            if batch.record.len() >= self.options.batch_bytes {
+                break;
+            }
+            next = waiting.try_recv().ok();
         }
+
         self.finish(batch);
         self.backlog.complete(commands);
     }

@@ -233,10 +233,12 @@ impl Inner {
     /// accepted.
     async fn check_space(&self, command: &Bytes) -> std::result::Result<(), Error> {
         let bytes = self.disk_quota.over_quota().max(command.len() as u64);
-        let (exceeds_quota, is_exhausted) = (self.exceeds_quota(bytes), self.disk_quota.is_exhausted());
+        let exceeds_quota = self.exceeds_quota(bytes);
+        let is_exhausted = self.disk_quota.is_exhausted();
         if !(exceeds_quota || is_exhausted || self.disk_quota.rejects_growth()) {
             return Ok(());
         }
+
         if grows_data(command) {
             if exceeds_quota {
                 self.disk_quota.set_over_quota(bytes);

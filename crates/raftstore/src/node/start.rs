@@ -268,7 +268,9 @@ impl Node {
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
         let Components { data_dir, identity, log, store, peers, founder_delay } = parts;
         versions::check(store.cluster_version(), options.bounds.max_cluster_version)?;
-        let (disk_quota, gauge) = (DiskQuota::default(), log.gauge());
+
+        let disk_quota = DiskQuota::default();
+        let gauge = log.gauge();
         let log_reader = log.reader();
         let log_backlog = Arc::clone(log.backlog());
         let log_rotation = Arc::clone(log.rotation());
@@ -389,8 +391,10 @@ impl Storage {
         self.snapshots
             .sync()
             .map_err(|source| DataDirError::Io { path: self.data_dir.path().join("snapshots"), source })?;
+
         // Log and state database are read in parallel.
-        let (logs, log_options) = (Arc::clone(&self.logs), self.bounds.log);
+        let logs = Arc::clone(&self.logs);
+        let log_options = self.bounds.log;
         let mut opening = Some(BlockingTask::begin(move || open_log(logs, log_options)));
         let mut opened = None;
         let options = store::Options {
@@ -405,14 +409,16 @@ impl Storage {
         // Close the log before another attempt.
         drop(opening.map(BlockingTask::finish));
         let store = store?;
+
         let (mut log, needed) = opened.expect("the store opens the log before it asks for the needed entry");
         self.check_log_not_lost(&log, &store)?;
         if let Some(applied) = store.applied() {
             raft::drop_conflicting_entries(&mut log, applied)
                 .map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
         }
-        let (applied, last) =
-            (store.applied().map(|applied| applied.index), log.range().map(|(_, last)| last));
+
+        let applied = store.applied().map(|applied| applied.index);
+        let last = log.range().map(|(_, last)| last);
         if applied > last.max(needed) {
             // The state can be ahead of the entries that are durable in this member's log, because a majority had them.
             // The log then continues after the state, and followers that lack the missing entries need a snapshot.

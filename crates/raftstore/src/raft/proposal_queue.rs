@@ -119,7 +119,8 @@ impl State {
 
     /// Whether the queue is so long that another proposal should be rejected.
     fn is_too_long_for(&self, cost: usize) -> bool {
-        let (bytes, in_flight) = (self.waiting_bytes + cost, self.window.max(self.in_flight));
+        let bytes = self.waiting_bytes + cost;
+        let in_flight = self.window.max(self.in_flight);
         // What is in flight was proposed within the last latency, so waiting bytes will take as long per byte.
         let expected_millis = self.latency.as_millis() * bytes as u128 / in_flight as u128;
         !self.waiting.is_empty() && (bytes > WAITING_MAX || expected_millis > EXPECTED_WAIT_MAX.as_millis())

@@ -196,19 +196,22 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     fn put(&mut self, put: &PutRequest) -> Result<PutResponse, Damaged> {
         let before = self.state().index.get(&put.key).copied();
-        let prev_kv = match before.filter(|_| put.prev_kv) {
-            Some(version) => self.prev_kv(&put.key, &version)?,
-            None => None,
+        let prev_kv = match before {
+            Some(version) if put.prev_kv => self.prev_kv(&put.key, &version)?,
+            _ => None,
         };
-        let value = match before.filter(|_| put.ignore_value) {
-            Some(version) => self.current_value(&put.key, &version)?,
-            None => put.value.clone(),
+        let value = match before {
+            Some(version) if put.ignore_value => self.current_value(&put.key, &version)?,
+            _ => put.value.clone(),
         };
+
         let lease = if put.ignore_lease { before.map_or(0, |version| version.lease) } else { put.lease };
         let at = self.next_at();
-        let (created, count) =
-            before.map_or((at.revision, 1), |version| (version.created, version.version + 1));
-        let version = Version { at, created, version: count, lease };
+        let version = match before {
+            Some(before) => Version { at, created: before.created, version: before.version + 1, lease },
+            None => Version { at, created: at.revision, version: 1, lease },
+        };
+
         self.write(put.key.clone(), before, version, value);
         Ok(PutResponse { header: Some(header(self.now())), prev_kv })
     }
@@ -225,7 +228,8 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     fn delete_range(&mut self, delete: &DeleteRangeRequest) -> Result<DeleteRangeResponse, Damaged> {
         let mut rest = Some(Span::of(&delete.key, &delete.range_end));
-        let (mut deleted, mut prev_kvs) = (0, Vec::new());
+        let mut deleted = 0;
+        let mut prev_kvs = Vec::new();
         while let Some(span) = rest {
             let found = self.state().index.range(&span, None).take(CHANGES_AT_ONCE);
             let found: Vec<(Bytes, Version)> =
@@ -306,14 +310,11 @@ fn fetch(
     changes: &[Change],
     at: ChangeId,
 ) -> Result<Record, Damaged> {
-    match usize::try_from(at.sub)
-        .ok()
-        .filter(|_| at.revision > state.revision)
-        .and_then(|sub| changes.get(sub))
-    {
-        Some(change) => Ok(change.record.clone()),
-        None => values.get(at),
+    let is_uncommitted = at.revision > state.revision;
+    if is_uncommitted && let Some(change) = changes.get(at.sub as usize) {
+        return Ok(change.record.clone());
     }
+    values.get(at)
 }
 
 fn branch(request: &TxnRequest, succeeded: bool) -> &[RequestOp] {

@@ -105,9 +105,9 @@ impl CompactionGc {
         let wanted = self.queue.progress.lock().requested;
         match &self.driver {
             Driver::Thread(_) => {
-                let mut what = self.queue.progress.lock();
-                while what.done < wanted {
-                    self.queue.changed.wait(&mut what);
+                let mut progress = self.queue.progress.lock();
+                while progress.done < wanted {
+                    self.queue.changed.wait(&mut progress);
                 }
             }
             Driver::Task { shared, .. } => {
@@ -144,35 +144,35 @@ impl GcQueue {
     /// release of values after the one at `released`. `None` when the store is closed.
     fn next(&self, shared: &Shared, released: Instant) -> Option<Work> {
         let shares_values = shared.options.bounds.shares_values;
-        let mut what = self.progress.lock();
+        let mut progress = self.progress.lock();
         loop {
-            if what.closing {
+            if progress.closing {
                 return None;
             }
             let until_release = RELEASE_INTERVAL.saturating_sub(released.elapsed());
             if shares_values && until_release.is_zero() {
                 return Some(Work::ReleaseValues);
             }
-            if what.requested > what.done {
-                return Some(Work::Remove { round: what.requested });
+            if progress.requested > progress.done {
+                return Some(Work::Remove { round: progress.requested });
             }
 
             if shared.state.read().records.is_temporary() {
-                if self.changed.wait_for(&mut what, SPACE_RETRY).timed_out() {
-                    return Some(Work::Remove { round: what.requested });
+                if self.changed.wait_for(&mut progress, SPACE_RETRY).timed_out() {
+                    return Some(Work::Remove { round: progress.requested });
                 }
             } else if shares_values {
-                self.changed.wait_for(&mut what, until_release);
+                self.changed.wait_for(&mut progress, until_release);
             } else {
-                self.changed.wait(&mut what);
+                self.changed.wait(&mut progress);
             }
         }
     }
 
     /// Marks all compactions up to `round` as removed.
     fn finish(&self, round: u64) {
-        let mut what = self.progress.lock();
-        what.done = what.done.max(round);
+        let mut progress = self.progress.lock();
+        progress.done = progress.done.max(round);
         self.changed.notify_all();
     }
 
@@ -198,7 +198,9 @@ impl GcQueue {
 
     /// Removes compacted revisions of all keys. Returns false if it was interrupted.
     fn remove_compacted(&self, shared: &Shared) -> bool {
-        if defragment_if_worthwhile(shared, &|| !self.progress.lock().closing) || !self.is_due() {
+        let is_running = || !self.progress.lock().closing;
+        let was_defragmented = defragment_if_worthwhile(shared, &is_running);
+        if was_defragmented || !self.is_due() {
             return true;
         }
 
@@ -231,7 +233,11 @@ impl GcQueue {
             }
             if removal.records.unwritten() <= UNWRITTEN_BYTES {
                 removal.queue_next_batch();
-            } else if self.pause(WRITER_RETRY) {
+                continue;
+            }
+
+            let is_closing = self.pause(WRITER_RETRY);
+            if is_closing {
                 return false;
             }
         }
@@ -240,17 +246,17 @@ impl GcQueue {
 
     /// Whether a compaction waits for its removal.
     fn is_due(&self) -> bool {
-        let what = self.progress.lock();
-        what.requested > what.done
+        let progress = self.progress.lock();
+        progress.requested > progress.done
     }
 
     /// Waits for a retry interval. Returns true when the store is closed.
     fn pause(&self, interval: Duration) -> bool {
-        let mut what = self.progress.lock();
-        if !what.closing {
-            self.changed.wait_for(&mut what, interval);
+        let mut progress = self.progress.lock();
+        if !progress.closing {
+            self.changed.wait_for(&mut progress, interval);
         }
-        what.closing
+        progress.closing
     }
 }
 

@@ -97,7 +97,8 @@ fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
 
 /// Approximate number of bytes on disk used by visible revisions.
 fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
-    let (mut visible, mut all) = (0u64, 0u64);
+    let mut visible = 0u64;
+    let mut all = 0u64;
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
         let inner = shared.state.read();
@@ -122,7 +123,8 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     };
     check()?;
     let records = Arc::clone(&shared.state.read().records);
-    let (needed, free) = (needed_bytes(visible_bytes(shared, &records)), free_bytes(shared)?);
+    let needed = needed_bytes(visible_bytes(shared, &records));
+    let free = free_bytes(shared)?;
     if free < needed {
         return Err(DefragmentError::NoSpace { needed, free });
     }

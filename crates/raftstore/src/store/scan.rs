@@ -104,16 +104,20 @@ impl Scan {
         if part.is_empty() {
             return Ok(None);
         }
+
         let ids: Vec<ChangeId> = part.iter().rev().map(|(_, version)| version.at).collect();
         // In a statement of its own, so that the state is not locked while the disk is read.
         let records = Arc::clone(&self.store.shared.state.read().records);
         let records = records.find_all(&ids)?;
-        let (mut kvs, mut bytes) = (Vec::with_capacity(part.len()), 0);
+
+        let mut kvs = Vec::with_capacity(part.len());
+        let mut bytes = 0;
         for ((key, version), record) in part.into_iter().rev().zip(records) {
             let Some(record) = record else { return Err(self.missing_record(version.at)) };
             bytes += key.len() + record.value.len();
             kvs.push(key_value(key, &version, record.value));
         }
+
         self.next = (kvs.len() * PART_BYTES / bytes.max(1)).clamp(1, RECORDS_MAX);
         Ok(Some(kvs))
     }

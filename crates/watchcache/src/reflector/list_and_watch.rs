@@ -18,18 +18,19 @@ use crate::event::EndReason;
 pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
     let mut watch_loop =
         WatchLoop { reflector: &reflector, context: &context, lost: None, backoff: context.timing.backoff };
-    let mut replays = true;
+    let mut backfills = true;
     loop {
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
-                let (history, floor) = match replays {
-                    true => backfill::read(&reflector, &context, revision).await,
-                    false => (Vec::new(), revision),
+                let (history, floor) = if backfills {
+                    backfill::read(&reflector, &context, revision).await
+                } else {
+                    (Vec::new(), revision)
                 };
                 reflector.replace(entries, revision, history, floor);
                 context.budget.keep();
                 watch_loop.mark_connected();
-                replays = watch_loop.watch_changes(revision).await;
+                backfills = watch_loop.watch_changes(revision).await;
             }
             // Compacted while pages were read. List again at once, at a newer revision.
             Err(Error::Compacted { .. }) => {}

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pintle_retry::Backoff;
-use pintle_wire::etcdserverpb::StatusRequest;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
+use pintle_wire::etcdserverpb::{StatusRequest, StatusResponse};
 use pintle_wire::pintle::batch;
 use pintle_wire::pintle::batch::batch_client::BatchClient;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
 use tonic::metadata::MetadataMap;
+use tonic::{Code, Response};
 
 use super::lag;
 use super::member::{Member, SUSPECT_TIME};
@@ -106,7 +106,6 @@ async fn connect(
 }
 
 /// What a member says that it supports.
-#[derive(Default)]
 struct Offer {
     /// Empty if it is unknown.
     version: String,
@@ -116,23 +115,23 @@ struct Offer {
 /// Requests the member's status.
 async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box<str>> {
     let mut maintenance = MaintenanceClient::with_origin(transport.clone(), member.address.origin.clone());
-    let (offer, learner, leader) = match maintenance.status(StatusRequest {}).await {
-        Ok(response) => {
-            let has_batch = offers_batch(response.metadata());
-            let status = response.into_inner();
-            (Offer { version: status.version, has_batch }, status.is_learner, status.leader)
-        }
-        // The endpoint is a member, but does not allow this request.
-        Err(status) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
-            (Offer::default(), false, 0)
-        }
-        Err(status) if status.code() == Code::Unauthenticated => (Offer::default(), false, 0),
-        Err(status) => return Err(error_chain(&status).into()),
+    let response = match maintenance.status(StatusRequest {}).await {
+        Ok(response) => response,
+        Err(status) => match status.code() {
+            // The endpoint is a member, but does not allow this request.
+            Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated => {
+                Response::new(StatusResponse::default())
+            }
+            _ => return Err(error_chain(&status).into()),
+        },
     };
+    let has_batch = offers_batch(response.metadata());
+    let status = response.into_inner();
+
     let mut state = member.state.lock();
-    state.learner = learner;
-    state.suspect_until = (leader == 0).then(|| Instant::now() + SUSPECT_TIME);
-    Ok(offer)
+    state.learner = status.is_learner;
+    state.suspect_until = if status.leader == 0 { Some(Instant::now() + SUSPECT_TIME) } else { None };
+    Ok(Offer { version: status.version, has_batch })
 }
 
 /// Whether the metadata of a status response offers the stream for calls, and has no sign of an HTTP proxy. Those limit
