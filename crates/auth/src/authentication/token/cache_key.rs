@@ -1,46 +1,38 @@
 //! Keys of cached tokens: message authentication codes with a random secret, so that tokens are not kept in
 //! memory, and a client can't choose tokens whose keys collide.
 //!
-//! The code is the tag of AES-GCM-SIV (RFC 8452), which costs a fraction of HMAC-SHA256. Unlike that of
-//! AES-GCM, it is a pseudorandom function of the input also if the nonce is always the same. It is no
-//! one-way hash: an attacker who has the secret can make keys collide, so it is as sensitive as a signing key.
+//! It must be a hash such as HMAC-SHA256. With the faster tag of a cipher, whoever reads the secret from
+//! memory could forge a token with the key of another user's.
 //!
 //! Upstream: cache.keyFunc
 
-use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use aws_lc_rs::rand;
+use aws_lc_rs::hmac;
+use aws_lc_rs::rand::SystemRandom;
 
 /// Key of a token for certain audiences.
-pub(in crate::authentication) type CacheKey = [u8; 16];
+pub(in crate::authentication) type CacheKey = [u8; 32];
 
 /// Secret of one cache. `Debug` prints only its algorithm.
 #[derive(Debug)]
-pub(in crate::authentication) struct CacheSecret(LessSafeKey);
+pub(in crate::authentication) struct CacheSecret(hmac::Key);
 
 impl Default for CacheSecret {
     fn default() -> CacheSecret {
-        let mut secret = [0; 32];
-        rand::fill(&mut secret).expect("the system has random numbers");
-
-        let key = UnboundKey::new(&AES_256_GCM_SIV, &secret).expect("the secret has 256 bits");
-        CacheSecret(LessSafeKey::new(key))
+        let secret = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
+        CacheSecret(secret.expect("the system has random numbers"))
     }
 }
 
 impl CacheSecret {
-    /// Key of a token. Lengths separate the audiences, so that different ones never give the same input.
+    /// Key of a token. Lengths separate the texts, so that different ones never give the same input.
     pub(in crate::authentication) fn key(&self, token: &str, audiences: &[String]) -> CacheKey {
-        let length = audiences.iter().map(|audience| size_of::<usize>() + audience.len()).sum();
-        let mut message = Vec::with_capacity(length);
-        for audience in audiences {
-            message.extend_from_slice(&audience.len().to_be_bytes());
-            message.extend_from_slice(audience.as_bytes());
+        let mut context = hmac::Context::with_key(&self.0);
+        for text in std::iter::once(token).chain(audiences.iter().map(String::as_str)) {
+            context.update(&text.len().to_be_bytes());
+            context.update(text.as_bytes());
         }
 
-        let nonce = Nonce::assume_unique_for_key([0; NONCE_LEN]);
-        let tag = self.0.seal_in_place_separate_tag(nonce, Aad::from(token), &mut message);
-        let tag = tag.expect("requests are far smaller than the limit of 64 GiB");
-        tag.as_ref().try_into().expect("the tag has 16 bytes")
+        context.sign().as_ref().try_into().expect("HMAC-SHA256 has 32 bytes")
     }
 }
 
