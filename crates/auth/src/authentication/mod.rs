@@ -39,7 +39,6 @@ use pintle_meta::Status;
 use pintle_resources::{Received, Warnings};
 use pintle_tls::ServerTls;
 use service_account::{IssuerDiscovery, LegacyTokenUses, TokenIssuer};
-use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Accepted credentials.
@@ -144,10 +143,9 @@ async fn identify(
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Arc<User>, AuthenticationResult<'static>> {
-    let headers = &received.head.headers;
     let mut rejected = Vec::new();
 
-    let has_user_header = authentication.front_proxy.has_user_header(headers);
+    let has_user_header = authentication.front_proxy.has_user_header(&received.head.headers);
     if has_user_header {
         match user_of_proxy(authentication, received) {
             Ok(Some(user)) => return Ok(user),
@@ -162,17 +160,16 @@ async fn identify(
         Err(reason) => rejected.push(reason),
     }
 
-    let in_subprotocol = websocket::token(headers).map(|token| token.map(Cow::Owned));
-    for token in [Ok(bearer::token(headers, warnings)), in_subprotocol] {
-        let found = match token {
-            Ok(None) => continue,
-            Ok(Some(token)) => authentication.tokens.authenticate(&token).await.map_err(Rejected::from),
-            Err(reason) => Err(reason),
-        };
-        match found {
-            Ok(found) => return Ok(accept_token(&found, received, warnings)),
-            Err(reason) => rejected.push(reason),
-        }
+    match user_of_bearer_token(authentication, received, warnings).await {
+        Ok(Some(user)) => return Ok(user),
+        Ok(None) => {}
+        Err(reason) => rejected.push(reason),
+    }
+
+    match user_of_subprotocol(authentication, received, warnings).await {
+        Ok(Some(user)) => return Ok(user),
+        Ok(None) => {}
+        Err(reason) => rejected.push(reason),
     }
 
     // Most clients have a certificate that the front proxy's CA did not sign. This matters only now, when no
@@ -208,7 +205,9 @@ fn user_of_proxy(
     let named =
         authentication.front_proxy.user(certificate, authorities.as_ref(), received.arrived, headers)?;
     let Some(user) = named else { return Ok(None) };
-    Ok(Some(trace::accepted(received, "front proxy", Arc::new(user.with_authenticated_group()))))
+
+    let user = Arc::new(user.with_authenticated_group());
+    Ok(Some(trace::accepted(received, "front proxy", user)))
 }
 
 /// User of the client certificate.
@@ -225,6 +224,28 @@ fn user_of_certificate(
     let user =
         certificate.user(authorities.as_ref(), received.arrived, gates).map_err(Rejected::Certificate)?;
     Ok(user.map(|user| trace::accepted(received, "client certificate", user)))
+}
+
+/// User of the token in the `Authorization` header.
+async fn user_of_bearer_token(
+    authentication: &Authentication,
+    received: &Received,
+    warnings: &Warnings,
+) -> Result<Option<Arc<User>>, Rejected> {
+    let Some(token) = bearer::token(&received.head.headers, warnings) else { return Ok(None) };
+    let found = authentication.tokens.authenticate(&token).await?;
+    Ok(Some(accept_token(&found, received, warnings)))
+}
+
+/// User of the token in a WebSocket subprotocol.
+async fn user_of_subprotocol(
+    authentication: &Authentication,
+    received: &Received,
+    warnings: &Warnings,
+) -> Result<Option<Arc<User>>, Rejected> {
+    let Some(token) = websocket::token(&received.head.headers)? else { return Ok(None) };
+    let found = authentication.tokens.authenticate(&token).await?;
+    Ok(Some(accept_token(&found, received, warnings)))
 }
 
 /// Adds the audit annotations and warnings of a valid token to its request. Returns its user.

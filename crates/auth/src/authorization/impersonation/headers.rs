@@ -6,6 +6,7 @@ use http::{HeaderMap, HeaderValue};
 use pintle_config::{User, unescaped_extra_key};
 use pintle_meta::Status;
 use pintle_meta::field::go_quote;
+use pintle_resources::header_text;
 use std::collections::BTreeMap;
 
 const PREFIX: &str = "impersonate-";
@@ -20,7 +21,7 @@ pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
         return Ok(None);
     }
 
-    let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    let text = |value: &HeaderValue| header_text(value.as_bytes()).into_owned();
     let first = |name: &str| headers.get(name).map(text).unwrap_or_default();
 
     let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();

@@ -92,9 +92,8 @@ pub async fn impersonate(
     };
 
     // Boxed, so that other requests don't reserve memory for it.
-    let modes = Box::pin(try_modes(authorization, last_modes, gates, &received, &client, wanted));
-    let user = Arc::new(modes.await?);
-    Ok(Acting { received, user, _proof: () })
+    let user = Box::pin(try_modes(authorization, last_modes, gates, &received, &client, wanted)).await?;
+    Ok(Acting { received, user: Arc::new(user), _proof: () })
 }
 
 /// The user by the first mode that lets `client` act as `wanted`.

@@ -3,7 +3,6 @@
 
 use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
-use super::seen::Seen;
 use crate::authorization::{Attributes, Evaluation};
 use foldhash::HashSet;
 use foldhash::fast::RandomState;
@@ -18,9 +17,6 @@ use std::sync::{Arc, OnceLock};
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
-
-/// Up to this number of a user's groups, comparing a subject with all of them is faster than a hash set.
-const FEW_GROUPS: usize = 8;
 
 /// Beginning of the reason for an allowed request.
 pub(super) const ALLOWED: &str = "RBAC: allowed by ";
@@ -125,13 +121,8 @@ impl Binding {
 
     /// Position of the first subject that names the user, or one of the user's groups.
     fn first_subject(&self, user: &User) -> Option<usize> {
-        let mut subjects = self.subjects.iter();
-        if user.groups.len() <= FEW_GROUPS {
-            return subjects.position(|subject| subject.applies_to(&user.name, |group| user.is_in(group)));
-        }
-
         let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
-        subjects.position(|subject| subject.applies_to(&user.name, |group| groups.contains(group)))
+        self.subjects.iter().position(|subject| subject.applies_to(&user.name, &groups))
     }
 
     /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
@@ -171,10 +162,10 @@ impl Subject {
     }
 
     /// Upstream: validation.appliesToUser
-    fn applies_to(&self, user: &str, is_in: impl Fn(&str) -> bool) -> bool {
+    fn applies_to(&self, user: &str, groups: &HashSet<&str>) -> bool {
         match self {
             Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => user_name == user,
-            Subject::Group(name) => is_in(name),
+            Subject::Group(name) => groups.contains(name.as_str()),
         }
     }
 
@@ -242,13 +233,16 @@ impl Index {
         let scopes = std::iter::once("").chain(namespace).filter_map(|scope| self.scopes.get(scope));
 
         // A user can have a group many times.
-        let mut seen_lists = Seen::default();
-        let lists = scopes.flat_map(|scope| scope.lists_of(user)).filter(move |list| seen_lists.insert(list));
+        let mut seen_lists = HashSet::default();
+        let lists = scopes
+            .flat_map(|scope| scope.lists_of(user))
+            .filter(move |list| seen_lists.insert(Arc::as_ptr(list)));
 
         // A binding can name many of the user's groups.
-        let mut seen_bindings = Seen::default();
-        let bindings =
-            lists.flat_map(|list| list.iter()).filter(move |binding| seen_bindings.insert(binding));
+        let mut seen_bindings = HashSet::default();
+        let bindings = lists
+            .flat_map(|list| list.iter())
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)));
 
         bindings.map(|binding| BoundRole {
             binding,
@@ -274,7 +268,7 @@ impl Index {
     pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
-        let mut seen_roles = Seen::default();
+        let mut seen_roles = HashSet::default();
 
         for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
             let Some(role) = role else {
@@ -282,7 +276,7 @@ impl Index {
                 continue;
             };
 
-            let is_new = seen_roles.insert(role);
+            let is_new = seen_roles.insert(Arc::as_ptr(role));
             if is_new && role.allows(&requested) {
                 return Evaluation::allow([ALLOWED, binding.description(attributes.user)].concat());
             }
@@ -330,8 +324,8 @@ impl Index {
 impl<'a> Grants<'a> {
     /// Rules of each role, once.
     pub fn rules(&self) -> Vec<&'a PolicyRule> {
-        let mut seen = Seen::default();
-        let roles = self.roles().filter(|role| seen.insert(role));
+        let mut seen = HashSet::default();
+        let roles = self.roles().filter(|role| seen.insert(Arc::as_ptr(role)));
         roles.flat_map(|role| role.rules()).collect()
     }
 
@@ -339,11 +333,11 @@ impl<'a> Grants<'a> {
     /// but only up to a size.
     pub fn listed_rules(&self) -> Vec<PolicyRule> {
         let mut rules = Vec::new();
-        let mut seen = Seen::default();
+        let mut seen = HashSet::default();
         let mut repeated_size = 0;
 
         for role in self.roles() {
-            let is_repeated = !seen.insert(role);
+            let is_repeated = !seen.insert(Arc::as_ptr(role));
             if is_repeated {
                 if repeated_size > REPEATED_SIZE_MAX {
                     continue;

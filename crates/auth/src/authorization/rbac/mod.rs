@@ -13,7 +13,6 @@ mod index;
 mod informer;
 mod policy_rule;
 mod role;
-mod seen;
 
 pub use coverage::{missing, missing_bounded};
 pub use index::Index;
@@ -157,11 +156,6 @@ impl Rbac {
 
 impl Authorizer for Rbac {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
-        let loaded = self.0.index.borrow().clone();
-        if let Some(index) = loaded {
-            return Box::pin(std::future::ready(index.authorize(attributes)));
-        }
-
         Box::pin(async move {
             match self.index().await {
                 Ok(index) => index.authorize(attributes),
