@@ -16,7 +16,7 @@ pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
     ExtensionClient, ExtensionEvent, ExtensionList, ExtensionResource,
 };
-pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry};
+pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry, indexed_field};
 pub use cluster_services::{ClusterServices, ServicePort};
 pub use context::{
     AuditAnnotations, AuditContent, AuditContext, MeasuredRequest, Query, Received, RecentRequests,

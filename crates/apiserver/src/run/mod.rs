@@ -31,9 +31,7 @@ use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{RequestHandler, Server, ServerParts};
-use pintle_meta::Str;
-use pintle_resources::{Aggregation, ClusterServices, ServedResources};
-use pintle_schema::protobuf::numbers;
+use pintle_resources::{Aggregation, ClusterServices, ServedResources, indexed_field};
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::Exporter;
@@ -41,7 +39,7 @@ use pintle_tls::TlsError;
 use pintle_transport::{
     KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,
 };
-use pintle_watchcache::{Config as CacheConfig, IndexedField, ResourceConfig, WatchCache};
+use pintle_watchcache::{Config as CacheConfig, ResourceConfig, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -299,10 +297,6 @@ fn cache_config(config: &Config) -> CacheConfig {
 }
 
 fn resource_config(storage: &ResourceStorage) -> ResourceConfig {
-    let indexed = storage.indexed.iter().map(|member| {
-        let json: Vec<Str> = member.split('.').map(Str::from).collect();
-        let protobuf = numbers(&storage.schema, &json).unwrap_or_default();
-        IndexedField { name: member.clone(), json, protobuf }
-    });
-    ResourceConfig { fields: indexed.collect(), ..ResourceConfig::new(storage.prefix.as_str()) }
+    let fields = storage.indexed.iter().map(|name| indexed_field(storage, name)).collect();
+    ResourceConfig { fields, ..ResourceConfig::new(storage.prefix.as_str()) }
 }

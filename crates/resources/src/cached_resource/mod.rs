@@ -9,10 +9,11 @@ pub use object_in_use::ObjectInUse;
 
 use pintle_catalog::catalog;
 use pintle_config::{cache_status, undecodable_status};
-use pintle_meta::{Status, Value};
-use pintle_schema::resource::{Scope, Version};
+use pintle_meta::{Status, Str, Value};
+use pintle_schema::protobuf::numbers;
+use pintle_schema::resource::{Scope, Storage, Version};
 use pintle_schema::{Resource, form};
-use pintle_watchcache::{Entry, Freshness, ListRequest, ResourceView, Snapshot, WatchCache};
+use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache};
 use std::sync::Arc;
 
 /// Maximum size of the decoded objects of a resource, in bytes as they are stored.
@@ -27,6 +28,13 @@ pub fn decode_entry(resource: &Resource, version: &Version, entry: &Entry) -> Re
     let bytes = entry.value().map_err(Status::internal)?;
     form::from_stored(resource, storage, version, bytes, entry.mod_revision().get())
         .map_err(|error| undecodable_status(entry.key(), &error))
+}
+
+/// Reader of a field such as `spec.nodeName` in stored objects, which does not decode them.
+pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
+    let json: Vec<Str> = name.split('.').map(Str::from).collect();
+    let protobuf = numbers(&storage.schema, &json).unwrap_or_default();
+    IndexedField { name: name.into(), json, protobuf }
 }
 
 /// Built-in resource, and its objects in the watch cache.

@@ -60,6 +60,7 @@ fn node_rules(gates: FeatureGates) -> Vec<PolicyRule> {
 
 impl Authorizer for NodeAuthorizer {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
+        // Outside of the future, so that other users don't reserve memory for the checks of a node.
         match attributes.user.node_name() {
             None => Box::pin(std::future::ready(Evaluation::default())),
             Some("") => Box::pin(std::future::ready(unknown_node(attributes.user))),

@@ -5,8 +5,7 @@ use futures_util::future::join_all;
 use pintle_catalog::references::persistent_volume_secrets;
 use pintle_config::cache_status;
 use pintle_meta::{Status, Str, Value};
-use pintle_resources::{CachedResource, EntryMemo};
-use pintle_schema::protobuf::numbers;
+use pintle_resources::{CachedResource, EntryMemo, indexed_field};
 use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, Snapshot, WatchCache};
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,11 +51,20 @@ pub(super) struct NodeObjects {
     references: EntryMemo<PodReferences>,
 }
 
+/// Pods of a node.
+struct NodePods<'a> {
+    node: &'a str,
+    /// A list from storage also has the pods of all other nodes.
+    listed: Snapshot,
+}
+
 impl NodeObjects {
     pub(super) fn new(cache: &WatchCache) -> NodeObjects {
         let pods = CachedResource::new(cache, "", "pods");
+        let pod_storage = pods.resource().storage.as_ref().expect("pods are stored");
+
         NodeObjects {
-            node_name: node_name_field(&pods),
+            node_name: indexed_field(pod_storage, NODE_NAME),
             pods,
             volumes: CachedResource::new(cache, "", "persistentvolumes"),
             attachments: CachedResource::new(cache, "storage.k8s.io", "volumeattachments"),
@@ -104,7 +112,10 @@ impl NodeObjects {
             ObjectKind::ConfigMap
             | ObjectKind::ServiceAccount
             | ObjectKind::Claim
-            | ObjectKind::ResourceClaim => self.is_referenced(node, kind, namespace, name).await,
+            | ObjectKind::ResourceClaim => {
+                let pods = self.pods_of(node).await?;
+                self.is_referenced(&pods, kind, namespace, name)
+            }
         }
     }
 
@@ -120,40 +131,41 @@ impl NodeObjects {
         let Some(volume) = self.volumes.get("", name, Freshness::Any).await? else { return Ok(false) };
 
         let (namespace, claim) = claim_of(&volume);
-        self.is_referenced(node, ObjectKind::Claim, namespace, claim).await
+        let pods = self.pods_of(node).await?;
+        self.is_referenced(&pods, ObjectKind::Claim, namespace, claim)
     }
 
     async fn is_secret_of_node(&self, namespace: &str, name: &str, node: &str) -> Result<bool, Status> {
-        if self.is_referenced(node, ObjectKind::Secret, namespace, name).await? {
+        let pods = self.pods_of(node).await?;
+        if self.is_referenced(&pods, ObjectKind::Secret, namespace, name)? {
             return Ok(true);
         }
 
-        self.is_secret_of_volume(node, namespace, name).await
+        self.is_secret_of_volume(&pods, namespace, name).await
     }
 
-    /// Whether a pod of the node names the object. Only pods of its namespace are decoded, until one does.
-    async fn is_referenced(
+    async fn pods_of<'a>(&self, node: &'a str) -> Result<NodePods<'a>, Status> {
+        let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
+        let request = all.field(Some((NODE_NAME.into(), node.into())));
+        let listed = self.pods.view().list(request).await.map_err(cache_status)?;
+        Ok(NodePods { node, listed })
+    }
+
+    /// Whether one of the pods names the object. Only pods of its namespace are decoded, until one does.
+    fn is_referenced(
         &self,
-        node: &str,
+        pods: &NodePods<'_>,
         kind: ObjectKind,
         namespace: &str,
         name: &str,
     ) -> Result<bool, Status> {
-        let pods = self.pods_of(node).await?;
-        for entry in pods.iter().filter(|entry| entry.namespace() == namespace) {
+        for entry in pods.listed.iter().filter(|entry| entry.namespace() == namespace) {
             let pod = self.references(entry)?;
-            if pod.node == node && pod.has(kind, namespace, name) {
+            if pod.node == pods.node && pod.has(kind, namespace, name) {
                 return Ok(true);
             }
         }
         Ok(false)
-    }
-
-    /// Pods of a node. A list from storage also has those of all other nodes.
-    async fn pods_of(&self, node: &str) -> Result<Snapshot, Status> {
-        let all = ListRequest::new(self.pods.view().range(None), Freshness::Any);
-        let request = all.field(Some((NODE_NAME.into(), node.into())));
-        self.pods.view().list(request).await.map_err(cache_status)
     }
 
     fn references(&self, pod: &Entry) -> Result<Arc<PodReferences>, Status> {
@@ -170,16 +182,21 @@ impl NodeObjects {
 
     /// Whether a volume that is bound to a claim of the node's pods has the secret. The binding is `claimRef`
     /// of the volume: users write the `volumeName` of their claims.
-    async fn is_secret_of_volume(&self, node: &str, namespace: &str, name: &str) -> Result<bool, Status> {
-        let mut pods = Vec::new();
-        for entry in self.pods_of(node).await?.iter() {
+    async fn is_secret_of_volume(
+        &self,
+        pods: &NodePods<'_>,
+        namespace: &str,
+        name: &str,
+    ) -> Result<bool, Status> {
+        let mut on_node = Vec::new();
+        for entry in pods.listed.iter() {
             let pod = self.references(entry)?;
-            if pod.node == node {
-                pods.push(pod);
+            if pod.node == pods.node {
+                on_node.push(pod);
             }
         }
 
-        for pod in pods {
+        for pod in on_node {
             for claim in pod.claims() {
                 for volume in self.volumes_of(&pod.namespace, claim).await? {
                     if persistent_volume_secrets(&volume).any(|secret| secret == (namespace, name)) {
@@ -206,14 +223,6 @@ impl NodeObjects {
         }
         Ok(volumes)
     }
-}
-
-fn node_name_field(pods: &CachedResource) -> IndexedField {
-    let storage = pods.resource().storage.as_ref().expect("pods are stored");
-    let json: Vec<Str> = NODE_NAME.split('.').map(Str::from).collect();
-    let protobuf = numbers(&storage.schema, &json).expect("pods have this field in protobuf");
-
-    IndexedField { name: NODE_NAME.into(), json, protobuf }
 }
 
 /// Namespace and name of the claim that a volume is bound to.
