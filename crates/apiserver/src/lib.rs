@@ -10,8 +10,8 @@ mod background;
 mod inspect;
 mod run;
 
+pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
 pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
-pub use run::{ServeConnections, StartError, run, run_without_port};
 
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark};
 

@@ -12,10 +12,10 @@ pub use authentication::service_account::{
     SignerError, TokenIssuer, TokenObjects, UsedSecret, VerificationKeys, validate_token_request,
 };
 pub use authentication::{
-    Anonymous, AudienceAgnostic, Authenticated, Authentication, AuthenticationFile, AuthenticationFileError,
-    BootstrapTokens, FrontProxy, Identified, JwtAuthenticators, JwtIssuer, TOKEN_PROTOCOL,
-    TokenAuthenticator, TokenError, TokenFile, TokenFileError, TokenUser, TokenWebhook, Tokens,
-    Unauthenticated, authenticate, review_token,
+    Anonymous, AudienceAgnostic, Authenticated, Authentication, AuthenticationConfigError,
+    AuthenticationFile, AuthenticationFileError, BootstrapTokens, FrontProxy, Identified, IssuerError,
+    JwtAuthenticators, JwtIssuer, TOKEN_PROTOCOL, TokenAuthenticator, TokenError, TokenFile, TokenFileError,
+    TokenUser, TokenWebhook, Tokens, Unauthenticated, authenticate, review_token,
 };
 pub use authorization::impersonation::{LastModes, associated_node, impersonate, wanted_user};
 pub use authorization::{

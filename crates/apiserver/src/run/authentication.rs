@@ -3,13 +3,28 @@
 use super::StartError;
 use super::service_accounts::ServiceAccounts;
 use pintle_auth::{
-    Anonymous, AudienceAgnostic, Authentication, AuthenticationFile, FrontProxy, JwtAuthenticators,
-    JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
+    Anonymous, AudienceAgnostic, Authentication, AuthenticationConfigError, AuthenticationFile, FrontProxy,
+    IssuerError, JwtAuthenticators, JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
 use pintle_config::{
     AuthenticationConfig, EgressSelector, FrontProxyConfig, MASTERS, OidcConfig, Sources, User,
 };
 use pintle_tls::ServerTls;
+use std::path::PathBuf;
+
+/// OpenID Connect issuer that can't be used.
+#[derive(Debug, thiserror::Error)]
+pub enum OidcError {
+    /// The file with its CA bundle can't be read.
+    #[error("--oidc-ca-file {}: {}", .0.display(), .1)]
+    CaFile(PathBuf, std::io::Error),
+    /// The `--oidc-*` flags are invalid.
+    #[error(transparent)]
+    Flags(#[from] AuthenticationConfigError),
+    /// There is no way to connect to it.
+    #[error(transparent)]
+    Issuer(#[from] IssuerError),
+}
 
 /// Authenticators of the settings, and what changes with `--authentication-config`.
 pub(super) struct Authenticators {
@@ -53,7 +68,7 @@ pub(super) fn authentication(
     };
 
     // After service accounts: an unknown token may cause a request to its issuer.
-    let issuers = JwtAuthenticators::new(issuers, egress.clone(), Sources).map_err(StartError::Oidc)?;
+    let issuers = JwtAuthenticators::new(issuers, egress.clone(), Sources).map_err(OidcError::Issuer)?;
     authenticators.push(Box::new(AudienceAgnostic::new(issuers.clone(), audiences.to_vec())));
 
     if let Some(webhook) = &config.webhook {
@@ -93,16 +108,15 @@ fn loopback_user() -> User {
     User { name: "system:apiserver".to_owned(), uid: Sources.uuid(), groups, extra: Vec::new() }
 }
 
-fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, StartError> {
+fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, OidcError> {
     let mut certificates = String::new();
     if let Some(path) = &config.ca_file {
-        let bytes = std::fs::read(path)
-            .map_err(|error| StartError::Oidc(format!("--oidc-ca-file {}: {error}", path.display())))?;
+        let bytes = std::fs::read(path).map_err(|error| OidcError::CaFile(path.clone(), error))?;
         // Comments between the blocks may have any encoding.
         certificates = String::from_utf8_lossy(&bytes).into_owned();
     }
 
-    JwtIssuer::from_flags(config, &certificates, own_issuers).map_err(StartError::Oidc)
+    Ok(JwtIssuer::from_flags(config, &certificates, own_issuers)?)
 }
 
 /// With a shared CA and any allowed name, every client with a certificate could name another user in headers.

@@ -11,6 +11,7 @@ mod service_accounts;
 mod shutdown_sequence;
 mod stale_series;
 
+pub use authentication::OidcError;
 pub use frontend::ServeConnections;
 pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
@@ -78,7 +79,7 @@ pub enum StartError {
     AnonymousFlag,
     /// An OpenID Connect issuer can't be used.
     #[error("{0}")]
-    Oidc(String),
+    Oidc(#[from] OidcError),
     /// The kubeconfig file of the token webhook is missing or invalid.
     #[error("--authentication-token-webhook-config-file: {0}")]
     TokenWebhook(KubeconfigError),

@@ -29,6 +29,29 @@ pub struct BootstrapTokens {
     sources: Sources,
 }
 
+/// Why a Secret does not make a token valid. Logged, never sent to the client.
+#[derive(Debug, thiserror::Error)]
+enum InvalidToken {
+    #[error("the Secret is being deleted")]
+    Deleted,
+    #[error("the Secret has another type")]
+    Type,
+    #[error("the Secret has another value for token-secret")]
+    Secret,
+    #[error("the Secret has another value for token-id")]
+    Id,
+    #[error("the expiration is not UTF-8")]
+    ExpirationEncoding,
+    #[error("the token has expired, or its expiration is invalid")]
+    Expired,
+    #[error("the Secret does not have usage-bootstrap-authentication=true")]
+    Usage,
+    #[error("a group is not UTF-8")]
+    GroupEncoding,
+    #[error("auth-extra-groups has an invalid group")]
+    GroupName,
+}
+
 impl BootstrapTokens {
     /// Accepts the tokens in the Secrets of `cache`.
     pub fn new(cache: &WatchCache) -> BootstrapTokens {
@@ -52,7 +75,7 @@ impl BootstrapTokens {
                 ..TokenUser::default()
             })),
             Err(reason) => {
-                tracing::debug!(secret = name, reason, "bootstrap token rejected");
+                tracing::debug!(secret = name, reason = reason.to_string(), "bootstrap token rejected");
                 Ok(None)
             }
         }
@@ -82,33 +105,34 @@ fn parse(token: &str) -> Option<(&str, &str)> {
 }
 
 /// User of the token that the Secret `stored` contains, or why it is not valid at `now`, in Unix time.
-fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, &'static str> {
+fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, InvalidToken> {
     if stored.deletion_timestamp().is_some() {
-        return Err("the Secret is being deleted");
+        return Err(InvalidToken::Deleted);
     }
     if stored.text_at(&["type"]) != SECRET_TYPE {
-        return Err("the Secret has another type");
+        return Err(InvalidToken::Type);
     }
 
     let data = |key| base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default();
     if verify_slices_are_equal(&data("token-secret"), secret.as_bytes()).is_err() {
-        return Err("the Secret has another value for token-secret");
+        return Err(InvalidToken::Secret);
     }
     if data("token-id") != id.as_bytes() {
-        return Err("the Secret has another value for token-id");
+        return Err(InvalidToken::Id);
     }
 
-    let expiration = String::from_utf8(data("expiration")).map_err(|_| "the expiration is not UTF-8")?;
+    let expiration = String::from_utf8(data("expiration")).map_err(|_| InvalidToken::ExpirationEncoding)?;
     let is_current = expiration.is_empty() || Time::parse(&expiration).is_ok_and(|time| time.unix() > now);
     if !is_current {
-        return Err("the token has expired, or its expiration is invalid");
+        return Err(InvalidToken::Expired);
     }
     if data("usage-bootstrap-authentication") != b"true" {
-        return Err("the Secret does not have usage-bootstrap-authentication=true");
+        return Err(InvalidToken::Usage);
     }
 
-    let extra_groups = String::from_utf8(data("auth-extra-groups")).map_err(|_| "a group is not UTF-8")?;
-    let groups = groups_of(&extra_groups).ok_or("auth-extra-groups has an invalid group")?;
+    let extra_groups =
+        String::from_utf8(data("auth-extra-groups")).map_err(|_| InvalidToken::GroupEncoding)?;
+    let groups = groups_of(&extra_groups).ok_or(InvalidToken::GroupName)?;
     Ok(User { name: format!("system:bootstrap:{id}"), groups, ..User::default() })
 }
 

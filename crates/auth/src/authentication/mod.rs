@@ -23,9 +23,9 @@ mod websocket;
 
 pub use anonymous::Anonymous;
 pub use bootstrap_tokens::BootstrapTokens;
-pub use configuration::{AuthenticationFile, AuthenticationFileError, JwtIssuer};
+pub use configuration::{AuthenticationConfigError, AuthenticationFile, AuthenticationFileError, JwtIssuer};
 pub use front_proxy::FrontProxy;
-pub use oidc::JwtAuthenticators;
+pub use oidc::{IssuerError, JwtAuthenticators};
 pub use token::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser, Tokens};
 pub use token_file::{TokenFile, TokenFileError};
 pub use token_review::review_token;

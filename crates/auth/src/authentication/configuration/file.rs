@@ -1,6 +1,6 @@
 //! The file of `--authentication-config`, which is read again when it changes.
 
-use super::{AuthenticationConfiguration, ConfigurationError};
+use super::{AuthenticationConfigError, AuthenticationConfiguration};
 use crate::authentication::JwtAuthenticators;
 use pintle_config::check_single_document;
 use std::fmt::Display;
@@ -87,10 +87,10 @@ impl AuthenticationFile {
         Ok(true)
     }
 
-    fn read_changed(&self, text: &[u8]) -> Result<AuthenticationConfiguration, ConfigurationError> {
+    fn read_changed(&self, text: &[u8]) -> Result<AuthenticationConfiguration, AuthenticationConfigError> {
         let configuration = read(&self.path, text, &self.disallowed_issuers)?;
         if configuration.anonymous != self.configuration.anonymous {
-            return Err(ConfigurationError::AnonymousChanged);
+            return Err(AuthenticationConfigError::AnonymousChanged);
         }
 
         Ok(configuration)
@@ -105,7 +105,7 @@ fn read(
     path: &Path,
     text: &[u8],
     disallowed_issuers: &[String],
-) -> Result<AuthenticationConfiguration, ConfigurationError> {
-    check_single_document(path, text).map_err(ConfigurationError::Decode)?;
+) -> Result<AuthenticationConfiguration, AuthenticationConfigError> {
+    check_single_document(path, text).map_err(AuthenticationConfigError::Decode)?;
     AuthenticationConfiguration::read(text, disallowed_issuers)
 }

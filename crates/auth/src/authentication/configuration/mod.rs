@@ -69,15 +69,20 @@ pub struct PrefixedClaim {
 
 /// Invalid configuration, with kube-apiserver's texts.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ConfigurationError {
+pub enum AuthenticationConfigError {
+    /// The file is empty.
     #[error("empty config data")]
     Empty,
+    /// The file is not one document of this kind.
     #[error("{0}")]
     Decode(String),
+    /// Fields have invalid values.
     #[error("invalid authentication configuration: {}", aggregate(.0))]
     Invalid(Vec<FieldError>),
+    /// `--oidc-signing-algs` has this unknown name.
     #[error("oidc: unsupported signing alg: {}", go_quote(.0))]
     UnsupportedAlgorithm(String),
+    /// Only the issuers can change without a restart.
     #[error("anonymous: Forbidden: changed from initial configuration file")]
     AnonymousChanged,
 }
@@ -88,12 +93,12 @@ impl AuthenticationConfiguration {
     pub(super) fn read(
         text: &[u8],
         disallowed_issuers: &[String],
-    ) -> Result<AuthenticationConfiguration, ConfigurationError> {
+    ) -> Result<AuthenticationConfiguration, AuthenticationConfigError> {
         if text.is_empty() {
-            return Err(ConfigurationError::Empty);
+            return Err(AuthenticationConfigError::Empty);
         }
 
-        let document = KIND.decode(text).map_err(ConfigurationError::Decode)?;
+        let document = KIND.decode(text).map_err(AuthenticationConfigError::Decode)?;
         let expressions = validation::validate(&document, disallowed_issuers)?;
 
         let entries = document.items_at(&["jwt"]).iter().zip(expressions);
@@ -112,29 +117,29 @@ impl JwtIssuer {
     /// Upstream: options.BuiltInAuthenticationOptions.ToAuthenticationConfig
     ///
     /// # Errors
-    /// kube-apiserver's text with all errors.
+    /// If an algorithm is unknown, or a flag has an invalid value.
     pub fn from_flags(
         config: &OidcConfig,
         certificate_authority: &str,
         disallowed_issuers: &[String],
-    ) -> Result<JwtIssuer, String> {
-        let algorithms = signing_algorithms(config).map_err(|error| error.to_string())?;
+    ) -> Result<JwtIssuer, AuthenticationConfigError> {
+        let algorithms = signing_algorithms(config)?;
         let jwt = entry_of_flags(config, certificate_authority);
         let issuer = read_issuer(&jwt, &algorithms, Expressions::default());
 
         let document = Value::from([("jwt", [jwt].into_iter().collect())]);
-        validation::validate(&document, disallowed_issuers).map_err(|error| error.to_string())?;
+        validation::validate(&document, disallowed_issuers)?;
         Ok(issuer)
     }
 }
 
-fn signing_algorithms(config: &OidcConfig) -> Result<Vec<Algorithm>, ConfigurationError> {
+fn signing_algorithms(config: &OidcConfig) -> Result<Vec<Algorithm>, AuthenticationConfigError> {
     if config.signing_algorithms.is_empty() {
         return Ok(vec![Algorithm::Rs256]);
     }
 
     let parse = |name: &String| {
-        Algorithm::parse(name).ok_or_else(|| ConfigurationError::UnsupportedAlgorithm(name.clone()))
+        Algorithm::parse(name).ok_or_else(|| AuthenticationConfigError::UnsupportedAlgorithm(name.clone()))
     };
     config.signing_algorithms.iter().map(parse).collect()
 }

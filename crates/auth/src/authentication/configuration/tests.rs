@@ -229,10 +229,11 @@ fn flags_are_an_issuer() {
 
     let signed = OidcConfig { signing_algorithms: vec!["none".to_owned()], ..config("sub", "") };
     assert_eq!(
-        JwtIssuer::from_flags(&signed, "", &[]).unwrap_err(),
+        JwtIssuer::from_flags(&signed, "", &[]).unwrap_err().to_string(),
         "oidc: unsupported signing alg: \"none\""
     );
 
     let plain = OidcConfig { issuer_url: "http://a".to_owned(), ..config("sub", "") };
-    assert!(JwtIssuer::from_flags(&plain, "", &[]).unwrap_err().contains("URL scheme must be https"));
+    let error = JwtIssuer::from_flags(&plain, "", &[]).unwrap_err();
+    assert!(error.to_string().contains("URL scheme must be https"));
 }

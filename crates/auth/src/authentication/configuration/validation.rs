@@ -1,6 +1,6 @@
 //! Validation of an AuthenticationConfiguration.
 
-use super::ConfigurationError;
+use super::AuthenticationConfigError;
 use super::expressions::{
     Expressions, ExtraMapping, Rule, compile_claim_rule, compile_mapping, compile_user_rule,
 };
@@ -20,11 +20,11 @@ const ISSUERS_MAX: usize = 64;
 pub(super) fn validate(
     document: &Value,
     disallowed_issuers: &[String],
-) -> Result<Vec<Expressions>, ConfigurationError> {
+) -> Result<Vec<Expressions>, AuthenticationConfigError> {
     let entries = document.items_at(&["jwt"]);
     if entries.len() > ISSUERS_MAX {
         let error = FieldError::too_many("jwt", entries.len(), ISSUERS_MAX);
-        return Err(ConfigurationError::Invalid(vec![error]));
+        return Err(AuthenticationConfigError::Invalid(vec![error]));
     }
 
     let mut errors = Vec::new();
@@ -37,7 +37,7 @@ pub(super) fn validate(
     }
     validate_anonymous(&document["anonymous"], &mut errors);
 
-    if errors.is_empty() { Ok(expressions) } else { Err(ConfigurationError::Invalid(errors)) }
+    if errors.is_empty() { Ok(expressions) } else { Err(AuthenticationConfigError::Invalid(errors)) }
 }
 
 fn validate_claims_and_user(jwt: &Value, path: &str, errors: &mut Vec<FieldError>) -> Expressions {

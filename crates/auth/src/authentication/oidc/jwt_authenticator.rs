@@ -45,9 +45,11 @@ enum Discovery {
 
 /// Issuer that can't be used.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::authentication) enum IssuerError {
+pub enum IssuerError {
+    /// Its CA bundle is invalid.
     #[error("oidc: {0}")]
     Tls(#[from] TlsError),
+    /// The egress selector lacks its network.
     #[error("oidc: egress lookup for {:?} is not configured in --egress-selector-config-file", .0.name())]
     NoEgress(Network),
     /// One text for each issuer that has not responded.

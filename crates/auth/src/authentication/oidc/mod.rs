@@ -25,11 +25,13 @@ mod remote_keys;
 mod user;
 mod verifier;
 
+pub use jwt_authenticator::IssuerError;
+
 use super::configuration::JwtIssuer;
 use super::jwt::Jwt;
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::{BoxFuture, join_all};
-use jwt_authenticator::{IssuerError, JwtAuthenticator};
+use jwt_authenticator::JwtAuthenticator;
 use parking_lot::RwLock;
 use pintle_config::{EgressSelector, Sources};
 use std::sync::Arc;
@@ -60,8 +62,8 @@ impl JwtAuthenticators {
         issuers: Vec<JwtIssuer>,
         egress: EgressSelector,
         sources: Sources,
-    ) -> Result<JwtAuthenticators, String> {
-        let authenticators = create(issuers, &egress, sources).map_err(|error| error.to_string())?;
+    ) -> Result<JwtAuthenticators, IssuerError> {
+        let authenticators = create(issuers, &egress, sources)?;
         let current = RwLock::new(Arc::new(authenticators));
 
         Ok(JwtAuthenticators(Arc::new(Shared { current, egress, sources })))
