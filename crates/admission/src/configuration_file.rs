@@ -4,6 +4,7 @@
 //! Upstream: admission.ReadAdmissionConfiguration
 
 use super::PLUGINS;
+use super::settings_error::{AdmissionConfigError, SettingsError};
 use pintle_config::{AdmissionConfig, ConfigurationKind, check_single_document, warn_ignored};
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Value};
@@ -14,6 +15,7 @@ const KINDS: [ConfigurationKind; 2] = [
     ConfigurationKind { group: "apiserver.config.k8s.io", versions: &["v1"], kind: "AdmissionConfiguration" },
     ConfigurationKind { group: "apiserver.k8s.io", versions: &["v1alpha1"], kind: "AdmissionConfiguration" },
 ];
+
 /// Plugin whose settings may be the whole file.
 struct Unversioned {
     plugin: &'static str,
@@ -37,22 +39,6 @@ const VERSIONED: [&str; 8] = [
     "ValidatingAdmissionWebhook",
 ];
 
-/// Admission settings that can't be used.
-#[derive(Debug, thiserror::Error)]
-pub enum AdmissionConfigError {
-    /// The file is missing or invalid.
-    #[error("--admission-control-config-file: {0}")]
-    File(String),
-    /// The settings of a plugin are missing or invalid.
-    #[error("couldn't init admission plugin {plugin:?}: {reason}")]
-    Plugin {
-        /// Name of the plugin.
-        plugin: &'static str,
-        /// What is wrong.
-        reason: String,
-    },
-}
-
 /// The flags of admission, and the entries of the file.
 #[derive(Debug)]
 pub(super) struct ConfigurationFile<'a> {
@@ -74,7 +60,7 @@ impl<'a> ConfigurationFile<'a> {
     pub(super) fn read(flags: &'a AdmissionConfig) -> Result<ConfigurationFile<'a>, AdmissionConfigError> {
         let mut file = ConfigurationFile { flags, entries: Vec::new() };
         if let Some(path) = &flags.file {
-            file.entries = file.read_entries(path).map_err(AdmissionConfigError::File)?;
+            file.entries = file.read_entries(path).map_err(AdmissionConfigError::of_file)?;
             for warning in file.ignored_entries() {
                 warn_ignored(path, &warning);
             }
@@ -93,17 +79,18 @@ impl<'a> ConfigurationFile<'a> {
     pub(super) fn start<T>(
         &self,
         plugin: &'static str,
-        start: impl FnOnce(&PluginSettings<'_>) -> Result<T, String>,
+        start: impl FnOnce(&PluginSettings<'_>) -> Result<T, SettingsError>,
     ) -> Result<Option<T>, AdmissionConfigError> {
         if !self.is_enabled(plugin) {
             return Ok(None);
         }
 
         let started = self.settings_of(plugin).and_then(|settings| start(&settings));
-        started.map(Some).map_err(|reason| AdmissionConfigError::Plugin { plugin, reason })
+        let started = started.map_err(|error| AdmissionConfigError::of_plugin(plugin, error))?;
+        Ok(Some(started))
     }
 
-    fn settings_of(&self, plugin: &str) -> Result<PluginSettings<'a>, String> {
+    fn settings_of(&self, plugin: &str) -> Result<PluginSettings<'a>, SettingsError> {
         let mut settings = PluginSettings {
             flags: self.flags,
             text: None,
@@ -124,14 +111,14 @@ impl<'a> ConfigurationFile<'a> {
         Ok(settings)
     }
 
-    fn read_entries(&self, path: &Path) -> Result<Vec<Value>, String> {
+    fn read_entries(&self, path: &Path) -> Result<Vec<Value>, SettingsError> {
         let text = read(path)?;
-        let document = yaml::first_document(&text).map_err(|error| error.to_string())?.parsed.value;
+        let document = yaml::first_document(&text)?.parsed.value;
 
         let has_entries = document.text_at(&["kind"]) == KINDS[0].kind && !document["plugins"].is_null();
         if has_entries || UNVERSIONED.iter().all(|reader| document.get(reader.key).is_none()) {
-            check_single_document(path, &text)?;
-            let configuration = kind_of(&KINDS, &text).decode(&text)?;
+            check_single_document(path, &text).map_err(SettingsError::Decode)?;
+            let configuration = kind_of(&KINDS, &text).decode(&text).map_err(SettingsError::Decode)?;
             return Ok(configuration.items_at(&["plugins"]).to_vec());
         }
 
@@ -178,17 +165,25 @@ impl<'a> ConfigurationFile<'a> {
 impl PluginSettings<'_> {
     /// The configuration, which must have one of `kinds`; null if there is none. `type_name` is its type in
     /// the catalog.
-    pub(super) fn decode(&self, kinds: &[ConfigurationKind], type_name: &str) -> Result<Value, String> {
+    pub(super) fn decode(
+        &self,
+        kinds: &[ConfigurationKind],
+        type_name: &str,
+    ) -> Result<Value, SettingsError> {
         let Some(text) = &self.text else { return Ok(Value::Null) };
-        check_single_document(&self.path, text)?;
-        kind_of(kinds, text).decode_as(text, type_name)
+        check_single_document(&self.path, text).map_err(SettingsError::Decode)?;
+        kind_of(kinds, text).decode_as(text, type_name).map_err(SettingsError::Decode)
     }
 
     /// Like [`decode`](Self::decode), for a plugin whose unknown and duplicate fields kube-apiserver ignores.
-    pub(super) fn decode_leniently(&self, kind: ConfigurationKind, type_name: &str) -> Result<Value, String> {
+    pub(super) fn decode_leniently(
+        &self,
+        kind: ConfigurationKind,
+        type_name: &str,
+    ) -> Result<Value, SettingsError> {
         let Some(text) = &self.text else { return Ok(Value::Null) };
-        check_single_document(&self.path, text)?;
-        let decoded = kind.decode_leniently(text, type_name)?;
+        check_single_document(&self.path, text).map_err(SettingsError::Decode)?;
+        let decoded = kind.decode_leniently(text, type_name).map_err(SettingsError::Decode)?;
 
         for error in &decoded.strict {
             self.warn(&format!("{type_name}: {error}"));
@@ -197,9 +192,9 @@ impl PluginSettings<'_> {
     }
 
     /// The members of the object `key` in the first document of a configuration that has no kind.
-    pub(super) fn unversioned(&self, key: &str) -> Result<Map, String> {
+    pub(super) fn unversioned(&self, key: &str) -> Result<Map, SettingsError> {
         let text = self.text.as_deref().unwrap_or_default();
-        let first = yaml::first_document(text).map_err(|error| error.to_string())?;
+        let first = yaml::first_document(text)?;
         if let Some(warning) = &first.warning {
             self.warn(&format!("{key}: {warning}"));
         }
@@ -210,10 +205,10 @@ impl PluginSettings<'_> {
     }
 
     /// Like [`unversioned`](Self::unversioned), for all documents. Later members replace earlier ones.
-    pub(super) fn unversioned_of_all_documents(&self, key: &str) -> Result<Map, String> {
+    pub(super) fn unversioned_of_all_documents(&self, key: &str) -> Result<Map, SettingsError> {
         let documents = yaml::documents(self.text.as_deref().unwrap_or_default());
         match documents.error {
-            Some(error) if documents.valid.is_empty() => return Err(error.to_string()),
+            Some(error) if documents.valid.is_empty() => return Err(error.into()),
             Some(_) => self.warn(&format!("{key}: invalid text after document {}", documents.valid.len())),
             None => {}
         }
@@ -278,6 +273,6 @@ fn kind_of(kinds: &[ConfigurationKind], text: &[u8]) -> ConfigurationKind {
     *matching.unwrap_or(&kinds[0])
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+fn read(path: &Path) -> Result<Vec<u8>, SettingsError> {
+    std::fs::read(path).map_err(|error| SettingsError::Read { path: path.to_owned(), error })
 }

@@ -23,6 +23,7 @@ mod plugin_registry;
 mod plugins;
 mod quota;
 mod request;
+mod settings_error;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -31,13 +32,13 @@ mod watched_resources;
 
 pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
-pub use configuration_file::AdmissionConfigError;
-pub use dynamic::{ManifestLoad, ManifestNames, WebhookState, type_warnings};
-pub use lister::{Call, Finding, Lister};
+pub use dynamic::{ManifestError, ManifestLoad, ManifestNames, WebhookState, type_warnings};
+pub use lister::{Call, CallResult, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
 pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
 pub use request::{AdmissionRequest, OperationOptions};
+pub use settings_error::AdmissionConfigError;
 pub use watched_resources::WatchedResource;
 
 use configuration_file::ConfigurationFile;

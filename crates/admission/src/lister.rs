@@ -6,11 +6,15 @@ use metrics::Counter;
 use pintle_auth::Evaluation;
 use pintle_meta::{GroupVersionKind, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_transport::WebhookError;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Call of another server, and its result.
-pub type Call = BoxFuture<'static, Result<Value, String>>;
+/// Call of another server.
+pub type Call = BoxFuture<'static, CallResult>;
+
+/// Response to a [`Call`], or why there is none.
+pub type CallResult = Result<Value, WebhookError>;
 
 /// Result of a plugin besides its decision. Plugins may run several times; only the findings of the last run
 /// count.
@@ -61,7 +65,7 @@ pub trait Lister {
     ///
     /// # Errors
     /// A rejection that the plugin must return. The call is then awaited, and the plugins run again.
-    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection>;
+    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<CallResult, Rejection>;
 
     /// Adds a warning, an audit annotation or a count. It takes effect if this run of the plugins is the last.
     fn report(&self, finding: Finding);

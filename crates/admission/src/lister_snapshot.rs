@@ -5,7 +5,9 @@
 
 use super::access_check::AccessChecks;
 use super::watched_resources::WatchedResources;
-use super::{AccessCheck, AdmissionRequest, Call, Finding, Lister, Rejection, Retry, WatchedResource};
+use super::{
+    AccessCheck, AdmissionRequest, Call, CallResult, Finding, Lister, Rejection, Retry, WatchedResource,
+};
 use futures_util::FutureExt;
 use pintle_auth::{Authorization, Evaluation};
 use pintle_config::cache_status;
@@ -32,7 +34,7 @@ pub(super) struct ListerSnapshot<'a> {
     access: AccessChecks<'a>,
     /// The call that interrupted the plugins, with its request.
     pending: RefCell<Option<(Value, Call)>>,
-    results: Vec<(Value, Result<Value, String>)>,
+    results: Vec<(Value, CallResult)>,
     findings: RefCell<Vec<Finding>>,
     waits: u32,
 }
@@ -182,7 +184,7 @@ impl Lister for ListerSnapshot<'_> {
         self.request.served.of_kind(kind)
     }
 
-    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
+    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<CallResult, Rejection> {
         if let Some((_, result)) = self.results.iter().find(|(sent, _)| sent == request) {
             return Ok(result.clone());
         }

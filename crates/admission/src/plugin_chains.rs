@@ -1,6 +1,7 @@
 //! The enabled plugins of each resource, in order.
 
-use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
+use super::AdmissionConfigError;
+use super::configuration_file::ConfigurationFile;
 use super::measured_plugin::MeasuredPlugin;
 use super::plugin_registry::Audience;
 use super::watched_resources::WatchedResources;

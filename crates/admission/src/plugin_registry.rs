@@ -3,7 +3,7 @@
 //! here.
 
 use super::PluginPhases;
-use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginSettings};
+use super::configuration_file::{ConfigurationFile, PluginSettings};
 use super::plugins::{
     AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
     ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
@@ -14,10 +14,11 @@ use super::plugins::{
     PodResizeValidator, PodSecurity, PodTolerationRestriction, PodTopologyLabels, Priority, RuntimeClass,
     ServiceAccount, StorageObjectInUseProtection, TaintNodesByCondition,
 };
+use super::settings_error::{AdmissionConfigError, SettingsError};
 use pintle_meta::GroupResource;
 
 /// Makes a plugin from its settings, or says what is wrong with them.
-type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, String>;
+type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, SettingsError>;
 
 /// Registered plugin.
 #[derive(Clone, Copy, Debug)]
@@ -195,7 +196,8 @@ impl PluginEntry {
         &self,
         file: &ConfigurationFile<'_>,
     ) -> Result<Option<PluginPhases>, AdmissionConfigError> {
-        self.start.map_or(Ok(None), |start| file.start(self.name, start))
+        let Some(start) = self.start else { return Ok(None) };
+        file.start(self.name, start)
     }
 
     /// Resources that the plugin names.

@@ -13,13 +13,14 @@ mod count_limits;
 pub use count_limits::CountLimits;
 
 use super::configuration_file::PluginSettings;
+use super::settings_error::SettingsError;
 use super::{AdmissionRequest, Operation};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_catalog::fields::set_at;
 use pintle_catalog::quota::{self, Change, ChargeError, Evaluator, ExtendedResources, LimitedResource};
 use pintle_config::{ConfigurationKind, Sources};
-use pintle_meta::{GroupResource, Object, Status, Str, Value};
+use pintle_meta::{FieldError, GroupResource, Object, Status, Str, Value};
 use pintle_resources::CachedResource;
 use pintle_schema::{Resource, form};
 use pintle_storage::{Compare, Revision};
@@ -110,14 +111,14 @@ pub struct QuotaReservation<'a> {
 }
 
 impl Quotas {
-    pub(super) fn new(settings: &PluginSettings<'_>, cache: &WatchCache) -> Result<Quotas, String> {
+    pub(super) fn new(settings: &PluginSettings<'_>, cache: &WatchCache) -> Result<Quotas, SettingsError> {
         let configuration = settings.decode(&KINDS, KINDS[0].kind)?;
 
         let mut limited = Vec::new();
         for (at, entry) in configuration.items_at(&["limitedResources"]).iter().enumerate() {
             let resource = entry.text_at(&["resource"]);
             if resource.is_empty() {
-                return Err(format!("limitedResources[{at}].resource: Required value"));
+                return Err(FieldError::required(format!("limitedResources[{at}].resource"), "").into());
             }
 
             limited.push(LimitedResource {

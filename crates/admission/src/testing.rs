@@ -1,8 +1,10 @@
 //! Helpers for tests of admission plugins: requests from JSON, and a lister without a watch cache.
 
 use super::configuration_file::PluginSettings;
+use super::settings_error::SettingsError;
 use super::{
-    AccessCheck, Attributes, Call, Finding, Lister, Mutates, Operation, Rejection, Validates, WatchedResource,
+    AccessCheck, Attributes, Call, CallResult, Finding, Lister, Mutates, Operation, Rejection, Validates,
+    WatchedResource,
 };
 use pintle_auth::Evaluation;
 use pintle_catalog::catalog;
@@ -12,6 +14,7 @@ use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Scope;
 use pintle_schema::{Resource, Struct, decode, form};
+use pintle_transport::WebhookError;
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use std::sync::Arc;
 
@@ -51,8 +54,8 @@ impl Lister for FakeLister {
         None
     }
 
-    fn call(&self, _: &Value, _: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
-        Ok(Err("there are no servers".to_owned()))
+    fn call(&self, _: &Value, _: &dyn Fn() -> Call) -> Result<CallResult, Rejection> {
+        Ok(Err(WebhookError::Invalid("there are no servers".to_owned())))
     }
 
     fn report(&self, _: Finding) {}
@@ -66,8 +69,8 @@ impl Lister for FakeLister {
 /// The plugin that `start` makes of this configuration.
 pub(super) fn started<T>(
     text: &str,
-    start: fn(&PluginSettings<'_>) -> Result<T, String>,
-) -> Result<T, String> {
+    start: fn(&PluginSettings<'_>) -> Result<T, SettingsError>,
+) -> Result<T, SettingsError> {
     start(&PluginSettings {
         flags: &AdmissionConfig::default(),
         text: Some(text.into()),

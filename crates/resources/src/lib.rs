@@ -14,10 +14,10 @@ mod synced_revision;
 
 pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
-    ExtensionClient, ExtensionEvent, ExtensionList, ExtensionResource,
+    ExtensionClient, ExtensionError, ExtensionEvent, ExtensionList, ExtensionResource, ExtensionTlsError,
 };
 pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry, indexed_field};
-pub use cluster_services::{ClusterServices, ServicePort};
+pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, ServicePort};
 pub use context::{
     AuditAnnotations, AuditContent, AuditContext, MeasuredRequest, Query, Received, RecentRequests,
     RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, header_text,

@@ -27,13 +27,13 @@ mod reinvocation;
 mod source;
 mod webhook;
 
-pub use manifests::{ManifestLoad, ManifestNames};
+pub use manifests::{ManifestError, ManifestLoad, ManifestNames};
 pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
 pub use webhook::WebhookState;
 
-use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
-use super::{AdmissionRequest, Operation};
+use super::configuration_file::ConfigurationFile;
+use super::{AdmissionConfigError, AdmissionRequest, Operation};
 use configurations::Candidates;
 use context::AdmissionContext;
 use futures_util::FutureExt;
@@ -129,13 +129,11 @@ impl DynamicAdmission {
 
             if phase == AdmissionPhase::Admit && !gates.is_enabled(Gate::MutatingAdmissionPolicy) {
                 settings.warn("staticManifestsDir: the feature gate MutatingAdmissionPolicy is off");
-            } else {
-                directories.push(ManifestDirectory::load(
-                    names.policy_plugin,
-                    path,
-                    &names.policy_resources(),
-                )?);
+                return Ok(());
             }
+
+            let directory = ManifestDirectory::load(names.policy_plugin, path, &names.policy_resources())?;
+            directories.push(directory);
             Ok(())
         })?;
 

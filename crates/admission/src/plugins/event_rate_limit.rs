@@ -1,6 +1,7 @@
 //! EventRateLimit: limits the rate at which events are written, on each API server.
 
 use crate::configuration_file::PluginSettings;
+use crate::settings_error::SettingsError;
 use crate::{Attributes, Lister, Rejection, Retry, Validates};
 use lru::LruCache;
 use parking_lot::Mutex;
@@ -43,35 +44,35 @@ struct TokenBucket {
 }
 
 impl EventRateLimit {
-    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, String> {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, SettingsError> {
         let configuration = settings.decode_leniently(KIND, "EventRateLimitConfiguration")?;
         let configured = configuration.items_at(&["limits"]);
         if configured.is_empty() {
-            return Err("limits must not be empty; set them in the file of --admission-control-config-file"
-                .to_owned());
+            return Err(SettingsError::NoEventLimits);
         }
 
         let mut limits = Vec::new();
         for (at, limit) in configured.iter().enumerate() {
-            limits.push(Limit::new(at, limit).map_err(|error| error.to_string())?);
+            limits.push(Limit::new(at, limit)?);
         }
         Ok(EventRateLimit { limits, hasher: RandomState::new() })
     }
 }
 
 impl Limit {
-    fn new(at: usize, limit: &Value) -> Result<Limit, Box<FieldError>> {
+    fn new(at: usize, limit: &Value) -> Result<Limit, SettingsError> {
         let path = |field: &str| format!("limits[{at}].{field}");
-        let number =
-            |field: &str, min: u32, why: &str| match u32::try_from(limit[field].as_int().unwrap_or_default())
-            {
+        let number = |field: &str, min: u32, why: &str| {
+            let number = limit[field].as_int().unwrap_or_default();
+            match u32::try_from(number) {
                 Ok(number) if number >= min => Ok(number),
-                _ => Err(Box::new(FieldError::invalid(path(field), &limit[field], why))),
-            };
+                _ => Err(SettingsError::from(FieldError::invalid(path(field), &limit[field], why))),
+            }
+        };
 
         let limit_type = limit.text_at(&["type"]);
         if !TYPES.contains(&limit_type) {
-            return Err(Box::new(FieldError::not_supported(path("type"), &limit["type"], &TYPES)));
+            return Err(FieldError::not_supported(path("type"), &limit["type"], &TYPES).into());
         }
 
         let size = number("cacheSize", 0, "must not be negative")?;
@@ -173,6 +174,6 @@ mod tests {
         let error =
             started(&format!("{HEAD}limits: [{{type: User, qps: 0, burst: 2}}]"), EventRateLimit::new)
                 .unwrap_err();
-        assert_eq!(error, "limits[0].qps: Invalid value: 0: must be positive");
+        assert_eq!(error.to_string(), "limits[0].qps: Invalid value: 0: must be positive");
     }
 }

@@ -35,7 +35,7 @@ pub(super) use pod_security::PodSecurity;
 pub(super) use pods::{
     DefaultTolerationSeconds, ExtendedResourceToleration, LimitPodHardAntiAffinityTopology,
     NodeDeclaredFeatureValidator, PodNodeSelector, PodResizeValidator, PodTolerationRestriction,
-    PodTopologyLabels, Priority, RuntimeClass,
+    PodTopologyLabels, Priority, RuntimeClass, SelectorError, TolerationsError,
 };
 pub(super) use service_account::ServiceAccount;
 pub(super) use storage::{PersistentVolumeClaimResize, StorageObjectInUseProtection};

@@ -134,18 +134,26 @@ impl Extension {
 
     /// Requests the path of the version, which must succeed.
     async fn request_list(&self) -> Result<Response<Bytes>, ListFailure> {
-        let url = self.url(&self.path()).await.map_err(|message| ListFailure { message, response: None })?;
+        let url = match self.url(&self.path()).await {
+            Ok(url) => url,
+            Err(error) => return Err(ListFailure { message: error.to_string(), response: None }),
+        };
+
         let accept = HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static("application/json"))]);
         let fetched = self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await;
 
-        let (why, response) = match fetched {
-            Ok(response) if response.status().is_success() => return Ok(response),
+        let describe = |why: String| format!("failing or missing response from {url}: {why}");
+        match fetched {
+            Ok(response) if response.status().is_success() => Ok(response),
             Ok(response) => {
-                (format!("bad status from {url}: {}", response.status().as_u16()), Some(response))
+                let message = describe(format!("bad status from {url}: {}", response.status().as_u16()));
+                Err(ListFailure { message, response: Some(response) })
             }
-            Err(why) => (format!("Get \"{url}\": {why}"), None),
-        };
-        Err(ListFailure { message: format!("failing or missing response from {url}: {why}"), response })
+            Err(error) => {
+                let message = describe(format!("Get \"{url}\": {error}"));
+                Err(ListFailure { message, response: None })
+            }
+        }
     }
 }
 

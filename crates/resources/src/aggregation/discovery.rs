@@ -3,8 +3,8 @@
 //!
 //! Upstream: apiserver.discoveryManager.fetchFreshDiscoveryForService
 
-use super::Extension;
 use super::availability::{TIMEOUT, aggregator};
+use super::{Extension, ExtensionError};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use pintle_meta::value::parse;
@@ -31,8 +31,8 @@ pub(super) struct Discovery {
 #[derive(Debug)]
 enum DiscoveryError {
     Unreachable,
-    /// The request for `/apis` has no response, for this reason.
-    Request(String),
+    /// The request for `/apis` has no response.
+    Request(ExtensionError),
     UnexpectedStatus {
         path: String,
         status: StatusCode,
@@ -51,7 +51,7 @@ impl fmt::Display for DiscoveryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             DiscoveryError::Unreachable => f.write_str("the server is unreachable"),
-            DiscoveryError::Request(reason) => f.write_str(reason),
+            DiscoveryError::Request(error) => write!(f, "{error}"),
             DiscoveryError::UnexpectedStatus { path, status } => {
                 write!(f, "{path} has the status code {}", status.as_u16())
             }

@@ -2,7 +2,7 @@
 
 use super::discovery::Discovery;
 use super::openapi::OpenApi;
-use super::{Aggregation, Availability};
+use super::{Aggregation, Availability, ExtensionError, ExtensionTlsError};
 use crate::cluster_services::{ClusterServices, ServicePort};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header};
@@ -40,7 +40,7 @@ pub struct Extension {
     pub(super) services: Arc<ClusterServices>,
     object: Arc<Value>,
     /// An error if the CA bundle is unusable.
-    client: Result<HttpClient, String>,
+    client: Result<HttpClient, ExtensionTlsError>,
     pub(super) state: RwLock<State>,
     /// Held during a check, so that requests that need one share it.
     pub(super) checking: tokio::sync::Mutex<()>,
@@ -147,24 +147,28 @@ impl Extension {
     ///
     /// # Errors
     /// Why there is no response.
-    pub async fn send(&self, user: &User, mut request: Request<Body>) -> Result<Response<Incoming>, String> {
+    pub async fn send(
+        &self,
+        user: &User,
+        mut request: Request<Body>,
+    ) -> Result<Response<Incoming>, ExtensionError> {
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned();
         *request.uri_mut() = self.url(&target).await?;
-        identify_user(user, request.headers_mut())?;
+        add_user_headers(user, request.headers_mut()).map_err(ExtensionError::User)?;
 
-        self.client()?.send(request).await
+        self.client()?.send(request).await.map_err(ExtensionError::Connection)
     }
 
     /// URL of a path with a query. Its host is the address of the Service, or that of a random endpoint,
     /// which is also what `NO_PROXY` is compared with.
-    pub(super) async fn url(&self, target: &str) -> Result<Uri, String> {
-        let (host, port) = self.services.address(&self.service).await?;
+    pub(super) async fn url(&self, target: &str) -> Result<Uri, ExtensionError> {
+        let (host, port) = self.services.address(&self.service).await.map_err(ExtensionError::Service)?;
         let url = format!("https://{}{target}", authority(&host, &port.to_string()));
-        url.parse().map_err(|error| format!("invalid URL: {error}"))
+        url.parse().map_err(ExtensionError::Url)
     }
 
-    fn client(&self) -> Result<&HttpClient, String> {
-        self.client.as_ref().map_err(String::clone)
+    fn client(&self) -> Result<&HttpClient, ExtensionError> {
+        self.client.as_ref().map_err(|error| ExtensionError::Client(error.clone()))
     }
 
     /// Makes later requests use new connections, which may lead to other endpoints.
@@ -182,7 +186,7 @@ impl Extension {
         path: &str,
         etag: Option<&HeaderValue>,
         timeout: Duration,
-    ) -> Result<Response<Bytes>, String> {
+    ) -> Result<Response<Bytes>, ExtensionError> {
         let mut headers = HeaderMap::new();
         headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         if let Some(etag) = etag {
@@ -201,8 +205,9 @@ impl Extension {
         url: Uri,
         mut headers: HeaderMap,
         timeout: Duration,
-    ) -> Result<Response<Bytes>, String> {
-        identify_user(user, &mut headers)?;
+    ) -> Result<Response<Bytes>, ExtensionError> {
+        add_user_headers(user, &mut headers).map_err(ExtensionError::User)?;
+
         let mut request = Request::new(Bytes::new());
         *request.method_mut() = method;
         *request.uri_mut() = url;
@@ -210,11 +215,11 @@ impl Extension {
 
         let exchange = self.client()?.fetch(request, FETCH_OPTIONS);
         let Ok(response) = tokio::time::timeout(timeout, exchange).await else {
-            return Err("context deadline exceeded".to_owned());
+            return Err(ExtensionError::Timeout);
         };
 
-        let (head, body) = response?.into_parts();
-        let body = body.map_err(|error| error.to_string())?;
+        let (head, body) = response.map_err(ExtensionError::Connection)?.into_parts();
+        let body = body.map_err(ExtensionError::Body)?;
         Ok(Response::from_parts(head, body))
     }
 }
@@ -242,11 +247,16 @@ impl ExtensionResource {
 }
 
 /// Client that verifies the server as the `spec` of its APIService says.
-fn new_client(spec: &Value, service: &ServicePort, aggregation: &Aggregation) -> Result<HttpClient, String> {
-    let bundle = base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
+fn new_client(
+    spec: &Value,
+    service: &ServicePort,
+    aggregation: &Aggregation,
+) -> Result<HttpClient, ExtensionTlsError> {
+    let bundle =
+        base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(ExtensionTlsError::CaBundle)?;
     let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
     let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
-    let tls = client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
+    let tls = client_tls(&aggregation.config, bundle, is_insecure).map_err(ExtensionTlsError::Tls)?;
 
     let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere)
         .with_egress(aggregation.services.egress.to(Network::Cluster))
@@ -269,10 +279,6 @@ pub(super) fn client_tls(
 
     let trust = if is_insecure { DefaultTrust::SkipVerify } else { DefaultTrust::SystemRoots };
     ClientTls::load(files, trust, "http/1.1")
-}
-
-fn identify_user(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
-    add_user_headers(user, headers).map_err(|error| format!("the user can't be sent in headers: {error}"))
 }
 
 /// Upstream: transport.SetAuthProxyHeaders

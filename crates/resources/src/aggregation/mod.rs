@@ -4,6 +4,7 @@
 
 mod availability;
 mod discovery;
+mod error;
 mod extension;
 mod informer;
 mod objects;
@@ -11,6 +12,7 @@ mod openapi;
 mod openapi_conversion;
 
 pub use availability::Availability;
+pub use error::{ExtensionError, ExtensionTlsError};
 pub use extension::{Extension, ExtensionResource};
 pub use informer::ExtensionEvent;
 pub use objects::{ExtensionClient, ExtensionList};

@@ -93,7 +93,7 @@ impl Extension {
                 }
                 other => format!("status {other}"),
             },
-            Err(error) => error,
+            Err(error) => error.to_string(),
         };
 
         tracing::info!(api_service = %self.name, path, error, "OpenAPI document not fetched; keeping the last one");

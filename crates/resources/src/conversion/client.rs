@@ -1,6 +1,6 @@
 //! Clients of conversion webhooks, kept for their connections.
 
-use crate::cluster_services::ClusterServices;
+use crate::cluster_services::{ClientConfigError, ClusterServices};
 use parking_lot::Mutex;
 use pintle_meta::{Str, Value};
 use pintle_transport::{KubeconfigUsers, WebhookClient};
@@ -32,8 +32,8 @@ impl WebhookClients {
     /// Client for `config`, the `clientConfig` of the resource whose objects are stored below `prefix`.
     ///
     /// # Errors
-    /// Text about an invalid configuration.
-    pub(super) fn get(&self, prefix: &Str, config: &Value) -> Result<Arc<WebhookClient>, String> {
+    /// If the configuration is invalid.
+    pub(super) fn get(&self, prefix: &Str, config: &Value) -> Result<Arc<WebhookClient>, ClientConfigError> {
         if let Some(cached) = self.clients.lock().get(prefix)
             && cached.config == *config
         {

@@ -5,7 +5,7 @@
 use super::response::{self, VERSIONS};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::value::to_json;
-use pintle_meta::{GroupVersion, GroupVersionKind, Map, Object, Str, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, Map, Object, Status, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
 
@@ -62,9 +62,11 @@ impl<'a> Review<'a> {
         to: &'a GroupVersion,
         schema: &'a Struct,
         objects: &'a [Value],
-    ) -> Result<Review<'a>, String> {
+    ) -> Result<Review<'a>, Status> {
         let version = accepted.iter().find(|version| VERSIONS.contains(&version.as_str()));
-        let version = version.ok_or("no supported conversion review versions")?;
+        let version =
+            version.ok_or_else(|| Status::unclassified("no supported conversion review versions"))?;
+
         let kind = GroupVersionKind::new(GROUP, version.clone(), "ConversionReview");
         Ok(Review { kind, uid, to, schema, objects })
     }

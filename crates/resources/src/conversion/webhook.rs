@@ -33,14 +33,13 @@ pub(super) async fn call(
 
     let uid = Sources.uuid();
     let group_version = to.group_version();
-    let review = Review::new(&webhook.review_versions, &uid, &group_version, &to.schema, originals);
-    let review = review.map_err(Status::unclassified)?;
+    let review = Review::new(&webhook.review_versions, &uid, &group_version, &to.schema, originals)?;
     let request = Bytes::from(to_json(&review.document()));
 
     let started = Instant::now();
     let response = match clients.get(&storage.prefix, &webhook.client_config) {
         Ok(client) => client.read_response(request, TIMEOUT).await.map_err(|error| error.to_string()),
-        Err(error) => Err(error),
+        Err(error) => Err(error.to_string()),
     };
     let converted = match response {
         Ok(response) => review.converted(&response),

@@ -8,6 +8,7 @@ mod objects;
 #[cfg(test)]
 mod tests;
 
+use crate::settings_error::{PathProblem, SettingsError};
 use objects::{InvalidManifest, Objects};
 use pintle_config::{ConfigReloads, FeatureGates, Gate};
 use pintle_meta::{Str, Value};
@@ -27,7 +28,7 @@ pub(super) struct ManifestDirectory {
     objects: Objects,
     /// Hash of the files that `objects` came from.
     hash: String,
-    /// Hash of the files at the last read, valid or not, or the error of that read.
+    /// Hash of the files at the last read, valid or not, or the message of its error.
     last_read: Result<String, String>,
 }
 
@@ -37,7 +38,7 @@ pub struct ManifestLoad {
     /// Name of the plugin.
     pub plugin: &'static str,
     /// `sha256:HEX` of the files, or "" if there are none. After an error, the previous manifests stay.
-    pub hash: Result<String, String>,
+    pub hash: Result<String, ManifestError>,
 }
 
 /// Names in the manifests of one phase that metrics have as labels.
@@ -51,7 +52,11 @@ pub struct ManifestNames {
     pub webhooks: Vec<(Str, Str)>,
 }
 
-/// Directory that can't be loaded.
+/// Directory of manifests that can't be loaded.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct ManifestError(#[from] LoadError);
+
 #[derive(Debug, thiserror::Error)]
 enum LoadError {
     #[error("failed to read {0:?}: {1}")]
@@ -66,30 +71,31 @@ struct Files(Vec<(PathBuf, Vec<u8>)>);
 /// The directory in the configuration of a plugin; `None` if it has none.
 ///
 /// Upstream: manifest.ValidateStaticManifestsDir
-pub(super) fn configured_path(configuration: &Value, gates: FeatureGates) -> Result<Option<&Path>, String> {
-    let text = configuration.text_at(&["staticManifestsDir"]);
+pub(super) fn configured_path(
+    configuration: &Value,
+    gates: FeatureGates,
+) -> Result<Option<&Path>, SettingsError> {
+    let field = "staticManifestsDir";
+    let text = configuration.text_at(&[field]);
     if text.is_empty() {
         return Ok(None);
     }
 
     let gate = Gate::ManifestBasedAdmissionControlConfig;
     if !gates.is_enabled(gate) {
-        return Err(format!(
-            "staticManifestsDir: Forbidden: staticManifestsDir requires the {} feature gate to be enabled",
-            gate.name()
-        ));
+        return Err(SettingsError::NeedsGate { field, gate });
     }
 
     let path = Path::new(text);
-    let invalid = |problem: &str| format!("staticManifestsDir: Invalid value: {text:?}: {problem}");
+    let invalid = |problem| SettingsError::Path { field, path: text.to_owned(), problem };
     if !path.is_absolute() {
-        return Err(invalid("must be an absolute file path"));
+        return Err(invalid(PathProblem::Relative));
     }
 
     match path.metadata() {
         Ok(metadata) if metadata.is_dir() => Ok(Some(path)),
-        Ok(_) => Err(invalid("must be a directory")),
-        Err(error) => Err(invalid(&format!("unable to read: {error}"))),
+        Ok(_) => Err(invalid(PathProblem::NoDirectory)),
+        Err(error) => Err(invalid(PathProblem::Unreadable(error))),
     }
 }
 
@@ -99,9 +105,9 @@ impl ManifestDirectory {
         plugin: &'static str,
         path: &Path,
         plurals: &[&'static str],
-    ) -> Result<ManifestDirectory, String> {
-        let files = Files::read(path).map_err(|error| error.to_string())?;
-        let objects = files.objects(plurals).map_err(|error| error.to_string())?;
+    ) -> Result<ManifestDirectory, ManifestError> {
+        let files = Files::read(path)?;
+        let objects = files.objects(plurals)?;
 
         let hash = files.hash();
         let last_read = Ok(hash.clone());
@@ -125,7 +131,7 @@ impl ManifestDirectory {
         self.last_read = read;
 
         let replaced = files.and_then(|files| self.replace_objects(&files));
-        Some(ManifestLoad { plugin: self.plugin, hash: replaced.map_err(|error| error.to_string()) })
+        Some(ManifestLoad { plugin: self.plugin, hash: replaced.map_err(ManifestError) })
     }
 
     /// Returns the new hash. Nothing changes if a file is invalid.

@@ -150,7 +150,7 @@ fn path_must_be_that_of_a_directory() {
         ("/dev/null", "must be a directory"),
     ] {
         let error = configured_path(&Value::from([("staticManifestsDir", path.into())]), gates).unwrap_err();
-        assert!(error.contains(problem), "{error}");
+        assert!(error.to_string().contains(problem), "{error}");
     }
 }
 

@@ -3,12 +3,13 @@
 
 use super::breaker::{Breaker, Outage, Probed};
 use crate::configuration_file::PluginSettings;
+use crate::settings_error::{PathProblem, SettingsError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_config::ConfigurationKind;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
-use pintle_resources::{ClusterServices, ServicePort};
+use pintle_resources::{ClientConfigError, ClusterServices, ServicePort};
 use pintle_transport::{KubeconfigUsers, WebhookClient, WebhookError};
 use std::collections::HashMap;
 use std::path::Path;
@@ -71,7 +72,7 @@ struct Pending<'a> {
 
 impl Clients {
     /// Decodes the settings of a webhook plugin.
-    pub(in crate::dynamic) fn configuration(settings: &PluginSettings<'_>) -> Result<Value, String> {
+    pub(in crate::dynamic) fn configuration(settings: &PluginSettings<'_>) -> Result<Value, SettingsError> {
         settings.decode(&KINDS, KINDS[0].kind)
     }
 
@@ -79,16 +80,14 @@ impl Clients {
         configuration: &Value,
         has_breakers: bool,
         services: &Arc<ClusterServices>,
-    ) -> Result<Clients, String> {
-        let users = match configuration.text_at(&["kubeConfigFile"]) {
+    ) -> Result<Clients, SettingsError> {
+        let field = "kubeConfigFile";
+        let users = match configuration.text_at(&[field]) {
             "" => KubeconfigUsers::default(),
-            path if Path::new(path).is_absolute() => {
-                KubeconfigUsers::read(Path::new(path)).map_err(|error| error.to_string())?
-            }
+            path if Path::new(path).is_absolute() => KubeconfigUsers::read(Path::new(path))?,
             path => {
-                return Err(format!(
-                    "kubeConfigFile: Invalid value: {path:?}: must be an absolute file path"
-                ));
+                let problem = PathProblem::Relative;
+                return Err(SettingsError::Path { field, path: path.to_owned(), problem });
             }
         };
 
@@ -99,7 +98,7 @@ impl Clients {
     ///
     /// # Errors
     /// What is wrong with the `clientConfig`.
-    pub(super) fn server(&self, config: &Value, timeout: Duration) -> Result<Arc<Server>, String> {
+    pub(super) fn server(&self, config: &Value, timeout: Duration) -> Result<Arc<Server>, ClientConfigError> {
         let key = to_json(config);
         let mut servers = self.servers.lock();
         let server = match servers.get(&key).and_then(Weak::upgrade) {
@@ -116,7 +115,7 @@ impl Clients {
         Ok(server)
     }
 
-    fn new_server(&self, config: &Value) -> Result<Server, String> {
+    fn new_server(&self, config: &Value) -> Result<Server, ClientConfigError> {
         let client = self.services.webhook_client(config, &self.users)?;
         let connection = Arc::new(Connection {
             breaker: Breaker::new(client.url().to_string()),

@@ -21,7 +21,7 @@ use pintle_catalog::admission_expressions::Compiler;
 use pintle_config::{AdmissionPhase, ConditionMetrics, WebhookMetrics};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::{Sensitivity, Step, Verdict};
+use pintle_resources::{ClientConfigError, Sensitivity, Step, Verdict};
 use review::Patch;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,7 @@ pub(super) struct Webhook {
     /// The first of its `admissionReviewVersions` that this server knows.
     review_version: Option<&'static str>,
     /// Its server, or what is wrong with its `clientConfig`.
-    server: Result<Arc<Server>, String>,
+    server: Result<Arc<Server>, ClientConfigError>,
     metrics: WebhookMetrics,
     condition_metrics: ConditionMetrics,
 }

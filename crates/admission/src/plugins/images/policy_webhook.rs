@@ -1,7 +1,8 @@
 //! ImagePolicyWebhook: asks a webhook whether the images of a pod are allowed.
 
 use crate::configuration_file::PluginSettings;
-use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
+use crate::settings_error::SettingsError;
+use crate::{Attributes, CallResult, Finding, Lister, Operation, Rejection, Validates};
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::FutureExt;
 use pintle_config::{Sources, TtlCache};
@@ -39,31 +40,31 @@ struct Backend {
 }
 
 impl ImagePolicyWebhook {
-    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<ImagePolicyWebhook, String> {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<ImagePolicyWebhook, SettingsError> {
         let policy = image_policy(settings)?;
         let file = policy.text_at(&["kubeConfigFile"]);
         if file.is_empty() {
-            return Err("imagePolicy.kubeConfigFile is missing; set it in the file of --admission-control-config-file".to_owned());
+            return Err(SettingsError::NoImagePolicyKubeconfig);
         }
 
         // 0 selects the default, and -1 turns a setting off.
-        let number = |field: &str, default: u64, max: u64| match policy[field] {
+        let number = |field: &'static str, default: u64, max: u64| match policy[field] {
             Value::Null | Value::Int(0) => Ok(default),
             Value::Int(-1) => Ok(0),
             Value::Int(number) if number > 0 && number.unsigned_abs() <= max => Ok(number.unsigned_abs()),
-            _ => Err(format!("imagePolicy.{field} must be -1, or a number from 1 to {max}")),
+            _ => Err(SettingsError::ImagePolicyNumber { field, max }),
         };
         if !matches!(policy["defaultAllow"], Value::Null | Value::Bool(_)) {
-            return Err("imagePolicy.defaultAllow must be true or false".to_owned());
+            return Err(SettingsError::ImagePolicyDefault);
         }
 
         let initial = Duration::from_millis(number("retryBackoff", 500, 300_000)?);
         let allow_ttl = Duration::from_secs(number("allowTTL", 300, 1800)?);
         let deny_ttl = Duration::from_secs(number("denyTTL", 30, 1800)?);
-        let client = Kubeconfig::read(Path::new(file)).and_then(WebhookClient::new);
+        let kubeconfig = Kubeconfig::read(Path::new(file))?;
 
         let backend = Backend {
-            client: client.map_err(|error| error.to_string())?,
+            client: WebhookClient::new(kubeconfig)?,
             backoff: WebhookRetry { initial, ..WebhookRetry::default() },
             allow_ttl,
             deny_ttl,
@@ -75,7 +76,7 @@ impl ImagePolicyWebhook {
 }
 
 /// The settings, with the names of [`FIELDS`]. Go's decoder ignores their case.
-fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, String> {
+fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, SettingsError> {
     let mut policy = Map::new();
     for (name, value) in settings.unversioned("imagePolicy")?.iter() {
         let Some(field) = FIELDS.into_iter().find(|field| field.eq_ignore_ascii_case(name)) else {
@@ -93,7 +94,7 @@ fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, String> {
 
 impl Backend {
     /// `status` of the ImageReview with this `spec`.
-    async fn review(self: Arc<Self>, spec: Value) -> Result<Value, String> {
+    async fn review(self: Arc<Self>, spec: Value) -> CallResult {
         let key = digest(&SHA256, &to_json(&spec)).as_ref().to_vec();
         if let Some(status) = self.responses.get(&key) {
             return Ok(status);
@@ -107,8 +108,8 @@ impl Backend {
             ("status", Value::from([("allowed", false.into())])),
         ]);
 
-        let response = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await;
-        let status = response.map_err(|error| error.to_string())?["status"].clone();
+        let response = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await?;
+        let status = response["status"].clone();
 
         if to_json(&status).len() <= CACHED_MAX {
             let ttl = if status["allowed"] == Value::Bool(true) { self.allow_ttl } else { self.deny_ttl };
@@ -146,7 +147,7 @@ impl Validates for ImagePolicyWebhook {
                 annotate("failed-open", "true");
                 return Ok(());
             }
-            Err(error) => return Err(attributes.forbid(pod, error)),
+            Err(error) => return Err(attributes.forbid(pod, error.to_string())),
         };
 
         for (key, value) in status["auditAnnotations"].as_map().into_iter().flat_map(Map::iter) {

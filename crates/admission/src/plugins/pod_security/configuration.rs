@@ -2,6 +2,7 @@
 
 use super::PodSecurity;
 use crate::configuration_file::PluginSettings;
+use crate::settings_error::SettingsError;
 use pintle_catalog::pod_security::{Level, Mode, Policy, Standard, Version};
 use pintle_config::ConfigurationKind;
 use pintle_meta::{FieldError, Value, names};
@@ -13,7 +14,7 @@ const KIND: ConfigurationKind = ConfigurationKind {
 };
 
 impl PodSecurity {
-    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodSecurity, String> {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodSecurity, SettingsError> {
         let configuration = match settings.text.as_deref() {
             // Only this plugin accepts an empty file. Upstream: load.LoadFromData
             Some([]) => Value::Null,
@@ -49,11 +50,11 @@ fn default<T: Default>(
     configuration: &Value,
     field: &str,
     parse: fn(&str) -> Result<T, &'static str>,
-) -> Result<T, String> {
+) -> Result<T, SettingsError> {
     match configuration.text_at(&["defaults", field]) {
         "" => Ok(T::default()),
         text => parse(text)
-            .map_err(|why| FieldError::invalid(format!("defaults.{field}"), &text.into(), why).to_string()),
+            .map_err(|why| FieldError::invalid(format!("defaults.{field}"), &text.into(), why).into()),
     }
 }
 
@@ -61,12 +62,12 @@ fn exemptions(
     configuration: &Value,
     field: &str,
     check: fn(&str) -> Vec<String>,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, SettingsError> {
     let mut names = Vec::new();
     for (at, name) in configuration.texts_at(&["exemptions", field]).enumerate() {
         if let Some(why) = check(name).first() {
             let error = FieldError::invalid(format!("exemptions.{field}[{at}]"), &name.into(), why);
-            return Err(error.to_string());
+            return Err(error.into());
         }
         names.push(name.to_owned());
     }

@@ -16,11 +16,11 @@ pub(crate) use anti_affinity::LimitPodHardAntiAffinityTopology;
 pub(crate) use declared_features::NodeDeclaredFeatureValidator;
 pub(crate) use default_toleration_seconds::DefaultTolerationSeconds;
 pub(crate) use extended_resource_toleration::ExtendedResourceToleration;
-pub(crate) use node_selector::PodNodeSelector;
+pub(crate) use node_selector::{PodNodeSelector, SelectorError};
 pub(crate) use priority::Priority;
 pub(crate) use resize::PodResizeValidator;
 pub(crate) use runtime_class::RuntimeClass;
-pub(crate) use toleration_restriction::PodTolerationRestriction;
+pub(crate) use toleration_restriction::{PodTolerationRestriction, TolerationsError};
 pub(crate) use topology_labels::PodTopologyLabels;
 
 /// Field path of a pod's tolerations.

@@ -2,6 +2,7 @@
 
 use crate::configuration_file::PluginSettings;
 use crate::plugins::namespace_lifecycle::namespace_of;
+use crate::settings_error::SettingsError;
 use crate::{Attributes, Lister, Mutates, Rejection, Validates};
 use pintle_catalog::fields::set_at;
 use pintle_meta::{Map, Object, Status, Str, Value, names};
@@ -20,9 +21,21 @@ pub(crate) struct PodNodeSelector {
     configured: HashMap<Str, Map>,
 }
 
+/// Invalid node selector in the settings, or in the annotation of a namespace.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SelectorError {
+    #[error("must be a text such as a=b,c=d")]
+    NoText,
+    /// Go prints the parts between the equals signs.
+    #[error("invalid selector: [{}]", .0.replace('=', " "))]
+    NoPair(String),
+    #[error("invalid selector {label:?}: {why}")]
+    Label { label: String, why: String },
+}
+
 impl PodNodeSelector {
     /// Upstream: podnodeselector.readConfig
-    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodNodeSelector, String> {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodNodeSelector, SettingsError> {
         let mut configured = HashMap::new();
         for (key, selector) in settings.unversioned_of_all_documents(SETTINGS)?.iter() {
             if key != CLUSTER_DEFAULT && !names::name_is_dns_label(key, false).is_empty() {
@@ -34,9 +47,10 @@ impl PodNodeSelector {
             let parsed = match selector {
                 Value::Null => Ok(Map::new()),
                 Value::String(text) => labels(text),
-                _ => Err("must be a text such as a=b,c=d".to_owned()),
+                _ => Err(SelectorError::NoText),
             };
-            configured.insert(key.clone(), parsed.map_err(|error| format!("{SETTINGS}.{key}: {error}"))?);
+            let selector = parsed.map_err(|error| SettingsError::NodeSelector { key: key.clone(), error })?;
+            configured.insert(key.clone(), selector);
         }
         Ok(PodNodeSelector { configured })
     }
@@ -52,7 +66,10 @@ impl PodNodeSelector {
         let forbid = |why: &str| Rejection::from(Status::forbidden(&attributes.resource, pod.name(), why));
         let namespace = namespace_of(attributes, lister)?;
         let of_namespace = match namespace.at(&["metadata", "annotations", ANNOTATION]) {
-            Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
+            Some(text) => {
+                let parsed = labels(text.as_str().unwrap_or_default());
+                parsed.map_err(|error| Status::unclassified(error.to_string()))?
+            }
             None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
         };
 
@@ -112,7 +129,7 @@ impl Validates for PodNodeSelector {
 }
 
 /// Parses `a=b,c=d`. Upstream: labels.ConvertSelectorToLabelsMap
-fn labels(text: &str) -> Result<Map, String> {
+fn labels(text: &str) -> Result<Map, SelectorError> {
     let mut labels = Map::new();
     if text.is_empty() {
         return Ok(labels);
@@ -120,12 +137,12 @@ fn labels(text: &str) -> Result<Map, String> {
 
     for label in text.split(',') {
         let parts: Vec<&str> = label.split('=').collect();
-        let [key, value] = parts[..] else { return Err(format!("invalid selector: [{}]", parts.join(" "))) };
+        let [key, value] = parts[..] else { return Err(SelectorError::NoPair(label.to_owned())) };
         let key = key.trim();
         let value = value.trim();
 
         if let Some(why) = names::qualified_name(key).into_iter().chain(names::label_value(value)).next() {
-            return Err(format!("invalid selector {label:?}: {why}"));
+            return Err(SelectorError::Label { label: label.to_owned(), why });
         }
         labels.insert(key, value);
     }

@@ -4,13 +4,14 @@
 use super::{TOLERATIONS, tolerations};
 use crate::configuration_file::PluginSettings;
 use crate::plugins::namespace_lifecycle::namespace_of;
+use crate::settings_error::SettingsError;
 use crate::{Attributes, Lister, Mutates, Rejection, Validates};
 use pintle_catalog::fields::{canonical_names, definition, set_at};
 use pintle_catalog::quality_of_service;
 use pintle_config::ConfigurationKind;
-use pintle_meta::value::parse;
+use pintle_meta::value::{ParseError, parse};
 use pintle_meta::{Status, Value};
-use pintle_schema::decode;
+use pintle_schema::decode::{self, DecodeError};
 
 const KIND: ConfigurationKind = ConfigurationKind {
     group: "podtolerationrestriction.admission.k8s.io",
@@ -28,13 +29,25 @@ pub(crate) struct PodTolerationRestriction {
     allowed: Vec<Value>,
 }
 
+/// Invalid list of tolerations in the settings, or in the annotation of a namespace.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TolerationsError {
+    #[error(transparent)]
+    Json(#[from] ParseError),
+    #[error("must be a list of tolerations")]
+    NoList,
+    #[error(transparent)]
+    Item(#[from] DecodeError),
+}
+
 impl PodTolerationRestriction {
-    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodTolerationRestriction, String> {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodTolerationRestriction, SettingsError> {
         let configuration = settings.decode_leniently(KIND, "PodTolerationRestrictionConfiguration")?;
 
-        let read = |field: &str| {
+        let read = |field: &'static str| {
             let ignore = |error: &str| settings.warn(&format!("toleration in {field}: {error}"));
-            decoded(&configuration[field], ignore).map_err(|error| format!("{field}: {error}"))
+            decoded(&configuration[field], ignore)
+                .map_err(|error| SettingsError::Tolerations { field, error })
         };
         Ok(PodTolerationRestriction { defaults: read("default")?, allowed: read("whitelist")? })
     }
@@ -116,12 +129,12 @@ fn of_namespace(
 /// taints.
 ///
 /// Upstream: podtolerationrestriction.extractNSTolerations
-fn of_annotation(text: &str) -> Result<Vec<Value>, String> {
+fn of_annotation(text: &str) -> Result<Vec<Value>, TolerationsError> {
     if text.is_empty() {
         return Ok(Vec::new());
     }
 
-    let mut list = parse(text.as_bytes()).map_err(|error| error.to_string())?;
+    let mut list = parse(text.as_bytes())?;
     if let Value::List(items) = &mut list {
         list = items.take().map(|item| canonical_names(item, definition(TOLERATION))).collect();
     }
@@ -129,15 +142,15 @@ fn of_annotation(text: &str) -> Result<Vec<Value>, String> {
 }
 
 /// Decodes a list of tolerations, and passes the errors about unknown fields to `ignore`.
-fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, String> {
+fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, TolerationsError> {
     if !matches!(list, Value::List(_) | Value::Null) {
-        return Err("must be a list of tolerations".to_owned());
+        return Err(TolerationsError::NoList);
     }
 
     let schema = definition(TOLERATION);
     let mut tolerations = Vec::new();
     for item in list.items_at(&[]) {
-        let decoded = decode::value(item.clone(), schema).map_err(|error| error.to_string())?;
+        let decoded = decode::value(item.clone(), schema)?;
         for error in &decoded.strict {
             ignore(error);
         }

@@ -1,15 +1,19 @@
 //! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and
 //! extension API servers.
 
+mod error;
+
+pub use error::{ClientConfigError, ServiceError};
+
 use crate::cached_resource::CachedResource;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, TryFutureExt};
 use http::Uri;
 use pintle_config::{EgressSelector, Network, Sources};
 use pintle_meta::url::Url;
-use pintle_meta::{Str, Value};
+use pintle_meta::{Status, Str, Value};
 use pintle_transport::{Kubeconfig, KubeconfigUsers, Resolver, WebhookClient, clean_path};
 use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -61,11 +65,11 @@ struct ServiceResolver {
 
 impl Resolver for ServiceResolver {
     fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
-        self.services.address(&self.target).boxed()
+        self.services.address(&self.target).map_err(|error| error.to_string()).boxed()
     }
 
     fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
-        self.services.addresses(&self.target).boxed()
+        self.services.addresses(&self.target).map_err(|error| error.to_string()).boxed()
     }
 }
 
@@ -140,71 +144,66 @@ impl ClusterServices {
     /// Upstream: webhook.ClientManager.HookClient
     ///
     /// # Errors
-    /// Text about an invalid URL, CA bundle or user.
+    /// If its URL, CA bundle or user is invalid.
     pub fn webhook_client(
         self: &Arc<Self>,
         config: &Value,
         users: &KubeconfigUsers,
-    ) -> Result<WebhookClient, String> {
-        let parse = |url: String| url.parse::<Uri>().map_err(|error| format!("invalid URL {url:?}: {error}"));
+    ) -> Result<WebhookClient, ClientConfigError> {
         let path = clean_path(config.text_at(&["service", "path"]));
 
         let mut kubeconfig = match (ServicePort::of(&config["service"]), self.loopback.get()) {
             (Some(service), Some(Loopback { address, token })) if service.is_api_server() => {
-                let url = parse(format!("https://{address}{path}"))?;
-                let kubeconfig = Kubeconfig::for_loopback(url, token)?;
-                return WebhookClient::new(kubeconfig).map_err(|error| error.to_string());
+                let url = parse_uri(format!("https://{address}{path}"))?;
+                let kubeconfig =
+                    Kubeconfig::for_loopback(url, token).map_err(ClientConfigError::Credentials)?;
+                return WebhookClient::new(kubeconfig).map_err(ClientConfigError::Client);
             }
             (Some(service), _) => {
-                let url = parse(format!("https://{}:{}{path}", service.host(), service.port))?;
+                let url = parse_uri(format!("https://{}:{}{path}", service.host(), service.port))?;
                 let resolver = ServiceResolver { services: Arc::clone(self), target: service };
                 Kubeconfig::for_server(url)
                     .with_resolver(Arc::new(resolver))
                     .with_egress(self.egress.to(Network::Cluster))
             }
             (None, _) => {
-                let url = Url::parse(config.text_at(&["url"]))?;
-                let url = parse(format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path)))?;
+                let url = Url::parse(config.text_at(&["url"])).map_err(ClientConfigError::Url)?;
+                let url = parse_uri(format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path)))?;
                 Kubeconfig::for_server(url).with_egress(self.egress.to(Network::ControlPlane))
             }
         };
 
         let authorities =
-            BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(|error| error.to_string())?;
+            BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(ClientConfigError::CaBundle)?;
         if !authorities.is_empty() {
             kubeconfig = kubeconfig.with_authorities(authorities);
         }
 
-        let kubeconfig = kubeconfig.with_user_of(users)?;
-        WebhookClient::new(kubeconfig).map_err(|error| error.to_string())
+        let kubeconfig = kubeconfig.with_user_of(users).map_err(ClientConfigError::Credentials)?;
+        WebhookClient::new(kubeconfig).map_err(ClientConfigError::Client)
     }
 
     /// Reads the Service from the watch cache; `None` only if storage lacks it, too.
     ///
     /// # Errors
-    /// Errors of the watch cache, as text.
-    pub async fn service(&self, target: &ServicePort) -> Result<Option<Arc<Value>>, String> {
+    /// Errors of the watch cache.
+    pub async fn service(&self, target: &ServicePort) -> Result<Option<Arc<Value>>, Status> {
         let read = |freshness| self.services.get(&target.namespace, &target.name, freshness);
         match read(Freshness::Any).await {
             Ok(Some(service)) => Ok(Some(service)),
             // It may have been created a moment ago.
-            Ok(None) | Err(_) => read(Freshness::Latest).await.map_err(|status| status.message),
+            Ok(None) | Err(_) => read(Freshness::Latest).await,
         }
     }
 
     /// The EndpointSlices of the Service.
     ///
     /// # Errors
-    /// Errors of the watch cache, as text.
-    pub async fn slices(&self, target: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
-        let in_namespace = self.slices.list(&target.namespace, Freshness::Any).await;
-        let in_namespace = in_namespace.map_err(|status| status.message)?;
-
-        in_namespace
-            .iter()
-            .filter(|entry| target.owns(entry))
-            .map(|entry| self.slices.object(entry).map_err(|status| status.message))
-            .collect()
+    /// Errors of the watch cache.
+    pub async fn slices(&self, target: &ServicePort) -> Result<Vec<Arc<Value>>, Status> {
+        let in_namespace = self.slices.list(&target.namespace, Freshness::Any).await?;
+        let of_service = in_namespace.iter().filter(|entry| target.owns(entry));
+        of_service.map(|entry| self.slices.object(entry)).collect()
     }
 
     /// Returns a future that completes at the next change of the Service or its EndpointSlices; never if they
@@ -220,9 +219,9 @@ impl ClusterServices {
         let slices = self.slices.view().watch(of_slices).await;
 
         async move {
-            let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
-                return std::future::pending().await;
-            };
+            let Ok(mut services) = services else { return std::future::pending().await };
+            let Ok(mut slices) = slices else { return std::future::pending().await };
+
             tokio::select! {
                 _ = services.next() => {}
                 _ = slices.next() => {}
@@ -235,22 +234,22 @@ impl ClusterServices {
     /// Upstream: proxy.ResolveCluster, proxy.ResolveEndpoint
     ///
     /// # Errors
-    /// kube-apiserver's text.
-    pub async fn address(&self, target: &ServicePort) -> Result<(String, u16), String> {
+    /// If the Service can't be read, or has no such address.
+    pub async fn address(&self, target: &ServicePort) -> Result<(String, u16), ServiceError> {
         let mut addresses = self.addresses(target).await?;
         let chosen = usize::try_from(Sources.below(addresses.len() as u64)).unwrap_or_default();
         Ok(addresses.swap_remove(chosen))
     }
 
     /// All hosts and ports that a connection may go to: at least one.
-    async fn addresses(&self, target: &ServicePort) -> Result<Vec<(String, u16)>, String> {
-        let Some(service) = self.service(target).await? else {
-            return Err(format!("service {:?} not found", target.name));
+    async fn addresses(&self, target: &ServicePort) -> Result<Vec<(String, u16)>, ServiceError> {
+        let Some(service) = self.service(target).await.map_err(ServiceError::Read)? else {
+            return Err(ServiceError::NotFound(target.name.clone()));
         };
 
         if service.text_at(&["spec", "type"]) == "ExternalName" {
             if self.routes_to_endpoints {
-                return Err(r#"unsupported service type "ExternalName""#.to_owned());
+                return Err(ServiceError::ExternalName);
             }
             let host = service.text_at(&["spec", "externalName"]);
             return Ok(vec![(host.to_owned(), target.port)]);
@@ -258,22 +257,26 @@ impl ClusterServices {
 
         let cluster_ip = service.text_at(&["spec", "clusterIP"]);
         if cluster_ip == "None" && !self.routes_to_endpoints {
-            return Err(r#"cannot route to service with ClusterIP "None""#.to_owned());
+            return Err(ServiceError::Headless);
         }
         let Some(port) = target.find_in(&service) else {
-            return Err(format!("no service port {} found for service {:?}", target.port, target.name));
+            return Err(ServiceError::NoPort(target.clone()));
         };
         if !self.routes_to_endpoints {
             return Ok(vec![(cluster_ip.to_owned(), target.port)]);
         }
 
-        let slices = self.slices(target).await?;
+        let slices = self.slices(target).await.map_err(ServiceError::Read)?;
         let endpoints = preferred_endpoints(&service, &slices, port.text_at(&["name"]));
         if endpoints.is_empty() {
-            return Err(format!("no endpoints available for service {:?}", target.name));
+            return Err(ServiceError::NoEndpoints(target.name.clone()));
         }
         Ok(endpoints)
     }
+}
+
+fn parse_uri(url: String) -> Result<Uri, ClientConfigError> {
+    url.parse().map_err(|error| ClientConfigError::Uri(url, error))
 }
 
 /// Ready endpoints in the primary IP family of a Service; those of the other family if there are none.
