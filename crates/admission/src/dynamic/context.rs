@@ -8,6 +8,7 @@ use crate::{AdmissionRequest, Operation};
 use pintle_config::user_info;
 use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_schema::decode::DecodeError;
 use pintle_schema::resource::View;
 use pintle_schema::validation::FieldValue;
 use pintle_schema::{Struct, decode, defaults, form, object_meta};
@@ -44,6 +45,15 @@ pub(super) struct VersionedAttributes {
     pub(super) old: Value,
     description: OnceLock<Value>,
     condition_description: OnceLock<Value>,
+}
+
+/// Why the result of a patch is no object of the request's kind.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InvalidObject {
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    #[error("the patch changes the kind or apiVersion of the {kind}")]
+    OtherType { kind: Str },
 }
 
 impl<'a> AdmissionContext<'a> {
@@ -247,12 +257,12 @@ impl VersionedAttributes {
     ///
     /// # Errors
     /// If a value has a wrong type, or the object is of another type.
-    pub(super) fn decode(&self, mut patched: Value) -> Result<(Value, Vec<String>), String> {
+    pub(super) fn decode(&self, mut patched: Value) -> Result<(Value, Vec<String>), InvalidObject> {
         let schema = self.schema();
-        let other_type = || format!("the patch changes the kind or apiVersion of the {}", self.object.kind());
+        let other_type = || InvalidObject::OtherType { kind: self.object.kind().into() };
 
         if schema.is_open() {
-            let object = decode::changed(patched, schema).map_err(|error| error.to_string())?.value;
+            let object = decode::changed(patched, schema)?.value;
             // Validation rejects another kind.
             if object.kind().is_empty() || object.api_version() != self.object.api_version() {
                 return Err(other_type());
@@ -270,8 +280,7 @@ impl VersionedAttributes {
             }
         }
 
-        let decode::Decoded { value: object, strict } =
-            decode::value(patched, schema).map_err(|error| error.to_string())?;
+        let decode::Decoded { value: object, strict } = decode::value(patched, schema)?;
         if object.kind() != self.object.kind() || object.api_version() != self.object.api_version() {
             return Err(other_type());
         }

@@ -23,17 +23,33 @@ const CONDITIONS_BUDGET: u64 = 2_500_000;
 /// Maximum length of a chain of variables of which each reads the one before. Their evaluations share the
 /// stack.
 const VARIABLE_DEPTH_MAX: usize = 32;
-/// Error when the budget is used up.
-pub(super) const OUT_OF_BUDGET: &str =
-    "validation failed due to running out of cost budget, no further validation rules will be run";
 
 /// Expression of a stored object. It may not compile, if a newer server has accepted it.
 #[derive(Debug)]
 pub(super) struct Expression(pub(super) Result<Program, String>);
 
 /// The expressions have cost more than their budget.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("validation failed due to running out of cost budget, no further validation rules will be run")]
 pub(super) struct OutOfBudget;
+
+/// Why an expression has no value. Unlike after [`OutOfBudget`], the next one can run.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ExpressionError {
+    #[error("compilation error: {0}")]
+    Compile(String),
+    #[error("expression '{text}' resulted in error: {error}")]
+    Evaluate { text: String, error: EvalError },
+}
+
+/// Why match conditions are neither true nor false.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConditionsError {
+    #[error(transparent)]
+    OutOfBudget(#[from] OutOfBudget),
+    #[error("{}", aggregate(.0))]
+    Failed(Vec<ExpressionError>),
+}
 
 /// What the expressions of one policy or webhook can read.
 #[derive(Clone, Copy)]
@@ -108,7 +124,7 @@ impl<'a> Inputs<'a> {
         self,
         conditions: &[Expression],
         metrics: &ConditionMetrics,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, ConditionsError> {
         self.context.is_out_of_steps.store(false, Ordering::Relaxed);
         if conditions.is_empty() {
             return Ok(true);
@@ -120,13 +136,13 @@ impl<'a> Inputs<'a> {
             let evaluation = inputs.evaluation(CONDITIONS_BUDGET);
             let mut errors = Vec::new();
             for condition in conditions {
-                match evaluation.run(condition).map_err(|OutOfBudget| OUT_OF_BUDGET)? {
+                match evaluation.run(condition)? {
                     Ok(Val::Bool(false)) => return Ok(false),
                     Ok(_) => {}
                     Err(error) => errors.push(error),
                 }
             }
-            if errors.is_empty() { Ok(true) } else { Err(aggregate(errors)) }
+            if errors.is_empty() { Ok(true) } else { Err(ConditionsError::Failed(errors)) }
         };
 
         let outcome = self.context.with_decisions(evaluate).await;
@@ -136,18 +152,21 @@ impl<'a> Inputs<'a> {
 }
 
 impl<'a> Evaluation<'a> {
-    /// Value of an expression, or kube-apiserver's text about its error.
-    pub(super) fn run(&self, expression: &'a Expression) -> Result<Result<Val<'a>, String>, OutOfBudget> {
+    /// Value of an expression, or its error.
+    pub(super) fn run(
+        &self,
+        expression: &'a Expression,
+    ) -> Result<Result<Val<'a>, ExpressionError>, OutOfBudget> {
         let program = match &expression.0 {
             Ok(program) => program,
-            Err(error) => return Ok(Err(format!("compilation error: {error}"))),
+            Err(error) => return Ok(Err(ExpressionError::Compile(error.clone()))),
         };
 
         let value = self.evaluate(program);
         if self.spent.get() > self.budget {
             return Err(OutOfBudget);
         }
-        Ok(value.map_err(|error| format!("expression '{}' resulted in error: {error}", program.text())))
+        Ok(value.map_err(|error| ExpressionError::Evaluate { text: program.text().to_owned(), error }))
     }
 
     /// Cost so far.

@@ -96,7 +96,7 @@ impl ConditionMetrics {
     }
 
     /// Records an evaluation. As in kube-apiserver, one that lets the request through is not recorded.
-    pub fn evaluated(&self, operation: &'static str, outcome: &Result<bool, String>, duration: Duration) {
+    pub fn evaluated<E>(&self, operation: &'static str, outcome: &Result<bool, E>, duration: Duration) {
         let name = match outcome {
             Ok(true) => return,
             Ok(false) => "apiserver_admission_match_condition_exclusions_total",

@@ -215,7 +215,7 @@ async fn invocations<'a>(
             Some(kind) => match kind.endpoint(context) {
                 Ok(endpoint) => Some(ParamSource { kind, endpoint }),
                 Err(why) => {
-                    found.push(error(None, why));
+                    found.push(error(None, why.to_string()));
                     continue;
                 }
             },
@@ -237,7 +237,7 @@ async fn invocations<'a>(
             {
                 match Box::pin(source.kind.collect(&source.endpoint, reference, context)).await {
                     Ok(all) => found.extend(all.into_iter().map(Some).map(invocation)),
-                    Err(why) => found.push(error(Some(binding), why)),
+                    Err(why) => found.push(error(Some(binding), why.to_string())),
                 }
             } else {
                 found.push(invocation(None));

@@ -2,7 +2,7 @@
 //!
 //! Upstream: mutating.dispatcher
 
-use super::patch::{PatchFailure, check_conversion, patched};
+use super::patch::{MutationError, check_conversion, patched};
 use super::{Binding, Invocation, Mutation, Policy, invocations, yield_after};
 use crate::MUTATING_STAGE;
 use crate::dynamic::Reinvocation;
@@ -101,9 +101,9 @@ async fn run(
     match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
         Ok(true) => {}
         Ok(false) => return Ok(false),
-        Err(why) => {
-            let verdict = errors.add_of_expression(invocation, context, &why);
-            step.fault(verdict, &why);
+        Err(error) => {
+            let verdict = errors.add_of_expression(invocation, context, &error.to_string());
+            step.fault(verdict, &error);
             return Ok(false);
         }
     }
@@ -122,20 +122,17 @@ async fn run(
             Ok(object)
         });
 
-        let error = match &outcome {
-            Ok(_) => None,
-            Err(PatchFailure::Policy(why) | PatchFailure::Object(why)) => Some(why.as_str()),
-        };
-        mutating_policy_checked(&policy.name, &binding.name, error, started.elapsed());
+        let message = outcome.as_ref().err().map(MutationError::to_string);
+        mutating_policy_checked(&policy.name, &binding.name, message.as_deref(), started.elapsed());
 
         match outcome {
             Ok(object) if object == versioned.object => {}
             Ok(object) => context.replace(&versioned, object).await?,
-            Err(PatchFailure::Policy(why)) => {
-                let verdict = errors.add_of_expression(invocation, context, &why);
-                step.fault(verdict, &why);
+            Err(error) if error.is_fatal() => return Err(Status::internal(error.to_string())),
+            Err(error) => {
+                let verdict = errors.add_of_expression(invocation, context, &error.to_string());
+                step.fault(verdict, &error);
             }
-            Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
         }
 
         yield_after(cost).await;

@@ -2,11 +2,11 @@
 //!
 //! Upstream: patch.applyConfigPatcher, patch.jsonPatcher
 
-use crate::dynamic::context::VersionedAttributes;
-use crate::dynamic::expression::{Evaluation, Expression, OUT_OF_BUDGET, OutOfBudget};
+use crate::dynamic::context::{InvalidObject, VersionedAttributes};
+use crate::dynamic::expression::{Evaluation, Expression, ExpressionError, OutOfBudget};
 use pintle_catalog::admission_expressions::Purpose;
-use pintle_cel::{Key, Val};
-use pintle_meta::{Map, Value};
+use pintle_cel::{EvalError, Key, Val};
+use pintle_meta::{GroupVersionKind, Map, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::managed_fields::merge_configuration;
 use pintle_schema::patch::PatchError;
@@ -17,16 +17,50 @@ use pintle_schema::patch::json::JsonPatch;
 const PATCH_MAX: usize = 3 * 1024 * 1024;
 
 /// Why a mutation has no result.
-pub(super) enum PatchFailure {
-    /// The failure policy decides.
-    Policy(String),
-    /// The patched object can't be decoded, which always fails the request.
-    Object(String),
+#[derive(Debug, thiserror::Error)]
+pub(super) enum MutationError {
+    #[error("{0}")]
+    Compile(String),
+    #[error(transparent)]
+    OutOfBudget(#[from] OutOfBudget),
+    #[error(transparent)]
+    Expression(#[from] ExpressionError),
+    #[error("the patch is not JSON: {0}")]
+    NoJson(EvalError),
+    #[error("the patch is larger than {PATCH_MAX} bytes")]
+    TooLarge,
+    #[error("type mismatch: {}", .0.join("\n"))]
+    TypeNames(Vec<String>),
+
+    #[error("error applying patch: {0}")]
+    Merge(String),
+    #[error(transparent)]
+    MergedObject(InvalidObject),
+
+    #[error("type mismatch: JSONPatchType.expression should evaluate to array")]
+    NoOperations,
+    #[error("JSON Patch: {0}")]
+    JsonPatch(PatchError),
+    #[error(transparent)]
+    PatchedObject(InvalidObject),
+    #[error("strict decoding error: {}", .0.join(", "))]
+    UnknownFields(Vec<String>),
+
+    #[error("converting ({}.{}) to ({}.{}): unknown conversion", from.version, from.kind, to.version, to.kind)]
+    OtherVersion { from: GroupVersionKind, to: GroupVersionKind },
+    #[error(
+        r#"{}.{} is not suitable for converting to "{}" in scheme "pkg/api/legacyscheme/scheme.go:30""#,
+        from.version,
+        from.kind,
+        to.group_version()
+    )]
+    OtherGroup { from: GroupVersionKind, to: GroupVersionKind },
 }
 
-impl From<String> for PatchFailure {
-    fn from(why: String) -> PatchFailure {
-        PatchFailure::Policy(why)
+impl MutationError {
+    /// Whether it fails the request whatever the failure policy is.
+    pub(super) fn is_fatal(&self) -> bool {
+        matches!(self, MutationError::PatchedObject(_) | MutationError::UnknownFields(_))
     }
 }
 
@@ -36,15 +70,15 @@ pub(super) fn patched<'a>(
     purpose: Purpose,
     expression: &'a Expression,
     versioned: &VersionedAttributes,
-) -> Result<Value, PatchFailure> {
+) -> Result<Value, MutationError> {
     if let Err(compile_error) = &expression.0 {
-        return Err(PatchFailure::Policy(compile_error.clone()));
+        return Err(MutationError::Compile(compile_error.clone()));
     }
 
-    let value = evaluation.run(expression).map_err(|OutOfBudget| OUT_OF_BUDGET.to_owned())??;
-    let patch = value.to_json().map_err(|error| format!("the patch is not JSON: {error}"))?;
+    let value = evaluation.run(expression)??;
+    let patch = value.to_json().map_err(MutationError::NoJson)?;
     if room_after(&patch, PATCH_MAX).is_none() {
-        return Err(format!("the patch is larger than {PATCH_MAX} bytes").into());
+        return Err(MutationError::TooLarge);
     }
 
     if purpose == Purpose::JsonPatch {
@@ -57,15 +91,15 @@ fn apply_configuration(
     value: &Val<'_>,
     mut patch: Value,
     versioned: &VersionedAttributes,
-) -> Result<Value, PatchFailure> {
+) -> Result<Value, MutationError> {
     check_type_names(value)?;
     if let Value::Map(members) = &mut patch {
         members.extend(["apiVersion", "kind"].map(|name| (name.into(), versioned.object[name].clone())));
     }
 
     let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch)
-        .map_err(|why| format!("error applying patch: {why}"))?;
-    let (object, _unknown_fields) = versioned.decode(merged)?;
+        .map_err(MutationError::Merge)?;
+    let (object, _unknown_fields) = versioned.decode(merged).map_err(MutationError::MergedObject)?;
     Ok(versioned.defaulted(object))
 }
 
@@ -76,32 +110,26 @@ fn apply_configuration(
 pub(super) fn check_conversion(
     matched: &ResourceEndpoint,
     requested: &ResourceEndpoint,
-) -> Result<(), PatchFailure> {
+) -> Result<(), MutationError> {
     let from = matched.document_kind();
     let to = requested.document_kind();
     if from == to || requested.resource.is_custom() {
         return Ok(());
     }
 
-    let source = format!("{}.{}", from.version, from.kind);
-    let why = if from.group == to.group {
-        format!("converting ({source}) to ({}.{}): unknown conversion", to.version, to.kind)
-    } else {
-        let target = to.group_version();
-        format!(
-            r#"{source} is not suitable for converting to "{target}" in scheme "pkg/api/legacyscheme/scheme.go:30""#
-        )
-    };
-    Err(PatchFailure::Policy(why))
+    if from.group == to.group {
+        return Err(MutationError::OtherVersion { from: from.clone(), to: to.clone() });
+    }
+    Err(MutationError::OtherGroup { from: from.clone(), to: to.clone() })
 }
 
 fn apply_json_patch(
     value: &Val<'_>,
     patch: &Value,
     versioned: &VersionedAttributes,
-) -> Result<Value, PatchFailure> {
+) -> Result<Value, MutationError> {
     let Val::List(operations) = value else {
-        return Err("type mismatch: JSONPatchType.expression should evaluate to array".to_owned().into());
+        return Err(MutationError::NoOperations);
     };
     for operation in operations.iter().flatten() {
         if let Val::Map(fields) = operation
@@ -115,19 +143,19 @@ fn apply_json_patch(
         Ok(patched) => patched,
         // This is how a patch makes itself depend on the object.
         Err(PatchError::TestFailed(_)) => return Ok(versioned.object.clone()),
-        Err(error) => return Err(format!("JSON Patch: {error}").into()),
+        Err(error) => return Err(MutationError::JsonPatch(error)),
     };
 
-    let (object, unknown) = versioned.decode(patched).map_err(PatchFailure::Object)?;
+    let (object, unknown) = versioned.decode(patched).map_err(MutationError::PatchedObject)?;
     if unknown.is_empty() {
         return Ok(versioned.defaulted(object));
     }
-    Err(PatchFailure::Object(format!("strict decoding error: {}", unknown.join(", "))))
+    Err(MutationError::UnknownFields(unknown))
 }
 
-fn check_type_names(value: &Val<'_>) -> Result<(), String> {
+fn check_type_names(value: &Val<'_>) -> Result<(), MutationError> {
     let errors = value.misnamed_objects();
-    if errors.is_empty() { Ok(()) } else { Err(format!("type mismatch: {}", errors.join("\n"))) }
+    if errors.is_empty() { Ok(()) } else { Err(MutationError::TypeNames(errors)) }
 }
 
 /// What is left of `room` bytes after `value`; `None` as soon as it does not fit.

@@ -7,7 +7,7 @@ use super::{Binding, Invocation, Policy, invocations, yield_after};
 use crate::VALIDATING_STAGE;
 use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
-use crate::dynamic::expression::{BUDGET, Evaluation, Expression, Inputs, OUT_OF_BUDGET, OutOfBudget};
+use crate::dynamic::expression::{BUDGET, Evaluation, Expression, ExpressionError, Inputs, OutOfBudget};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_cel::Val;
 use pintle_config::validating_policy_checked;
@@ -38,9 +38,15 @@ pub(super) struct Validation {
 #[derive(Default)]
 struct Outcome {
     failures: Vec<Failure>,
-    /// Values of audit annotations, or their errors, by position in the policy.
-    annotations: Vec<(usize, Result<String, String>)>,
+    annotations: Vec<Annotation>,
     cost: u64,
+}
+
+/// Evaluated audit annotation that is not empty.
+struct Annotation {
+    /// Among the `auditAnnotations` of the policy.
+    position: usize,
+    value: Result<String, ExpressionError>,
 }
 
 /// Validation that is false, or has no value.
@@ -130,12 +136,14 @@ pub(in crate::dynamic) async fn validate(
                 continue;
             }
             Ok(true) => context.with_decisions(run).await,
-            Err(error) => Outcome::failed(error),
+            Err(error) => Outcome::failed(error.to_string()),
         };
 
         yield_after(outcome.cost).await;
         if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
-            verdict.add(invocation, outcome, context, started.elapsed(), &mut step);
+            let duration = started.elapsed();
+            verdict.add_failures(invocation, outcome.failures, context, duration, &mut step);
+            verdict.add_annotations(invocation, outcome.annotations, duration, &mut step);
         }
         step.pass(StepVerdict::Allowed);
     }
@@ -153,7 +161,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
         match evaluation.run(&validation.expression)? {
             Ok(Val::Bool(true)) => {}
             Ok(_) => violated.push((position, validation)),
-            Err(message) => outcome.failures.push(Failure::error(position, message)),
+            Err(error) => outcome.failures.push(Failure::error(position, error.to_string())),
         }
     }
     outcome.cost = evaluation.spent();
@@ -164,9 +172,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     for (position, validation) in violated {
         let failure = match validation.message(&evaluation) {
             Ok(message) => Failure { position, message, reason: validation.reason, is_error: false },
-            Err(OutOfBudget) => {
-                Failure::error(position, format!("failed messageExpression: {OUT_OF_BUDGET}"))
-            }
+            Err(error) => Failure::error(position, format!("failed messageExpression: {error}")),
         };
         outcome.failures.push(failure);
     }
@@ -176,7 +182,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     for (position, annotation) in policy.annotations.iter().enumerate() {
         let value = annotating.run(&annotation.value)?.map(|value| annotation_text(&value));
         if !value.as_ref().is_ok_and(String::is_empty) {
-            outcome.annotations.push((position, value));
+            outcome.annotations.push(Annotation { position, value });
         }
     }
 
@@ -201,15 +207,16 @@ impl Outcome {
     }
 
     fn out_of_budget() -> Outcome {
-        Outcome { cost: BUDGET, ..Outcome::failed(OUT_OF_BUDGET.to_owned()) }
+        Outcome { cost: BUDGET, ..Outcome::failed(OutOfBudget.to_string()) }
     }
 }
 
 impl<'a> Verdict<'a> {
-    fn add(
+    /// Takes the actions of the binding for each failure.
+    fn add_failures(
         &mut self,
         invocation: &Invocation<'a>,
-        outcome: Outcome,
+        failures: Vec<Failure>,
         context: &AdmissionContext<'_>,
         duration: Duration,
         step: &mut Step<'_>,
@@ -221,14 +228,12 @@ impl<'a> Verdict<'a> {
 
         let computes_messages =
             policy.validations.iter().any(|validation| validation.message_expression.is_some());
-        if computes_messages
-            && !outcome.failures.is_empty()
-            && !context.request.attributes.namespace.is_empty()
-        {
+        let is_namespaced = !context.request.attributes.namespace.is_empty();
+        if computes_messages && is_namespaced && !failures.is_empty() {
             context.request.may_quote("", "namespaces");
         }
 
-        for failure in outcome.failures {
+        for failure in failures {
             let message = &failure.message;
             if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
                 count("allow", message);
@@ -260,8 +265,18 @@ impl<'a> Verdict<'a> {
                 }
             }
         }
+    }
 
-        for (position, value) in outcome.annotations {
+    fn add_annotations(
+        &mut self,
+        invocation: &Invocation<'a>,
+        annotations: Vec<Annotation>,
+        duration: Duration,
+        step: &mut Step<'_>,
+    ) {
+        let Invocation { policy, binding, .. } = *invocation;
+
+        for Annotation { position, value } in annotations {
             match value {
                 Ok(value) => {
                     let values = self.annotations.entry(&policy.annotations[position].key).or_default();
@@ -270,9 +285,10 @@ impl<'a> Verdict<'a> {
                     }
                 }
                 Err(_) if policy.ignores_failures => {}
-                Err(message) => {
+                Err(error) => {
+                    let message = error.to_string();
                     self.fail(policy, Some(binding), &message);
-                    count("deny", &message);
+                    validating_policy_checked(&policy.name, &binding.name, "deny", &message, duration);
                     step.fault(StepVerdict::Rejected, &message);
                 }
             }

@@ -128,6 +128,6 @@ impl Webhook {
             return Err(Failure { why, code: 503, cause: Cause::UnsupportedResponse });
         }
 
-        Response::read(self, version, &uid, &response).map_err(|why| Failure::new(503, why))
+        Response::read(self, version, &uid, &response).map_err(|error| Failure::new(503, error.to_string()))
     }
 }

@@ -5,6 +5,7 @@
 mod breaker;
 mod call;
 mod clients;
+mod response_error;
 mod review;
 
 pub(super) use clients::Clients;
@@ -235,7 +236,8 @@ async fn call_validating(
     let mut step = webhook.step(context.request);
     let outcome = webhook.call(context, versioned, call, &mut step).await;
     step.outcome(outcome.as_ref(), Sensitivity::Values);
-    outcome.map(drop)
+    outcome?;
+    Ok(())
 }
 
 /// Like [`select`], with a step in the trace for a webhook that is not called.
@@ -270,7 +272,9 @@ async fn select(
         Ok(true) => Ok(Some(versioned)),
         Ok(false) => Ok(None),
         Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),
-        Err(why) => Err(Status::forbidden(&context.request.attributes.resource, &context.name, &why)),
+        Err(error) => {
+            Err(Status::forbidden(&context.request.attributes.resource, &context.name, &error.to_string()))
+        }
     }
 }
 
@@ -285,7 +289,8 @@ fn apply(webhook: &Webhook, patch: &Patch, versioned: &VersionedAttributes) -> R
         return Err(Status::internal(why));
     }
 
-    let patched = patch.apply(&versioned.object).map_err(Status::internal)?;
-    let (object, _unknown_fields) = versioned.decode(patched).map_err(Status::internal)?;
+    let patched = patch.apply(&versioned.object).map_err(|error| Status::internal(error.to_string()))?;
+    let (object, _unknown_fields) =
+        versioned.decode(patched).map_err(|error| Status::internal(error.to_string()))?;
     Ok(object)
 }

@@ -3,12 +3,13 @@
 //! Upstream: request.CreateAdmissionObjects, request.VerifyAdmissionResponse
 
 use super::Webhook;
+use super::response_error::{InvalidReview, ResponseError, UndecodableBody, UndecodablePatch};
 use crate::AdmissionRequest;
 use crate::dynamic::context::{AdmissionContext, VersionedAttributes};
 use bytes::Bytes;
-use pintle_meta::field::go_quote;
 use pintle_meta::value::{parse, syntax_error, to_json};
 use pintle_meta::{GroupVersionKind, Map, Object, Status, Value, base64};
+use pintle_schema::patch::PatchError;
 use pintle_schema::patch::json::JsonPatch;
 use pintle_schema::{decode, yaml};
 
@@ -56,12 +57,15 @@ pub(super) fn request(
 }
 
 impl Response {
-    /// # Errors
-    /// kube-apiserver's text.
-    pub(super) fn read(webhook: &Webhook, version: &str, uid: &str, body: &[u8]) -> Result<Response, String> {
-        let review = decoded(body).map_err(|why| format!("failed to call webhook: {why}"))?;
-        verify(&review, version, uid, webhook.is_mutating)
-            .map_err(|why| format!("received invalid webhook response: {why}"))?;
+    /// Reads the response to the review with this version and UID.
+    pub(super) fn read(
+        webhook: &Webhook,
+        version: &str,
+        uid: &str,
+        body: &[u8],
+    ) -> Result<Response, ResponseError> {
+        let review = decoded(body)?;
+        verify(&review, version, uid, webhook.is_mutating)?;
 
         let document = review["response"].clone();
         if document["allowed"] != Value::Bool(true) {
@@ -69,15 +73,12 @@ impl Response {
             return Ok(Response { denial: Some(denial), document, patch: None });
         }
 
-        let patch = match document.text_at(&["patch"]) {
-            encoded if encoded.is_empty() || !webhook.is_mutating => None,
-            encoded => Patch::read(encoded)
-                .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?,
-        };
+        let encoded = document.text_at(&["patch"]);
+        let patch = if webhook.is_mutating && !encoded.is_empty() { Patch::read(encoded)? } else { None };
 
         let patch_type = document.text_at(&["patchType"]);
         if patch.is_some() && version == "v1" && patch_type != "JSONPatch" {
-            return Err(format!("unsupported patch type {}", go_quote(patch_type)));
+            return Err(ResponseError::PatchType(patch_type.to_owned()));
         }
         Ok(Response { document, denial: None, patch })
     }
@@ -107,21 +108,19 @@ impl Patch {
     /// applied.
     ///
     /// Upstream: jsonpatch.DecodePatch
-    fn read(encoded: &str) -> Result<Option<Patch>, String> {
-        let bytes = base64::decode(encoded.as_bytes()).map_err(|error| error.to_string())?;
-        let document =
-            parse(&bytes).map_err(|error| syntax_error(&bytes).unwrap_or_else(|| error.to_string()))?;
+    fn read(encoded: &str) -> Result<Option<Patch>, UndecodablePatch> {
+        let bytes = base64::decode(encoded.as_bytes())?;
+        let document = parse(&bytes).map_err(|error| {
+            let go_text = syntax_error(&bytes);
+            UndecodablePatch::Syntax(go_text.unwrap_or_else(|| error.to_string()))
+        })?;
         if !matches!(document, Value::List(_) | Value::Null) {
-            return Err(format!(
-                "json: cannot unmarshal {} into Go value of type jsonpatch.Patch",
-                document.json_kind()
-            ));
+            return Err(UndecodablePatch::NoList { found: document.json_kind() });
         }
 
         let operations = document.items_at(&[]);
         if let Some(other) = operations.iter().find(|item| !matches!(item, Value::Map(_) | Value::Null)) {
-            let kind = other.json_kind();
-            return Err(format!("json: cannot unmarshal {kind} into Go value of type jsonpatch.Operation"));
+            return Err(UndecodablePatch::NoOperation { found: other.json_kind() });
         }
         if operations.is_empty() {
             return Ok(None);
@@ -130,12 +129,12 @@ impl Patch {
     }
 
     /// The patched object.
-    pub(super) fn apply(&self, object: &Value) -> Result<Value, String> {
+    pub(super) fn apply(&self, object: &Value) -> Result<Value, PatchError> {
         let mut patched = object.clone();
         for operations in self.document.items_at(&[]).chunks(OPERATIONS_PER_STEP) {
             let operations: Value = operations.iter().cloned().collect();
-            let step = JsonPatch::from_document(&operations).map_err(|error| error.to_string())?;
-            patched = step.apply(&patched).map_err(|error| error.to_string())?;
+            let step = JsonPatch::from_document(&operations)?;
+            patched = step.apply(&patched)?;
         }
         Ok(patched)
     }
@@ -153,62 +152,60 @@ impl Patch {
 }
 
 /// Decodes a review in JSON or YAML. Many webhooks send a wrong content type, so that is ignored.
-fn decoded(body: &[u8]) -> Result<Value, String> {
+fn decoded(body: &[u8]) -> Result<Value, UndecodableBody> {
     if body.is_empty() {
-        return Err("0-length response with status code: 200".to_owned());
+        return Err(UndecodableBody::Empty);
     }
 
     let schema = pintle_catalog::configuration(KIND).expect("the catalog has the type");
-    let no_kind = |why| format!("couldn't get version/kind; json parse error: {why}");
     let decoded = if body.trim_ascii_start().starts_with(b"{") {
-        decode::type_meta(body).map_err(no_kind)?;
-        decode::json(body, schema)
+        decode::type_meta(body).map_err(UndecodableBody::NoKind)?;
+        decode::json(body, schema)?
     } else {
-        let document = yaml::parse(body).map_err(|error| error.to_string())?.value;
-        decode::type_meta_of(&document).map_err(no_kind)?;
-        decode::value(document, schema)
+        let document = yaml::parse(body)?.value;
+        decode::type_meta_of(&document).map_err(UndecodableBody::NoKind)?;
+        decode::value(document, schema)?
     };
-    let decoded = decoded.map_err(|error| error.to_string())?;
     Ok(decoded.value)
 }
 
-fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result<(), String> {
+fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result<(), InvalidReview> {
     let response = &review["response"];
     if response.is_null() {
-        return Err("webhook response was absent".to_owned());
+        return Err(InvalidReview::NoResponse);
     }
     // Webhooks of the first version never had to repeat anything.
     if version != "v1" {
         return Ok(());
     }
 
-    if response.text_at(&["uid"]) != uid {
-        return Err(format!("expected response.uid={uid:?}, got {}", go_quote(response.text_at(&["uid"]))));
+    let found_uid = response.text_at(&["uid"]);
+    if found_uid != uid {
+        return Err(InvalidReview::OtherUid { expected: uid.to_owned(), found: found_uid.to_owned() });
     }
 
     let expected = GroupVersionKind::new(GROUP, version, KIND);
     let found = review.group_version_kind().unwrap_or_else(|| GroupVersionKind::new("", "", ""));
     if found != expected {
-        return Err(format!("expected webhook response of {expected}, got {found}"));
+        return Err(InvalidReview::OtherKind { expected, found });
     }
 
-    let has_patch = !response.text_at(&["patch"]).is_empty();
-    let patch_type = response["patchType"].as_str();
-    match patch_problem(is_mutating, has_patch, patch_type) {
-        Some(why) => Err(why.to_owned()),
-        None => Ok(()),
-    }
+    verify_patch(response, is_mutating)
 }
 
 /// A mutating webhook returns a patch with its type, or neither. A validating one returns neither.
-fn patch_problem(is_mutating: bool, has_patch: bool, patch_type: Option<&str>) -> Option<&'static str> {
-    match patch_type {
-        _ if !is_mutating && has_patch => Some("validating webhook may not return response.patch"),
-        Some(_) if !is_mutating => Some("validating webhook may not return response.patchType"),
-        None if has_patch => Some("webhook returned response.patch but not response.patchType"),
-        Some(_) if !has_patch => Some("webhook returned response.patchType but not response.patch"),
-        Some("") => Some("webhook returned invalid response.patchType of \"\""),
-        None | Some(_) => None,
+fn verify_patch(response: &Value, is_mutating: bool) -> Result<(), InvalidReview> {
+    let has_patch = !response.text_at(&["patch"]).is_empty();
+    if has_patch && !is_mutating {
+        return Err(InvalidReview::ValidatingWithPatch);
+    }
+
+    match response["patchType"].as_str() {
+        Some(_) if !is_mutating => Err(InvalidReview::ValidatingWithPatchType),
+        None if has_patch => Err(InvalidReview::NoPatchType),
+        Some(_) if !has_patch => Err(InvalidReview::NoPatch),
+        Some("") => Err(InvalidReview::EmptyPatchType),
+        None | Some(_) => Ok(()),
     }
 }
 

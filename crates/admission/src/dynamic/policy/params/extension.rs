@@ -1,7 +1,7 @@
 //! Parameters that are objects of an extension server. An informer keeps a copy of them, so requests don't
 //! wait for that server, and the policy goes on working while it is down.
 
-use super::ParamRef;
+use super::{ParamError, ParamRef};
 use parking_lot::Mutex;
 use pintle_config::{AUTHENTICATED, MASTERS, User};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
@@ -51,16 +51,12 @@ impl ExtensionParams {
         client: &ExtensionClient,
         namespace: &str,
         reference: &ParamRef,
-    ) -> Result<Vec<Arc<Value>>, String> {
+    ) -> Result<Vec<Arc<Value>>, ParamError> {
         let mut store = self.store(client);
         let has_tried = store.wait_for(|store| store.is_synced || store.has_failed);
         let store = match tokio::time::timeout(SYNC_TIMEOUT, has_tried).await {
             Ok(Ok(store)) if store.is_synced => store,
-            _ => {
-                let kind = client.kind();
-                let kind = format!("&ParamKind{{APIVersion:{},Kind:{},}}", kind.group_version(), kind.kind);
-                return Err(format!("paramKind kind `{kind}` not yet synced to use for admission"));
-            }
+            _ => return Err(ParamError::NotSynced { kind: client.kind() }),
         };
 
         let first = (Str::from(namespace), reference.name.clone());
@@ -68,7 +64,7 @@ impl ExtensionParams {
             return Ok(Vec::from_iter(store.objects.get(&first).cloned()));
         }
 
-        let selector = reference.selector.as_ref()?;
+        let selector = reference.selector()?;
         let all = store.objects.range(first..).map(|(_, object)| object);
         let in_namespace = all.take_while(|object| object.namespace() == namespace);
         Ok(in_namespace.filter(|object| selector.matches_object(&***object)).cloned().collect())

@@ -41,6 +41,31 @@ pub(super) struct ParamRef {
     is_required: bool,
 }
 
+/// Why the parameters of a binding are unknown, in the words of kube-apiserver.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ParamError {
+    #[error("failed to find resource referenced by paramKind: '{0}'")]
+    UnknownKind(GroupVersionKind),
+    #[error("objects of the paramKind '{0}' are not stored")]
+    NotStored(GroupVersionKind),
+    #[error(
+        "paramKind kind `&ParamKind{{APIVersion:{},Kind:{},}}` not yet synced to use for admission",
+        kind.group_version(),
+        kind.kind
+    )]
+    NotSynced { kind: GroupVersionKind },
+    #[error("paramRef.namespace must not be provided for a cluster-scoped `paramKind`")]
+    UnexpectedNamespace,
+    #[error("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources")]
+    NoNamespace,
+    #[error("{0}")]
+    Selector(String),
+    #[error("no params found for policy binding with `Deny` parameterNotFoundAction")]
+    NotFound,
+    #[error(transparent)]
+    Read(#[from] Status),
+}
+
 impl ParamRef {
     pub(super) fn new(reference: &Value) -> Option<ParamRef> {
         reference.as_map()?;
@@ -52,24 +77,26 @@ impl ParamRef {
         })
     }
 
+    fn selector(&self) -> Result<&LabelSelector, ParamError> {
+        self.selector.as_ref().map_err(|why| ParamError::Selector(why.clone()))
+    }
+
     /// Namespace in which the parameters are looked up; `None` for a cluster-scoped kind.
     fn namespace<'a>(
         &'a self,
         is_namespaced: bool,
         request_namespace: &'a str,
-    ) -> Result<Option<&'a str>, &'static str> {
+    ) -> Result<Option<&'a str>, ParamError> {
         if !is_namespaced {
             if !self.namespace.is_empty() {
-                return Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
+                return Err(ParamError::UnexpectedNamespace);
             }
             return Ok(None);
         }
 
         let namespace = if self.namespace.is_empty() { request_namespace } else { self.namespace.as_str() };
         if namespace.is_empty() {
-            return Err(
-                "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources",
-            );
+            return Err(ParamError::NoNamespace);
         }
         Ok(Some(namespace))
     }
@@ -93,13 +120,16 @@ impl ParamKind {
     }
 
     /// The resource of the kind. It is looked up for each request, so a new custom resource is known at once.
-    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ParamEndpoint, String> {
+    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ParamEndpoint, ParamError> {
         let request = context.request;
-        let found = match request.served.of_kind(&self.kind) {
-            Some(endpoint) => Some(ParamEndpoint::Local(endpoint)),
-            None => extension::client(request.aggregation, &self.kind).map(ParamEndpoint::Extension),
-        };
-        found.ok_or_else(|| format!("failed to find resource referenced by paramKind: '{}'", self.kind))
+        if let Some(endpoint) = request.served.of_kind(&self.kind) {
+            return Ok(ParamEndpoint::Local(endpoint));
+        }
+
+        match extension::client(request.aggregation, &self.kind) {
+            Some(client) => Ok(ParamEndpoint::Extension(client)),
+            None => Err(ParamError::UnknownKind(self.kind.clone())),
+        }
     }
 
     /// The objects that a binding refers to.
@@ -108,7 +138,7 @@ impl ParamKind {
         endpoint: &ParamEndpoint,
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
-    ) -> Result<Vec<Arc<Value>>, String> {
+    ) -> Result<Vec<Arc<Value>>, ParamError> {
         let objects = match endpoint {
             ParamEndpoint::Local(endpoint) => self.collect_local(endpoint, reference, context).await?,
             ParamEndpoint::Extension(client) => {
@@ -128,7 +158,7 @@ impl ParamKind {
         }
 
         if objects.is_empty() && reference.is_required {
-            return Err("no params found for policy binding with `Deny` parameterNotFoundAction".to_owned());
+            return Err(ParamError::NotFound);
         }
         Ok(objects)
     }
@@ -138,11 +168,11 @@ impl ParamKind {
         endpoint: &ResourceEndpoint,
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
-    ) -> Result<Vec<Arc<Value>>, String> {
+    ) -> Result<Vec<Arc<Value>>, ParamError> {
         let namespace = reference.namespace(endpoint.is_namespaced(), &context.namespace)?;
-        let storage = endpoint.resource.storage.as_ref();
-        let storage =
-            storage.ok_or_else(|| format!("objects of the paramKind '{}' are not stored", self.kind))?;
+        let Some(storage) = &endpoint.resource.storage else {
+            return Err(ParamError::NotStored(self.kind.clone()));
+        };
 
         let read = |freshness| entries(endpoint, storage, namespace, reference, context, freshness);
         let mut found = read(Freshness::Any).await?;
@@ -152,7 +182,7 @@ impl ParamKind {
 
         let mut objects = Vec::with_capacity(found.len());
         for entry in found {
-            objects.push(self.object(endpoint, entry, context).await.map_err(|status| status.message)?);
+            objects.push(self.object(endpoint, entry, context).await?);
         }
         Ok(objects)
     }
@@ -185,16 +215,15 @@ async fn entries(
     reference: &ParamRef,
     context: &AdmissionContext<'_>,
     freshness: Freshness,
-) -> Result<Vec<Arc<Entry>>, String> {
+) -> Result<Vec<Arc<Entry>>, ParamError> {
     let view = context.cluster.cache.resource(&storage.prefix);
-    let failed = |error| cache_status(error).message;
     if !reference.name.is_empty() {
-        let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(failed)?;
+        let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(cache_status)?;
         return Ok(Vec::from_iter(found.entry));
     }
 
-    let selector = reference.selector.as_ref()?;
-    let listed = view.list(ListRequest::new(view.range(namespace), freshness)).await.map_err(failed)?;
+    let selector = reference.selector()?;
+    let listed = view.list(ListRequest::new(view.range(namespace), freshness)).await.map_err(cache_status)?;
     let is_selected = |entry: &&Arc<Entry>| {
         let labels = entry.labels();
         selector.matches_by(|key| labels.get(key))
@@ -205,7 +234,7 @@ async fn entries(
 
     // The webhook may change labels.
     let stored = listed.iter().cloned().collect();
-    let converted = context.request.conversions.entries(&endpoint.resource, endpoint.version(), stored).await;
-    let converted = converted.map_err(|status| status.message)?;
+    let converted =
+        context.request.conversions.entries(&endpoint.resource, endpoint.version(), stored).await?;
     Ok(converted.iter().filter(is_selected).cloned().collect())
 }
