@@ -88,8 +88,8 @@ impl ValueInspector {
         let path = String::from_utf8_lossy(key.strip_prefix(self.storage_prefix.as_bytes()).unwrap_or(key));
         let (first, first_two) = first_segments(&path);
 
-        let Some(resource) = self.resources.get(first_two).or_else(|| self.resources.get(first)).cloned()
-        else {
+        let resource = self.resources.get(first_two).or_else(|| self.resources.get(first));
+        let Some(resource) = resource.cloned() else {
             // The keys of custom resources begin with their group.
             let name = if first.contains('.') { first_two } else { first };
             let remarks =
@@ -174,7 +174,10 @@ fn remark_on_form(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
 
     if resource.is_custom() {
         let version = form::custom_version(resource, bytes)?.group_version().to_string();
-        return (version != storage_version).then_some(ValueRemark::OtherVersion(version));
+        if version == storage_version {
+            return None;
+        }
+        return Some(ValueRemark::OtherVersion(version));
     }
 
     let envelope = if bytes.starts_with(MAGIC) { Envelope::read(bytes).ok() } else { None };
@@ -190,7 +193,7 @@ fn remark_on_form(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
         Some(envelope) => protobuf::has_unknown(&storage.schema, envelope.raw).ok()?,
         None => !decode::json(bytes, &storage.schema).ok()?.strict.is_empty(),
     };
-    has_unknown.then_some(ValueRemark::UnknownFields)
+    if has_unknown { Some(ValueRemark::UnknownFields) } else { None }
 }
 
 /// Kind of a decoding error. Of the value, it has only `apiVersion` and `kind`.

@@ -45,28 +45,28 @@ pub struct Crds {
 pub struct SyncedCrd {
     /// Modification revision of the CRD when it was synced.
     revision: Revision,
-    /// What it defines; `None` until it is established.
-    definition: Option<Definition>,
+    /// `None` until the CRD is established.
+    resource: Option<ResourceState>,
 }
 
 impl SyncedCrd {
     /// State of a CRD that makes `resource` at `revision`.
     pub fn new(revision: Revision, resource: Option<&Resource>) -> SyncedCrd {
-        SyncedCrd { revision, definition: resource.map(Definition::of) }
+        SyncedCrd { revision, resource: resource.map(ResourceState::of) }
     }
 }
 
 /// What a write to a custom resource depends on. It is only stored while this stays the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Definition {
+struct ResourceState {
     generation: u64,
     is_terminating: bool,
 }
 
-impl Definition {
-    fn of(resource: &Resource) -> Definition {
+impl ResourceState {
+    fn of(resource: &Resource) -> ResourceState {
         let is_terminating = resource.validation.create_forbidden().is_some();
-        Definition { generation: resource.generation, is_terminating }
+        ResourceState { generation: resource.generation, is_terminating }
     }
 }
 
@@ -176,7 +176,7 @@ impl Crds {
     /// Revision of the synced CRD with this name, if it makes `resource`.
     fn revision_defining(&self, name: &Str, resource: &Resource) -> Option<Revision> {
         let state = *self.synced.borrow().as_ref()?.get(name)?;
-        if state.definition == Some(Definition::of(resource)) { Some(state.revision) } else { None }
+        if state.resource == Some(ResourceState::of(resource)) { Some(state.revision) } else { None }
     }
 
     /// Sets the CRDs that the served resources include.

@@ -51,7 +51,8 @@ impl Validates for NamespaceExists {
         if attributes.namespace.is_empty() || matches!(attributes.operation, Operation::Connect) {
             return Ok(());
         }
-        namespace_of(attributes, lister).map(drop)
+        namespace_of(attributes, lister)?;
+        Ok(())
     }
 }
 

@@ -63,6 +63,7 @@ impl CountLimits<'_> {
         }
 
         let recounted: Vec<&Value> = recounted.iter().collect();
-        change.charge(&recounted, &[]).map(drop).map_err(|error| self.charge.rejection(error))
+        change.charge(&recounted, &[]).map_err(|error| self.charge.rejection(error))?;
+        Ok(())
     }
 }

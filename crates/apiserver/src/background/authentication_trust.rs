@@ -76,7 +76,8 @@ async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
 
     let wanted = settings::authentication(&server.config);
     let Some(mut found) = loopback::get_stored(server, &endpoint, &wanted).await? else {
-        return loopback::create(server, &endpoint, wanted).await.map(drop);
+        loopback::create(server, &endpoint, wanted).await?;
+        return Ok(());
     };
 
     let data_of = |object: &Value| object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();

@@ -325,7 +325,8 @@ async fn add_missing_status(
     if let Some(slot) = found.entry_at(&["status"]) {
         *slot = wanted["status"].clone();
     }
-    loopback::update(server, &status_endpoint, found).await.map(drop)
+    loopback::update(server, &status_endpoint, found).await?;
+    Ok(())
 }
 
 /// Adds to an existing role or binding what this version expects.
@@ -342,12 +343,14 @@ async fn reconcile_rbac(
         Reconciliation::None => Ok(()),
         Reconciliation::Update(object) => {
             tracing::info!(%resource, name, "adding rules or subjects that this version needs");
-            loopback::update(server, endpoint, object).await.map(drop)
+            loopback::update(server, endpoint, object).await?;
+            Ok(())
         }
         Reconciliation::Recreate => {
             tracing::info!(%resource, name, "recreating the binding, whose role differs from the default");
             loopback::delete(server, endpoint, found).await?;
-            loopback::create(server, endpoint, expected.clone()).await.map(drop)
+            loopback::create(server, endpoint, expected.clone()).await?;
+            Ok(())
         }
     }
 }

@@ -132,8 +132,8 @@ impl Compactor {
 
 /// Version of the key in the response; 0 if the key does not exist.
 fn version(responses: Vec<OpResponse>) -> u64 {
-    let read = responses.into_iter().find_map(OpResponse::into_range);
-    read.and_then(|read| Some(read.kvs.first()?.version)).unwrap_or_default()
+    let Some(read) = responses.into_iter().find_map(OpResponse::into_range) else { return 0 };
+    read.kvs.first().map_or(0, |kv| kv.version)
 }
 
 #[cfg(test)]

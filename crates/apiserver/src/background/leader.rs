@@ -197,7 +197,8 @@ impl Candidate<'_> {
         let Some(mut lease) = current.filter(|lease| holder(lease) == self.identity) else { return Ok(()) };
 
         lease.take_at(&["spec", "holderIdentity"]);
-        loopback::update(self.server, &endpoint, lease).await.map(drop)
+        loopback::update(self.server, &endpoint, lease).await?;
+        Ok(())
     }
 }
 

@@ -4,7 +4,7 @@
 use pintle_auth::UsedSecret;
 use pintle_config::WorkQueue;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{Status, Value};
+use pintle_meta::Status;
 use std::sync::Arc;
 
 /// How often a write is tried while other clients change the Secret.
@@ -26,19 +26,18 @@ pub(super) async fn run(server: Arc<Server>) {
 /// Upstream: serviceaccount.legacyValidator.patchSecretWithLastUsedDate
 async fn label(server: &Arc<Server>, used: &UsedSecret) -> Result<(), Status> {
     let Some(secrets) = server.served().preferred("", "secrets") else { return Ok(()) };
-    let metadata =
-        Value::from([("name", used.name.as_str().into()), ("namespace", used.namespace.as_str().into())]);
-    let named = Value::from([("metadata", metadata)]);
+    let named = loopback::named(&used.namespace, &used.name);
 
-    for attempt in 1.. {
+    let mut attempt = 1;
+    loop {
         let stored = loopback::get_stored(server, &secrets, &named).await?;
         // A Secret that was deleted needs no label.
-        let Some(labelled) = stored.and_then(|secret| used.labelled(&secret)) else { break };
+        let Some(labelled) = stored.and_then(|secret| used.labelled(&secret)) else { return Ok(()) };
 
         match loopback::update(server, &secrets, labelled).await {
-            Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
-            outcome => return outcome.map(drop),
+            Ok(_) => return Ok(()),
+            Err(status) if status.code == 409 && attempt < ATTEMPTS => attempt += 1,
+            Err(status) => return Err(status),
         }
     }
-    Ok(())
 }

@@ -21,7 +21,7 @@ async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
         return Ok(());
     };
 
-    let named = Value::from([("metadata", Value::from([("name", NAME.into())]))]);
+    let named = loopback::named("", NAME);
     let Some(mut found) = loopback::get_cached(server, &endpoint, &named).await? else {
         return Ok(());
     };

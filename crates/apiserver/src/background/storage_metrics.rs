@@ -14,8 +14,12 @@ use std::time::Duration;
 pub(super) async fn sizes(server: Arc<Server>) {
     let server = &server;
     let interval = server.config.storage_size_interval;
+    if interval.is_zero() {
+        return;
+    }
+
     let poll = |cluster| async move {
-        while !interval.is_zero() {
+        loop {
             pause_after(read_size(server, cluster).await, interval).await;
         }
     };
@@ -25,7 +29,11 @@ pub(super) async fn sizes(server: Arc<Server>) {
 /// Counts objects at each interval. Returns at once if the interval is zero.
 pub(super) async fn counts(server: Arc<Server>) {
     let interval = server.config.object_count_interval;
-    while !interval.is_zero() {
+    if interval.is_zero() {
+        return;
+    }
+
+    loop {
         pause_after(count_objects(&server).await, interval).await;
     }
 }

@@ -5,7 +5,7 @@ use pintle_auth::{
     Abac, AlwaysDeny, Authorization, AuthorizationFile, Authorizer, AuthorizerError, AuthorizerFactory,
     ConfiguredAuthorizer, NodeAuthorizer, Rbac,
 };
-use pintle_config::{AuthorizationConfig, AuthorizationMode, EgressSelector, Sources};
+use pintle_config::{AuthorizationConfig, AuthorizationMode, EgressSelector, FeatureGates, Sources};
 use pintle_handlers::ControllerAuthorizer;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) struct ConfiguredAuthorizers {
     file: Option<AuthorizationFile>,
     /// Policies of the mode ABAC, if it is used.
     policies: Option<Arc<Abac>>,
-    gates: pintle_config::FeatureGates,
+    gates: FeatureGates,
 }
 
 /// Authorizers, and what creates them again when `--authorization-config` changes.
@@ -33,7 +33,7 @@ impl ConfiguredAuthorizers {
     /// [`StartError`] for an invalid file.
     pub(super) fn read(
         config: &mut AuthorizationConfig,
-        gates: pintle_config::FeatureGates,
+        gates: FeatureGates,
     ) -> Result<ConfiguredAuthorizers, StartError> {
         let file = config.config_file.as_deref().map(AuthorizationFile::load).transpose()?;
         let configured = match &file {
@@ -92,7 +92,7 @@ fn built_in_authorizer(
     rbac: &Rbac,
     cache: &WatchCache,
     policies: Option<&Arc<Abac>>,
-    gates: pintle_config::FeatureGates,
+    gates: FeatureGates,
 ) -> Option<Arc<dyn Authorizer>> {
     match (mode, policies) {
         (AuthorizationMode::Rbac, _) => Some(Arc::new(rbac.clone())),

@@ -45,7 +45,10 @@ pub(super) async fn serve_with_restarts(
         ));
 
         let successor = tokio::select! {
-            served = &mut serving => return served.map(drop),
+            served = &mut serving => {
+                served?;
+                return Ok(());
+            }
             successor = storage.replaced() => successor,
         };
 

@@ -59,7 +59,7 @@ pub(super) fn service_accounts(
     let mut authenticators: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
     if !public.is_empty() {
         let objects = Arc::new(TokenObjects::new(cache));
-        let lookup = settings.lookup.then(|| Arc::clone(&legacy_token_uses));
+        let lookup = if settings.lookup { Some(Arc::clone(&legacy_token_uses)) } else { None };
         let legacy =
             ServiceAccountTokens::legacy(public.clone(), audiences.to_vec(), Arc::clone(&objects), lookup);
         authenticators.push(Box::new(legacy));

@@ -94,7 +94,9 @@ impl Authorization {
         for authorizer in authorizers.iter() {
             let UserRules { rules, is_incomplete, errors } = authorizer.rules(user, namespace).await;
             all.rules.extend(rules);
-            all.is_incomplete |= is_incomplete;
+            if is_incomplete {
+                all.is_incomplete = true;
+            }
             all.errors.extend(errors);
         }
         all
@@ -176,7 +178,9 @@ async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -
         if let Some(error) = evaluation.error {
             errors.push(error);
         }
-        is_loading |= evaluation.is_loading;
+        if evaluation.is_loading {
+            is_loading = true;
+        }
     }
 
     let error = if errors.is_empty() { None } else { Some(pintle_meta::field::aggregate(errors)) };

@@ -111,7 +111,8 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
 
         let response = client.send(Method::GET, &path, None).await?;
         if !response.status().is_success() {
-            return client.read(response).await.map(drop);
+            client.read(response).await?;
+            return Ok(());
         }
 
         let mut body = response.into_body();

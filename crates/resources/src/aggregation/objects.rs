@@ -167,7 +167,8 @@ impl ExtensionClient {
     /// # Errors
     /// See [`ExtensionClient`].
     pub async fn patch(&self, namespace: &str, name: &str, patch: &Value) -> Result<(), Status> {
-        self.request(Method::PATCH, &self.path(namespace, Some(name)), Some(patch)).await.map(drop)
+        self.request(Method::PATCH, &self.path(namespace, Some(name)), Some(patch)).await?;
+        Ok(())
     }
 
     pub(super) fn path(&self, namespace: &str, name: Option<&str>) -> String {

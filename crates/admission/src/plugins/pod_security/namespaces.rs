@@ -6,6 +6,7 @@ use crate::{Attributes, Finding, Lister, Rejection, WatchedResource};
 use pintle_catalog::pod_security::{Level, Mode, Policy, Standard, violations};
 use pintle_meta::{Object, Status, Value};
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 
 /// Number of existing pods that are checked.
 const PODS_MAX: usize = 3000;
@@ -90,11 +91,15 @@ impl PodSecurity {
 
             let reasons: Vec<&str> =
                 violations(standard, pod).iter().map(|violation| violation.reason).collect();
-            if !reasons.is_empty() {
-                groups
-                    .entry(reasons.join(", "))
-                    .and_modify(|group| group.others += 1)
-                    .or_insert(Violators { first: pod.name(), others: 0 });
+            if reasons.is_empty() {
+                continue;
+            }
+
+            match groups.entry(reasons.join(", ")) {
+                Entry::Occupied(mut group) => group.get_mut().others += 1,
+                Entry::Vacant(group) => {
+                    group.insert(Violators { first: pod.name(), others: 0 });
+                }
             }
         }
 

@@ -13,21 +13,20 @@ const NO_EXECUTE: &str = "NoExecute";
 /// Upstream: defaulttolerationseconds.Plugin
 #[derive(Debug)]
 pub(crate) struct DefaultTolerationSeconds {
-    /// Tolerations by the key of their taint.
-    tolerations: [(&'static str, Value); 2],
+    tolerations: [Value; 2],
 }
 
 impl DefaultTolerationSeconds {
     pub(crate) fn new(config: &AdmissionConfig) -> DefaultTolerationSeconds {
-        let toleration = |key: &'static str, seconds: i64| {
-            let toleration = [
+        let toleration = |key: &str, seconds: i64| {
+            Value::from([
                 ("key", key.into()),
                 ("operator", "Exists".into()),
                 ("effect", NO_EXECUTE.into()),
                 ("tolerationSeconds", seconds.into()),
-            ];
-            (key, Value::from(toleration))
+            ])
         };
+
         let tolerations = [
             toleration("node.kubernetes.io/not-ready", config.not_ready_toleration_seconds),
             toleration("node.kubernetes.io/unreachable", config.unreachable_toleration_seconds),
@@ -43,9 +42,14 @@ impl Mutates for DefaultTolerationSeconds {
         }
 
         let present = pod.items_at(&TOLERATIONS);
-        let lacks = |(key, _): &&(&str, Value)| !present.iter().any(|toleration| covers(toleration, key));
-        let missing: Vec<Value> =
-            self.tolerations.iter().filter(lacks).map(|(_, toleration)| toleration.clone()).collect();
+        let mut missing = Vec::new();
+        for default in &self.tolerations {
+            let taint = default.text_at(&["key"]);
+            if !present.iter().any(|toleration| covers(toleration, taint)) {
+                missing.push(default.clone());
+            }
+        }
+
         if !missing.is_empty() {
             let all: Value = present.iter().cloned().chain(missing).collect();
             set_at(attributes.schema, pod, &TOLERATIONS, all);

@@ -151,7 +151,8 @@ async fn sync(server: &Arc<Server>, mut stored: Value, wanted: Option<&Value>) -
             if let Some(spec) = stored.entry_at(&["spec"]) {
                 *spec = wanted["spec"].clone();
             }
-            loopback::update(server, &endpoint, stored).await.map(drop)
+            loopback::update(server, &endpoint, stored).await?;
+            Ok(())
         }
         None | Some(_) => Ok(()),
     }

@@ -119,7 +119,9 @@ impl Lister {
         name: &str,
         freshness: Freshness,
     ) -> Result<Lookup, Status> {
-        let key = self.view.key(self.endpoint.is_namespaced().then_some(namespace), name);
+        let namespace = if self.endpoint.is_namespaced() { Some(namespace) } else { None };
+        let key = self.view.key(namespace, name);
+
         let found = self.view.get(&key, freshness).await.map_err(cache_status)?;
         Ok(Lookup { entry: found.entry, revision: ClusterRevision::new(self.view.cluster(), found.revision) })
     }
@@ -151,8 +153,13 @@ impl Lister {
     /// Like [`decode`](Self::decode), for a caller that only needs the metadata. A custom object may be
     /// stored in a version that is newer than this lister.
     pub(super) fn metadata(&self, entry: &Entry) -> Result<Value, Status> {
-        let as_stored = || parse(entry.value().ok()?).ok();
-        self.decode(entry).or_else(|status| as_stored().ok_or(status))
+        let status = match self.decode(entry) {
+            Ok(object) => return Ok(object),
+            Err(status) => status,
+        };
+
+        let as_stored = entry.value().ok().and_then(|bytes| parse(bytes).ok());
+        as_stored.ok_or(status)
     }
 
     /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all objects again.

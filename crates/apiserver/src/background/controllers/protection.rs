@@ -75,7 +75,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: K
         protected.set_finalizers(object.finalizers().chain([rule.finalizer]));
         client.update_if(&lister.endpoint, protected, Vec::new()).await?;
     } else if is_protected && is_deleted {
-        let namespace = lister.endpoint.is_namespaced().then_some(key.namespace.as_str());
+        let namespace = if lister.endpoint.is_namespaced() { Some(key.namespace.as_str()) } else { None };
         if is_in_use(client.server, rule, namespace, &object).await? {
             return Ok(Some(INTERVAL));
         }

@@ -120,14 +120,12 @@ impl<K: Clone + Ord + Debug> Queue<K> {
         let mut state = self.state.lock();
 
         let first = state.in_order.iter().find(|(_, key)| !state.working.contains(key));
-        let Some(first) = first.cloned() else { return Next::NothingBefore(now + DELAY_MAX) };
-        let (due, _) = first;
+        let Some((due, key)) = first.cloned() else { return Next::NothingBefore(now + DELAY_MAX) };
         if due > now {
             return Next::NothingBefore(due);
         }
 
-        state.in_order.remove(&first);
-        let (_, key) = first;
+        state.in_order.remove(&(due, key.clone()));
         state.working.insert(key.clone());
 
         let item = state.waiting.remove(&key).and_then(|waiting| waiting.item);

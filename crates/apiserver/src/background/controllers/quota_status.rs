@@ -183,13 +183,11 @@ impl QuotaController<'_> {
         let mut plan =
             Plan { sources: Vec::new(), used: Amounts::new(), enforced: quota["spec"]["hard"].clone() };
         let mut first_counts = 0;
+        let gates = self.client.server.config.feature_gates;
 
         for lister in Lister::namespaced(self.client.server) {
             let resource = lister.endpoint.group_resource();
-            let Some(mut evaluator) = Evaluator::of(&resource, self.client.server.config.feature_gates)
-            else {
-                continue;
-            };
+            let Some(mut evaluator) = Evaluator::of(&resource, gates) else { continue };
 
             if let Some(extended) = evaluator.extended_resources() {
                 self.add_device_classes(extended, revision).await?;
@@ -261,8 +259,10 @@ impl QuotaController<'_> {
         };
 
         // Every count reads them, so it does not wait for their cluster if that is another one.
-        let freshness =
-            revision.in_cluster(classes.view.cluster()).map_or(Freshness::Any, Freshness::NotOlderThan);
+        let freshness = match revision.in_cluster(classes.view.cluster()) {
+            Some(revision) => Freshness::NotOlderThan(revision),
+            None => Freshness::Any,
+        };
 
         for entry in classes.list(None, freshness).await?.iter() {
             extended.add_class(&classes.decode(entry)?);

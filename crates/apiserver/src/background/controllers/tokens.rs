@@ -181,7 +181,8 @@ impl TokensController<'_> {
         if let Some(slot) = filled.entry_at(ACCOUNT_UID) {
             *slot = account.uid().into();
         }
-        self.client.update_if(&self.secrets.endpoint, filled, Vec::new()).await.map(drop)
+        self.client.update_if(&self.secrets.endpoint, filled, Vec::new()).await?;
+        Ok(())
     }
 }
 

@@ -20,8 +20,11 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Synced {
-    let is_new = |policy: &Value| policy["status"]["observedGeneration"].as_int() < Some(policy.generation());
-    let Some(policy) = policies.get("", &name, Freshness::Any).await?.filter(is_new) else { return Ok(None) };
+    let Some(policy) = policies.get("", &name, Freshness::Any).await? else { return Ok(None) };
+    let observed = policy["status"]["observedGeneration"].as_int();
+    if observed.is_some_and(|observed| observed >= policy.generation()) {
+        return Ok(None);
+    }
 
     let served = client.server.served();
     let checked = tokio::task::spawn_blocking(move || (type_warnings(&policy, &served), policy)).await;

@@ -79,7 +79,8 @@ async fn finish(
         let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
         crd.set_finalizers(kept.iter().map(String::as_str));
     });
-    released.await.map(drop)
+    released.await?;
+    Ok(())
 }
 
 /// Sets the status, reason and message of the condition `Terminating`.

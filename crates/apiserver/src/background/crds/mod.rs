@@ -18,7 +18,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pintle_config::WorkQueue;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{Status, Str, Value};
 use pintle_resources::{
     API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, Group, ResourceEndpoint,
 };
@@ -176,10 +176,12 @@ impl CrdController {
         }
 
         for name in gone {
-            if let Some(old) = self.crds.remove(&name) {
-                changed.groups.insert(old.group);
-                changed.deleted.extend(old.resource.clone());
-                changed.gone.extend(old.resource);
+            let Some(old) = self.crds.remove(&name) else { continue };
+            changed.groups.insert(old.group);
+
+            if let Some(resource) = old.resource {
+                changed.deleted.push(Arc::clone(&resource));
+                changed.gone.push(resource);
             }
         }
         has_all_crds
@@ -206,10 +208,14 @@ impl CrdController {
         let uid = new.uid.clone();
 
         let Some(old) = self.crds.insert(name.into(), new) else { return };
+        let Some(resource) = old.resource else { return };
+
         if old.uid != uid {
-            changed.deleted.extend(old.resource.clone());
+            changed.deleted.push(Arc::clone(&resource));
         }
-        changed.outdated.extend(old.resource.filter(|old| Some(old.generation) != generation));
+        if Some(resource.generation) != generation {
+            changed.outdated.push(resource);
+        }
     }
 
     /// Replaces the served groups that changed, and ends watches whose clients have to list the objects again.
@@ -329,9 +335,7 @@ fn endpoint(server: &Server) -> Option<ResourceEndpoint> {
 
 /// Name of an object, for a request to read it.
 fn named(name: &str) -> Value {
-    let named = Value::from([("metadata", Value::from([("name", name.into())]))]);
-    debug_assert_eq!(named.name(), name);
-    named
+    loopback::named("", name)
 }
 
 #[cfg(test)]

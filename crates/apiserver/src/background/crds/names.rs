@@ -31,7 +31,7 @@ pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Va
     }
     set_spec_conditions(&mut reviewed, now);
 
-    (reviewed != *crd).then_some(reviewed)
+    if reviewed == *crd { None } else { Some(reviewed) }
 }
 
 /// Whether two sets of names are equal. A missing list equals an empty one.

@@ -2,8 +2,8 @@
 
 use super::*;
 use pintle_handlers::{loopback, test_server};
-use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
+use pintle_meta::{Object, ObjectMut};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use tokio::time::timeout;

@@ -61,7 +61,9 @@ async fn reload_all(server: &Server) -> Result<(), MissingValue> {
             Ok(Some(reason)) => Err(MissingValue::Undecryptable(reason)),
             Err(source) => Err(MissingValue::Unreadable { prefix, source }),
         };
-        outcome = outcome.and(reloaded);
+        if outcome.is_ok() {
+            outcome = reloaded;
+        }
     }
     outcome
 }

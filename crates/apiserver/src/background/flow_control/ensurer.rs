@@ -82,7 +82,8 @@ fn revised(existing: &Value, default: &Value) -> Option<Value> {
     if auto_update(existing) != Some(is_ours) {
         *revised.entry_at(&AUTO_UPDATE)? = is_ours.to_string().into();
     }
-    (revised != *existing).then_some(revised)
+
+    if revised == *existing { None } else { Some(revised) }
 }
 
 /// The shares of the exempt level, and what it lends, are the administrator's to choose.

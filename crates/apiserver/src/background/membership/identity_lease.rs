@@ -5,7 +5,7 @@
 use super::{Renewals, peer_endpoint, ready, stopping, with_timeout};
 use pintle_config::micro_time;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{ObjectMut, Status, Value, names};
+use pintle_meta::{Status, Value, names};
 use std::sync::Arc;
 use tokio::time::sleep_until;
 
@@ -57,17 +57,15 @@ pub(super) async fn run(server: &Arc<Server>) {
 
 impl IdentityLease<'_> {
     async fn renew(&mut self) -> Result<(), Status> {
-        for attempt in 1.. {
-            match self.try_renew().await {
-                Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
-                outcome => {
-                    if outcome.is_ok() {
-                        self.is_claimed = true;
-                    }
-                    return outcome;
-                }
+        let mut attempt = 1;
+        while let Err(status) = self.try_renew().await {
+            if status.code != 409 || attempt == ATTEMPTS {
+                return Err(status);
             }
+            attempt += 1;
         }
+
+        self.is_claimed = true;
         Ok(())
     }
 
@@ -79,13 +77,15 @@ impl IdentityLease<'_> {
         let found = loopback::get_stored(self.server, &endpoint, &self.named()).await?;
         if let Some(found) = found {
             if self.is_claimed {
-                return loopback::update(self.server, &endpoint, self.renewed(found)).await.map(drop);
+                loopback::update(self.server, &endpoint, self.renewed(found)).await?;
+                return Ok(());
             }
             // The time of creation is that of the start.
             loopback::delete(self.server, &endpoint, &found).await?;
         }
 
-        loopback::create(self.server, &endpoint, self.renewed(self.named())).await.map(drop)
+        loopback::create(self.server, &endpoint, self.renewed(self.named())).await?;
+        Ok(())
     }
 
     /// The Lease with the current time and the labels of this server.
@@ -130,9 +130,6 @@ impl IdentityLease<'_> {
     }
 
     fn named(&self) -> Value {
-        let mut lease = Value::map();
-        lease.set_meta("name", self.id.as_str());
-        lease.set_meta("namespace", NAMESPACE);
-        lease
+        loopback::named(NAMESPACE, &self.id)
     }
 }

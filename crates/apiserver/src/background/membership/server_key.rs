@@ -98,7 +98,8 @@ impl ServerKey {
 
         let has_our_lease = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
         let txn = Txn::new().when(has_our_lease).then(Op::delete(self.key.clone()));
-        server.storage.get(self.cluster).txn(txn).await.map(drop).map_err(|error| storage_status(&error))
+        server.storage.get(self.cluster).txn(txn).await.map_err(|error| storage_status(&error))?;
+        Ok(())
     }
 
     async fn read(&self, storage: &dyn Storage) -> Result<Option<KeyValue>, Status> {

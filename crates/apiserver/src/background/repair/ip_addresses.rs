@@ -70,10 +70,13 @@ impl<'a> Plan<'a> {
     fn of(services: &[Value], addresses: &'a [Value], leaked_before: i64) -> Plan<'a> {
         let allocated: HashMap<&str, &Value> =
             addresses.iter().map(|address| (address.name(), address)).collect();
-        let held = services.iter().flat_map(|service| {
-            allocated_cluster_ips(service).into_iter().map(|address| (address, Owner::of(service)))
-        });
-        let held: Vec<(IpAddr, Owner)> = held.collect();
+
+        let mut held: Vec<(IpAddr, Owner)> = Vec::new();
+        for service in services {
+            for address in allocated_cluster_ips(service) {
+                held.push((address, Owner::of(service)));
+            }
+        }
 
         let needed: HashSet<(String, &Owner)> =
             held.iter().map(|(address, owner)| (address.to_string(), owner)).collect();
@@ -84,21 +87,23 @@ impl<'a> Plan<'a> {
         let mut plan = Plan::default();
         for (address, service) in &held {
             let object = allocated.get(address.to_string().as_str()).copied();
-            let missing = || Missing { service: service.clone(), address: *address, invalid: object };
 
-            match object {
-                Some(object) if is_used(object) => {
-                    if parent(object).as_ref() != Some(service) {
-                        tracing::error!(
-                            %service, %address,
-                            "ClusterIP is assigned to two Services; please recreate one"
-                        );
-                    } else if !is_managed(object) {
-                        plan.missing.push(missing());
-                    }
+            if let Some(object) = object
+                && is_used(object)
+            {
+                if parent(object).as_ref() != Some(service) {
+                    tracing::error!(
+                        %service, %address,
+                        "ClusterIP is assigned to two Services; please recreate one"
+                    );
+                    continue;
                 }
-                _ => plan.missing.push(missing()),
+                if is_managed(object) {
+                    continue;
+                }
             }
+
+            plan.missing.push(Missing { service: service.clone(), address: *address, invalid: object });
         }
 
         for object in addresses.iter().filter(|object| is_managed(object) && !is_used(object)) {

@@ -112,8 +112,10 @@ impl Collector<'_> {
             if !lost.is_empty() {
                 resource.change(object, |object| remove_owners(object, &lost)).await?;
             }
-            let has_unwatched_owner = states.contains(&OwnerState::AliveUnwatched);
-            return Ok(has_unwatched_owner.then_some(UNWATCHED_INTERVAL));
+            if states.contains(&OwnerState::AliveUnwatched) {
+                return Ok(Some(UNWATCHED_INTERVAL));
+            }
+            return Ok(None);
         }
 
         let mut propagation = match collector_finalizer(object) {

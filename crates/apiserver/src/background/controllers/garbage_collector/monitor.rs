@@ -135,12 +135,9 @@ impl Collector<'_> {
                 Err(_) => continue,
             };
 
+            let names_owner = |reference: &Value| reference.text_at(&["uid"]) == owner.uid();
             for object in &list.items {
-                if object
-                    .owner_references()
-                    .iter()
-                    .any(|reference| reference.text_at(&["uid"]) == owner.uid())
-                {
+                if object.owner_references().iter().any(names_owner) {
                     dependents.push(extension_key(&resource, object));
                 }
             }

@@ -95,24 +95,32 @@ async fn state_in_storage(lister: &Lister, reference: &Value, namespace: &str) -
 
     // A cached owner that is gone does no harm: its deletion will be seen. Only a consistent read may cause
     // the deletion of a dependent.
-    let uid = reference.text_at(&["uid"]);
-    let mut state = OwnerState::Absent;
-    for freshness in [Freshness::Any, Freshness::Latest] {
-        state = OwnerState::Absent;
-        let lookup = lister.lookup(namespace, reference.text_at(&["name"]), freshness).await?;
-        let Some(entry) = lookup.entry else { continue };
-
-        // An object whose UID can't be read may be the owner, and then fails to decode.
-        if entry.uid() != uid && lister.decode(&entry)?.uid() != uid {
-            continue;
-        }
-
-        if !entry.is_terminating() || !waits_for_dependents(&lister.decode(&entry)?) {
-            return Ok(if lister.view.is_cached() { OwnerState::Alive } else { OwnerState::AliveUnwatched });
-        }
-        state = OwnerState::WaitsForDependents;
+    let cached = read_state(lister, reference, namespace, Freshness::Any).await?;
+    if matches!(cached, OwnerState::Alive | OwnerState::AliveUnwatched) {
+        return Ok(cached);
     }
-    Ok(state)
+    read_state(lister, reference, namespace, Freshness::Latest).await
+}
+
+async fn read_state(
+    lister: &Lister,
+    reference: &Value,
+    namespace: &str,
+    freshness: Freshness,
+) -> Result<OwnerState, Status> {
+    let lookup = lister.lookup(namespace, reference.text_at(&["name"]), freshness).await?;
+    let Some(entry) = lookup.entry else { return Ok(OwnerState::Absent) };
+
+    // An object whose UID can't be read may be the owner, and then fails to decode.
+    let uid = reference.text_at(&["uid"]);
+    if entry.uid() != uid && lister.decode(&entry)?.uid() != uid {
+        return Ok(OwnerState::Absent);
+    }
+
+    if entry.is_terminating() && waits_for_dependents(&lister.decode(&entry)?) {
+        return Ok(OwnerState::WaitsForDependents);
+    }
+    Ok(if lister.view.is_cached() { OwnerState::Alive } else { OwnerState::AliveUnwatched })
 }
 
 async fn state_on_extension(

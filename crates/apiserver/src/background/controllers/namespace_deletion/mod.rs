@@ -140,9 +140,9 @@ impl Deleter<'_> {
 
     /// An extension server that is down only blocks if it may have objects to delete. One for metrics has none.
     fn check_discovery(&self, progress: &mut Progress) -> Result<(), Status> {
-        let api_services = self.client.server.aggregation.api_services();
-        let api_services = api_services
-            .ok_or_else(|| Status::service_unavailable("the server has not read the APIServices yet"))?;
+        let Some(api_services) = self.client.server.aggregation.api_services() else {
+            return Err(Status::service_unavailable("the server has not read the APIServices yet"));
+        };
 
         let is_content =
             |resource: &ExtensionResource| resource.is_namespaced() && resource.has_verb("delete");

@@ -54,12 +54,11 @@ pub(super) async fn addresses(server: &Server) -> Result<Vec<String>, Status> {
 
 /// Address in the value of a key; `None` if no endpoint can have it.
 fn address(object: &Value) -> Option<String> {
-    let first = |value: &Value, name: &str| value.get(name)?.as_list()?.first().cloned();
-    let address = first(&first(object, "subsets")?, "addresses")?;
-    let address = address.get("ip")?.as_str()?;
+    let subset = object.items_at(&["subsets"]).first()?;
+    let address = subset.items_at(&["addresses"]).first()?.text_at(&["ip"]);
 
     let is_usable = address.parse::<IpAddr>().is_ok_and(is_endpoint_ip);
-    is_usable.then(|| address.to_owned())
+    if is_usable { Some(address.to_owned()) } else { None }
 }
 
 async fn delete(storage: &dyn Storage, kv: &KeyValue) -> Result<(), Status> {
@@ -67,7 +66,8 @@ async fn delete(storage: &dyn Storage, kv: &KeyValue) -> Result<(), Status> {
 
     let unchanged = Compare::unchanged(kv.key.clone(), kv.mod_revision);
     let txn = Txn::new().when(unchanged).then(Op::delete(kv.key.clone()));
-    storage.txn(txn).await.map(drop).map_err(|error| storage_status(&error))
+    storage.txn(txn).await.map_err(|error| storage_status(&error))?;
+    Ok(())
 }
 
 /// Watch of the keys.

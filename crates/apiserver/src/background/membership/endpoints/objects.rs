@@ -104,7 +104,8 @@ pub(super) fn endpoints(
         let subset = Value::from([("addresses", wanted_addresses), ("ports", wanted_ports)]);
         *slot = [subset].into_iter().collect();
     }
-    (found != Some(&object)).then_some(object)
+
+    if found == Some(&object) { None } else { Some(object) }
 }
 
 /// The list of `subset` stays if it has the wanted addresses in any order, so that two kinds of API servers don't

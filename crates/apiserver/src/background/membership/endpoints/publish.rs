@@ -21,11 +21,12 @@ pub(super) async fn publish(
     required: Addresses<'_>,
     ports: Ports,
 ) -> Result<(), Status> {
-    for attempt in 1.. {
-        match try_publish(server, required, ports).await {
-            Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
-            outcome => return outcome,
+    let mut attempt = 1;
+    while let Err(status) = try_publish(server, required, ports).await {
+        if status.code != 409 || attempt == ATTEMPTS {
+            return Err(status);
         }
+        attempt += 1;
     }
     Ok(())
 }
@@ -60,17 +61,19 @@ async fn publish_slice(server: &Arc<Server>, wanted: &Value) -> Result<(), Statu
         return Ok(());
     };
     let Some(found) = loopback::get_stored(server, &endpoint, &named()).await? else {
-        return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
+        loopback::create(server, &endpoint, wanted.clone()).await?;
+        return Ok(());
     };
 
     // The type can't be changed.
     if found.get("addressType") != wanted.get("addressType") {
         loopback::delete(server, &endpoint, &found).await?;
-        return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
+        loopback::create(server, &endpoint, wanted.clone()).await?;
+        return Ok(());
     }
 
-    match objects::updated_slice(&found, wanted) {
-        Some(updated) => loopback::update(server, &endpoint, updated).await.map(drop),
-        None => Ok(()),
+    if let Some(updated) = objects::updated_slice(&found, wanted) {
+        loopback::update(server, &endpoint, updated).await?;
     }
+    Ok(())
 }
