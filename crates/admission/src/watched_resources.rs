@@ -52,28 +52,34 @@ const NOT_AWAITED: [WatchedResource; 4] = [
     WatchedResource::PersistentVolumes,
 ];
 
+struct Names {
+    kind: WatchedResource,
+    group: &'static str,
+    plural: &'static str,
+}
+
 /// Group and plural of each resource, in the order of [`WatchedResource`].
-const RESOURCES: [(WatchedResource, &str, &str); 14] = [
-    (WatchedResource::Namespaces, "", "namespaces"),
-    (WatchedResource::ServiceAccounts, "", "serviceaccounts"),
-    (WatchedResource::LimitRanges, "", "limitranges"),
-    (WatchedResource::Nodes, "", "nodes"),
-    (WatchedResource::PriorityClasses, "scheduling.k8s.io", "priorityclasses"),
-    (WatchedResource::RuntimeClasses, "node.k8s.io", "runtimeclasses"),
-    (WatchedResource::StorageClasses, "storage.k8s.io", "storageclasses"),
-    (WatchedResource::IngressClasses, "networking.k8s.io", "ingressclasses"),
-    (WatchedResource::Pods, "", "pods"),
-    (WatchedResource::PersistentVolumeClaims, "", "persistentvolumeclaims"),
-    (WatchedResource::PersistentVolumes, "", "persistentvolumes"),
-    (WatchedResource::CsiDrivers, "storage.k8s.io", "csidrivers"),
-    (WatchedResource::Workloads, "scheduling.k8s.io", "workloads"),
-    (WatchedResource::PodGroups, "scheduling.k8s.io", "podgroups"),
+const RESOURCES: [Names; 14] = [
+    Names { kind: WatchedResource::Namespaces, group: "", plural: "namespaces" },
+    Names { kind: WatchedResource::ServiceAccounts, group: "", plural: "serviceaccounts" },
+    Names { kind: WatchedResource::LimitRanges, group: "", plural: "limitranges" },
+    Names { kind: WatchedResource::Nodes, group: "", plural: "nodes" },
+    Names { kind: WatchedResource::PriorityClasses, group: "scheduling.k8s.io", plural: "priorityclasses" },
+    Names { kind: WatchedResource::RuntimeClasses, group: "node.k8s.io", plural: "runtimeclasses" },
+    Names { kind: WatchedResource::StorageClasses, group: "storage.k8s.io", plural: "storageclasses" },
+    Names { kind: WatchedResource::IngressClasses, group: "networking.k8s.io", plural: "ingressclasses" },
+    Names { kind: WatchedResource::Pods, group: "", plural: "pods" },
+    Names { kind: WatchedResource::PersistentVolumeClaims, group: "", plural: "persistentvolumeclaims" },
+    Names { kind: WatchedResource::PersistentVolumes, group: "", plural: "persistentvolumes" },
+    Names { kind: WatchedResource::CsiDrivers, group: "storage.k8s.io", plural: "csidrivers" },
+    Names { kind: WatchedResource::Workloads, group: "scheduling.k8s.io", plural: "workloads" },
+    Names { kind: WatchedResource::PodGroups, group: "scheduling.k8s.io", plural: "podgroups" },
 ];
 
 impl WatchedResource {
     /// Group and plural.
     pub(super) fn names(self) -> (&'static str, &'static str) {
-        let (_, group, plural) = RESOURCES[self as usize];
+        let Names { group, plural, .. } = RESOURCES[self as usize];
         (group, plural)
     }
 }
@@ -97,11 +103,11 @@ struct ClusterWrites {
 
 impl WatchedResources {
     pub(super) fn new(cache: &WatchCache) -> WatchedResources {
-        let resource = |(at, (kind, group, plural)): (usize, (WatchedResource, &str, &str))| {
-            assert_eq!(kind as usize, at, "RESOURCES is in the order of WatchedResource");
-            CachedResource::new(cache, group, plural)
-        };
-        let resources: Vec<CachedResource> = RESOURCES.into_iter().enumerate().map(resource).collect();
+        let mut resources = Vec::new();
+        for Names { kind, group, plural } in RESOURCES {
+            assert_eq!(kind as usize, resources.len(), "RESOURCES is in the order of WatchedResource");
+            resources.push(CachedResource::new(cache, group, plural));
+        }
 
         let mut writes: Vec<ClusterWrites> = Vec::new();
         for view in resources.iter().map(CachedResource::view) {
@@ -114,10 +120,9 @@ impl WatchedResources {
 
     /// Records a write of this server.
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
-        let is_written = |(_, group, plural): &&(WatchedResource, &str, &str)| {
-            resource.names.plural == *plural && resource.group == *group
-        };
-        let Some((kind, ..)) = RESOURCES.iter().find(is_written) else { return };
+        let is_written =
+            |names: &&Names| resource.names.plural == names.plural && resource.group == names.group;
+        let Some(Names { kind, .. }) = RESOURCES.iter().find(is_written) else { return };
         if NOT_AWAITED.contains(kind) {
             return;
         }

@@ -1,6 +1,6 @@
 //! Default requests and limits of containers, and the annotation that lists them.
 
-use super::CONTAINERS;
+use super::{CONTAINERS, ContainerList};
 use pintle_catalog::fields::{definition, items_mut, set_at};
 use pintle_meta::{Map, Str, Value};
 use pintle_schema::Struct;
@@ -35,7 +35,7 @@ pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
     };
 
     let mut messages = Vec::new();
-    for (list, kind) in CONTAINERS {
+    for ContainerList { list, kind } in CONTAINERS {
         if !pod.items_at(&["spec", list]).iter().any(lacks_any) {
             continue;
         }

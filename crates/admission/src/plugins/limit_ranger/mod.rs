@@ -13,8 +13,17 @@ use pintle_meta::field::aggregate;
 use pintle_meta::{Object, Value};
 use std::sync::Arc;
 
-/// Container lists of a pod, and the word for one container in errors and annotations.
-const CONTAINERS: [(&str, &str); 2] = [("containers", "container"), ("initContainers", "init container")];
+struct ContainerList {
+    /// Field in the `spec` of a pod.
+    list: &'static str,
+    /// Word for one container in errors and annotations.
+    kind: &'static str,
+}
+
+const CONTAINERS: [ContainerList; 2] = [
+    ContainerList { list: "containers", kind: "container" },
+    ContainerList { list: "initContainers", kind: "init container" },
+];
 
 /// Upstream: limitranger.LimitRanger
 #[derive(Debug)]
@@ -75,8 +84,10 @@ fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &
 
     match limit.text_at(&["type"]) {
         "Container" if is_pod => {
-            for container in CONTAINERS.iter().flat_map(|(list, _)| object.items_at(&["spec", list])) {
-                constraint.check(&Amounts::of(&container["resources"]), problems);
+            for ContainerList { list, .. } in CONTAINERS {
+                for container in object.items_at(&["spec", list]) {
+                    constraint.check(&Amounts::of(&container["resources"]), problems);
+                }
             }
         }
         "Pod" if is_pod && attributes.gates.is_enabled(Gate::PodLevelResources) => {

@@ -31,24 +31,31 @@ const LOCAL_VOLUMES: [&str; 22] = [
     "vsphereVolume",
 ];
 
-/// Volumes that reference an object, and its name for errors.
-const VOLUMES: [(&str, &str); 7] = [
-    ("configMap", "configmaps (via configmap volumes)"),
-    ("secret", "secrets (via secret volumes)"),
-    ("csi", "csidrivers (via CSI volumes)"),
-    ("glusterfs", "endpoints (via glusterFS volumes)"),
-    ("persistentVolumeClaim", "persistentvolumeclaims"),
-    ("ephemeral", "persistentvolumeclaims (via ephemeral volumes)"),
-    ("azureFile", "secrets (via azureFile volumes)"),
+struct Reference {
+    /// Field of the volume, or of the projected source.
+    source: &'static str,
+    /// What it references, in the words of the error.
+    resource: &'static str,
+}
+
+/// Volumes that reference an object.
+const VOLUMES: [Reference; 7] = [
+    Reference { source: "configMap", resource: "configmaps (via configmap volumes)" },
+    Reference { source: "secret", resource: "secrets (via secret volumes)" },
+    Reference { source: "csi", resource: "csidrivers (via CSI volumes)" },
+    Reference { source: "glusterfs", resource: "endpoints (via glusterFS volumes)" },
+    Reference { source: "persistentVolumeClaim", resource: "persistentvolumeclaims" },
+    Reference { source: "ephemeral", resource: "persistentvolumeclaims (via ephemeral volumes)" },
+    Reference { source: "azureFile", resource: "secrets (via azureFile volumes)" },
 ];
 
-/// Sources of projected volumes that reference an object, and its name for errors.
-const PROJECTED: [(&str, &str); 5] = [
-    ("configMap", "configmaps (via projected volumes)"),
-    ("secret", "secrets (via projected volumes)"),
-    ("serviceAccountToken", "serviceaccounts (via projected volumes)"),
-    ("clusterTrustBundle", "clustertrustbundles"),
-    ("podCertificate", "podcertificates"),
+/// Sources of projected volumes that reference an object.
+const PROJECTED: [Reference; 5] = [
+    Reference { source: "configMap", resource: "configmaps (via projected volumes)" },
+    Reference { source: "secret", resource: "secrets (via projected volumes)" },
+    Reference { source: "serviceAccountToken", resource: "serviceaccounts (via projected volumes)" },
+    Reference { source: "clusterTrustBundle", resource: "clustertrustbundles" },
+    Reference { source: "podCertificate", resource: "podcertificates" },
 ];
 
 /// Volume that could reference an object.
@@ -93,8 +100,8 @@ fn volume_reference(volume: &Value) -> Result<Option<&'static str>, UnknownVolum
     if LOCAL_VOLUMES.iter().any(|source| has(volume, source)) {
         return Ok(None);
     }
-    if let Some((_, resource)) = VOLUMES.iter().find(|(source, _)| has(volume, source)) {
-        return Ok(Some(resource));
+    if let Some(reference) = VOLUMES.iter().find(|reference| has(volume, reference.source)) {
+        return Ok(Some(reference.resource));
     }
 
     let name = volume.text_at(&["name"]);
@@ -103,8 +110,8 @@ fn volume_reference(volume: &Value) -> Result<Option<&'static str>, UnknownVolum
     }
 
     for source in volume.items_at(&["projected", "sources"]) {
-        if let Some((_, resource)) = PROJECTED.iter().find(|(kind, _)| has(source, kind)) {
-            return Ok(Some(resource));
+        if let Some(reference) = PROJECTED.iter().find(|reference| has(source, reference.source)) {
+            return Ok(Some(reference.resource));
         }
         if !has(source, "downwardAPI") {
             return Err(UnknownVolume::ProjectedSource(name.to_owned()));
@@ -163,12 +170,12 @@ mod tests {
 
         assert!(!definition("io.k8s.api.core.v1.Volume").fields().is_empty());
         for volume in names("io.k8s.api.core.v1.Volume", "projected") {
-            let is_known =
-                LOCAL_VOLUMES.contains(&volume.as_str()) || VOLUMES.iter().any(|(name, _)| *name == volume);
+            let is_known = LOCAL_VOLUMES.contains(&volume.as_str())
+                || VOLUMES.iter().any(|reference| reference.source == volume);
             assert!(is_known, "{volume}");
         }
         for source in names("io.k8s.api.core.v1.VolumeProjection", "downwardAPI") {
-            assert!(PROJECTED.iter().any(|(name, _)| *name == source), "{source}");
+            assert!(PROJECTED.iter().any(|reference| reference.source == source), "{source}");
         }
     }
 }

@@ -10,11 +10,23 @@ use std::sync::Arc;
 /// Annotation of mirror pods.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// Fields of a pod that a kubelet may not update through its status, and the error.
-const STATUS_FIELDS: [(&[&str], &str); 3] = [
-    (&["metadata", "labels"], "cannot update labels through pod status"),
-    (&["status", "resourceClaimStatuses"], "cannot update resource claim statues"),
-    (&["status", "extendedResourceClaimStatus"], "cannot update extended resource claim status"),
+struct ProtectedField {
+    path: &'static [&'static str],
+    /// Message of the rejection.
+    why: &'static str,
+}
+
+/// Fields of a pod that a kubelet may not update through its status.
+const STATUS_FIELDS: [ProtectedField; 3] = [
+    ProtectedField { path: &["metadata", "labels"], why: "cannot update labels through pod status" },
+    ProtectedField {
+        path: &["status", "resourceClaimStatuses"],
+        why: "cannot update resource claim statues",
+    },
+    ProtectedField {
+        path: &["status", "extendedResourceClaimStatus"],
+        why: "cannot update extended resource claim status",
+    },
 ];
 
 impl NodeRequest<'_> {
@@ -109,7 +121,7 @@ impl NodeRequest<'_> {
             return self.forbid_node("can only update pod status for pods with spec.nodeName set to itself");
         }
 
-        for (path, why) in STATUS_FIELDS {
+        for ProtectedField { path, why } in STATUS_FIELDS {
             if !is_equal(old, self.object, path) {
                 return self.forbid_node(why);
             }

@@ -8,17 +8,22 @@ use pintle_config::Gate;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Value};
 
+struct Migration {
+    volume_type: &'static str,
+    driver: &'static str,
+}
+
 /// Volume types that were replaced by CSI drivers.
 ///
 /// Upstream: csitranslation.CSITranslator
-const MIGRATED: [(&str, &str); 7] = [
-    ("awsElasticBlockStore", "ebs.csi.aws.com"),
-    ("azureDisk", "disk.csi.azure.com"),
-    ("azureFile", "file.csi.azure.com"),
-    ("cinder", "cinder.csi.openstack.org"),
-    ("gcePersistentDisk", "pd.csi.storage.gke.io"),
-    ("portworxVolume", "pxd.portworx.com"),
-    ("vsphereVolume", "csi.vsphere.vmware.com"),
+const MIGRATED: [Migration; 7] = [
+    Migration { volume_type: "awsElasticBlockStore", driver: "ebs.csi.aws.com" },
+    Migration { volume_type: "azureDisk", driver: "disk.csi.azure.com" },
+    Migration { volume_type: "azureFile", driver: "file.csi.azure.com" },
+    Migration { volume_type: "cinder", driver: "cinder.csi.openstack.org" },
+    Migration { volume_type: "gcePersistentDisk", driver: "pd.csi.storage.gke.io" },
+    Migration { volume_type: "portworxVolume", driver: "pxd.portworx.com" },
+    Migration { volume_type: "vsphereVolume", driver: "csi.vsphere.vmware.com" },
 ];
 
 /// Why the CSI driver of a volume is unknown.
@@ -170,9 +175,11 @@ impl NodeRequest<'_> {
 
 /// CSI driver of a volume source, or "".
 fn driver(source: &Value) -> String {
-    let migrated = || MIGRATED.iter().find(|(ty, _)| source.get(ty).is_some_and(|source| !source.is_null()));
-    match source.text_at(&["csi", "driver"]) {
-        "" => migrated().map_or("", |(_, driver)| driver).to_owned(),
-        driver => driver.to_owned(),
+    let named = source.text_at(&["csi", "driver"]);
+    if !named.is_empty() {
+        return named.to_owned();
     }
+
+    let migration = MIGRATED.iter().find(|migration| !source[migration.volume_type].is_null());
+    migration.map_or("", |migration| migration.driver).to_owned()
 }

@@ -5,13 +5,6 @@ use crate::{Attributes, Lister, Mutates, Rejection};
 use pintle_catalog::fields::set_at;
 use pintle_meta::{Object, Value};
 
-/// The finalizer of each resource.
-const FINALIZERS: [(&str, &str); 3] = [
-    ("persistentvolumes", "kubernetes.io/pv-protection"),
-    ("persistentvolumeclaims", "kubernetes.io/pvc-protection"),
-    ("volumeattributesclasses", "kubernetes.io/vac-protection"),
-];
-
 /// Upstream: storageobjectinuseprotection.storageProtectionPlugin
 #[derive(Debug)]
 pub(crate) struct StorageObjectInUseProtection;
@@ -27,11 +20,15 @@ impl Mutates for StorageObjectInUseProtection {
             return Ok(());
         }
 
-        let found = FINALIZERS.iter().find(|(plural, _)| attributes.resource.resource == *plural);
-        if let Some((_, finalizer)) = found
-            && !object.finalizers().any(|present| present == *finalizer)
-        {
-            let all: Value = object.finalizers().chain([*finalizer]).map(Value::from).collect();
+        let finalizer = match attributes.resource.resource.as_str() {
+            "persistentvolumes" => "kubernetes.io/pv-protection",
+            "persistentvolumeclaims" => "kubernetes.io/pvc-protection",
+            "volumeattributesclasses" => "kubernetes.io/vac-protection",
+            _ => return Ok(()),
+        };
+
+        if !object.finalizers().any(|present| present == finalizer) {
+            let all: Value = object.finalizers().chain([finalizer]).map(Value::from).collect();
             set_at(attributes.schema, object, &["metadata", "finalizers"], all);
         }
         Ok(())
