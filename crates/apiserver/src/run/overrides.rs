@@ -18,9 +18,18 @@ const ALL_RESOURCES: &str = "*";
 /// keeps the other two, and custom resources, in the main cluster.
 const IGNORED_GROUPS: [&str; 3] = ["events.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io"];
 
-/// Prefixes that belong to no resource, with the resource of the core group whose entry applies to them.
-const OTHER_PREFIXES: [(&str, &str); 3] =
-    [(RANGES, "services"), (MASTER_LEASES, "apiServerIPInfo"), (PEER_LEASES, "apiServerPeerIPInfo")];
+/// Prefix of keys that belong to no resource.
+struct OtherPrefix {
+    prefix: &'static str,
+    /// Resource of the core group whose entry applies to it.
+    resource: &'static str,
+}
+
+const OTHER_PREFIXES: [OtherPrefix; 3] = [
+    OtherPrefix { prefix: RANGES, resource: "services" },
+    OtherPrefix { prefix: MASTER_LEASES, resource: "apiServerIPInfo" },
+    OtherPrefix { prefix: PEER_LEASES, resource: "apiServerPeerIPInfo" },
+];
 
 /// The part of an entry before `#`: `/events`, `coordination.k8s.io/leases`, `apps/*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +64,7 @@ impl OverriddenResource {
                 prefixes.push(prefix);
             }
         }
-        for (prefix, resource) in OTHER_PREFIXES {
+        for OtherPrefix { prefix, resource } in OTHER_PREFIXES {
             if self.group.is_empty() && is_selected(resource) {
                 prefixes.push(prefix);
             }
