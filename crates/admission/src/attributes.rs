@@ -63,7 +63,8 @@ pub struct Attributes<'a> {
     pub user: &'a User,
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
-    /// Whether this is one of the few writes of the server itself that skip the policies and webhooks of the API.
+    /// Whether this is one of the few writes of the server itself that skip the policies and webhooks of the
+    /// API.
     pub is_loopback: bool,
     /// Some plugins only act with a gate.
     pub gates: FeatureGates,

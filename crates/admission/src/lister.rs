@@ -67,6 +67,7 @@ pub trait Lister {
     /// A rejection that the plugin must return. The call is then awaited, and the plugins run again.
     fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<CallResult, Rejection>;
 
-    /// Adds a warning, an audit annotation or a count. It takes effect if this run of the plugins is the last.
+    /// Adds a warning, an audit annotation or a count. It takes effect if this run of the plugins is the
+    /// last.
     fn report(&self, finding: Finding);
 }

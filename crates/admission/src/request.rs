@@ -49,8 +49,8 @@ impl OperationOptions for () {
 }
 
 impl AdmissionRequest<'_> {
-    /// Records in the trace that a message may quote objects of this resource: the namespace of the request, the objects
-    /// in it, or all of a cluster-scoped resource.
+    /// Records in the trace that a message may quote objects of this resource: the namespace of the request,
+    /// the objects in it, or all of a cluster-scoped resource.
     pub(super) fn may_quote(&self, group: &str, plural: &str) {
         self.trace.quotes(|| {
             let resource = GroupResource::new(group, plural);

@@ -44,7 +44,8 @@ pub enum WatchedResource {
     PodGroups,
 }
 
-/// Resources whose writes nobody waits for: there are many, and no request is rejected because of a stale object.
+/// Resources whose writes nobody waits for: there are many, and no request is rejected because of a stale
+/// object.
 const NOT_AWAITED: [WatchedResource; 4] = [
     WatchedResource::Nodes,
     WatchedResource::Pods,

@@ -1,5 +1,6 @@
-//! Reads stored values without a server, with the server's own decryption and decoding, for `pintle preflight`.
-//! Remarks never quote a value, which may be a secret. So they leave out the texts of decoding errors.
+//! Reads stored values without a server, with the server's own decryption and decoding, for
+//! `pintle preflight`. Remarks never quote a value, which may be a secret. So they leave out the texts of
+//! decoding errors.
 
 use crate::StartError;
 use bytes::Bytes;

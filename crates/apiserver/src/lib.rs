@@ -1,7 +1,7 @@
 //! Kubernetes API server: stateless, any number of them on the same storage.
 //!
-//! [`run`] puts the stages together and serves them; `background/` has the loops that run beside requests. Nothing here
-//! depends on consensus or disks.
+//! [`run`] puts the stages together and serves them; `background/` has the loops that run beside requests.
+//! Nothing here depends on consensus or disks.
 
 // The proof that the future of a controller is `Send` passes through all stages of a write.
 #![recursion_limit = "256"]

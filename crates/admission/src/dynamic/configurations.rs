@@ -164,7 +164,8 @@ impl Configurations {
     }
 
     fn webhooks_for(&self, request: &AdmissionRequest<'_>) -> Vec<WebhookCandidate> {
-        // No webhook of the API may prevent its own repair. Upstream: rules.IsExemptAdmissionConfigurationResource
+        // No webhook of the API may prevent its own repair.
+        // Upstream: rules.IsExemptAdmissionConfigurationResource
         let is_exempt = request.attributes.resource.group == GROUP && !request.endpoint.resource.is_custom();
         let webhooks = if is_exempt { &self.webhooks[..self.static_webhooks] } else { &self.webhooks[..] };
 

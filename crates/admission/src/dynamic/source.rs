@@ -1,5 +1,5 @@
-//! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a change compiles
-//! what has changed. Those of manifests are compiled when they are loaded, and come first.
+//! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a
+//! change compiles what has changed. Those of manifests are compiled when they are loaded, and come first.
 
 use super::configurations::{BoundPolicy, Configurations};
 use super::manifests::{ManifestDirectory, ManifestLoad};

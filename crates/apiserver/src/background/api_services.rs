@@ -218,7 +218,8 @@ async fn keep_conditions_written(
     }
 }
 
-/// Writes the conditions of all extensions. Returns the last error that is not caused by a change of an APIService.
+/// Writes the conditions of all extensions. Returns the last error that is not caused by a change of an
+/// APIService.
 async fn write_conditions(
     server: &Arc<Server>,
     api_services: &CachedResource,
@@ -250,8 +251,9 @@ async fn write_condition(
         return Ok(());
     };
 
-    // Releases without aggregation stored no condition, and an upgrade leaves stored objects as they are. Clients treat
-    // a missing condition as unavailable, so it is first written when the check passes or the object is edited.
+    // Releases without aggregation stored no condition, and an upgrade leaves stored objects as they are.
+    // Clients treat a missing condition as unavailable, so it is first written when the check passes or the
+    // object is edited.
     let is_older =
         stored.resource_version().parse().is_ok_and(|revision: u64| revision <= start_revision.get());
     if is_older && !availability.is_available() && stored.items_at(&["status", "conditions"]).is_empty() {

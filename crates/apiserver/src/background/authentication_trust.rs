@@ -1,6 +1,6 @@
-//! Keeps the ConfigMap `kube-system/extension-apiserver-authentication` up to date: the CA bundles and header names with
-//! which extension API servers authenticate requests. All API servers of a cluster write to it, so what others have added
-//! stays, until it expires.
+//! Keeps the ConfigMap `kube-system/extension-apiserver-authentication` up to date: the CA bundles and header
+//! names with which extension API servers authenticate requests. All API servers of a cluster write to it, so
+//! what others have added stays, until it expires.
 //!
 //! Upstream: clusterauthenticationtrust.Controller
 

@@ -1,7 +1,7 @@
-//! Creates the bootstrap objects of a cluster: namespaces, priority classes, flow control, RBAC policy, APIServices,
-//! the Service `kubernetes`. Existing objects are not changed, except that roles, bindings and flow control objects
-//! are reconciled, and a status is added that an interrupted start did not write. APIServices follow the served
-//! versions.
+//! Creates the bootstrap objects of a cluster: namespaces, priority classes, flow control, RBAC policy,
+//! APIServices, the Service `kubernetes`. Existing objects are not changed, except that roles, bindings and
+//! flow control objects are reconciled, and a status is added that an interrupted start did not write.
+//! APIServices follow the served versions.
 
 mod api_services;
 
@@ -79,8 +79,8 @@ const OTHER_HOOKS: [StartHook; 4] = [
     StartHook::BootstrapObjects,
 ];
 
-/// Adds the start hooks at once. The returned task creates all bootstrap objects, with retries while storage fails. Then
-/// it recreates deleted objects of the resources in `RECREATED`.
+/// Adds the start hooks at once. The returned task creates all bootstrap objects, with retries while storage
+/// fails. Then it recreates deleted objects of the resources in `RECREATED`.
 pub(super) fn run(
     server: Arc<Server>,
     flow_controller: Option<Arc<ConfigController>>,
@@ -168,8 +168,8 @@ async fn start(
     server.start_hooks.pass(StartHook::BootstrapObjects);
 }
 
-/// Creates the objects resource by resource, since an object only depends on those of earlier resources. A start hook
-/// passes when its last object exists.
+/// Creates the objects resource by resource, since an object only depends on those of earlier resources. A
+/// start hook passes when its last object exists.
 async fn create_in_order(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
     let mut remaining = wanted;
     for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
@@ -273,8 +273,8 @@ fn wanted_objects(server: &Server) -> Vec<BootstrapObject> {
     wanted
 }
 
-/// Creates one object if it does not exist. If a create does not store the status, a second write adds it. If the
-/// server stops between the two, the next start adds the status.
+/// Creates one object if it does not exist. If a create does not store the status, a second write adds it. If
+/// the server stops between the two, the next start adds the status.
 async fn ensure(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Status> {
     let served = server.served();
     let Some(endpoint) = served.preferred(&wanted.group, &wanted.resource) else {

@@ -1,10 +1,10 @@
 //! Compaction of storage: revisions that are older than the compaction interval are removed from the history.
 //!
-//! Every API server of a cluster runs this loop, kube-apiserver included. They coordinate through a shared key, whose
-//! version counts the compactions. A server that finds the version unchanged after an interval increments it, and
-//! compacts to the revision that was current one interval ago. A server that finds a new version knows that another one
-//! compacted, and waits for another interval. So a revision can be read for at least one interval, and for less than
-//! two, even if the server that compacted stops.
+//! Every API server of a cluster runs this loop, kube-apiserver included. They coordinate through a shared
+//! key, whose version counts the compactions. A server that finds the version unchanged after an interval
+//! increments it, and compacts to the revision that was current one interval ago. A server that finds a new
+//! version knows that another one compacted, and waits for another interval. So a revision can be read for at
+//! least one interval, and for less than two, even if the server that compacted stops.
 //!
 //! The value of the key tells the watch cache of every server which revisions it may no longer list.
 
@@ -18,7 +18,8 @@ use pintle_storage::{
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Shared key, also used by kube-apiserver. It is outside of all prefixes. Its value is the compacted revision.
+/// Shared key, also used by kube-apiserver. It is outside of all prefixes. Its value is the compacted
+/// revision.
 const COMPACT_REV_KEY: Bytes = Bytes::from_static(b"compact_rev_key");
 
 /// Interval at which the shared key is read.
@@ -188,8 +189,8 @@ mod tests {
             written.push(write(&storage).await);
             tokio::time::sleep(INTERVAL).await;
 
-            // The second server checks between two compactions of the first, always finds a new version, and never
-            // compacts.
+            // The second server checks between two compactions of the first, always finds a new version, and
+            // never compacts.
             assert_eq!(key_version(&storage).await.0, interval);
             for (at, revision) in written.iter().enumerate() {
                 let age = written.len() - at;

@@ -1,5 +1,5 @@
-//! Election of one API server for a task, by a Lease in `kube-system`. Clocks of other hosts are not trusted: a Lease
-//! has expired when this server has seen no change of it for its duration.
+//! Election of one API server for a task, by a Lease in `kube-system`. Clocks of other hosts are not trusted:
+//! a Lease has expired when this server has seen no change of it for its duration.
 //!
 //! Upstream: leaderelection.LeaderElector
 
@@ -50,8 +50,8 @@ impl Observation {
     }
 }
 
-/// Runs `work` whenever this server holds the Lease, until `end` completes or the shutdown is announced. Then it gives the
-/// Lease up, so that another server takes over at once.
+/// Runs `work` whenever this server holds the Lease, until `end` completes or the shutdown is announced. Then
+/// it gives the Lease up, so that another server takes over at once.
 pub(super) async fn lead<F: Future<Output = ()>>(
     server: &Arc<Server>,
     name: &'static str,
@@ -90,8 +90,8 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     }
 }
 
-/// `holderIdentity` of this server. It is the same after a restart, so that a server that has crashed need not wait
-/// for its own Lease.
+/// `holderIdentity` of this server. It is the same after a restart, so that a server that has crashed need
+/// not wait for its own Lease.
 fn identity(server: &Server) -> String {
     let identity = format!("{}_{}", server.config.membership.hostname, server.advertised_address());
     if server.config.serving.share_port {

@@ -1,5 +1,5 @@
-//! Labels Secrets with the date on which their legacy service account token was last used. The controller manager removes
-//! tokens that were not used for a year.
+//! Labels Secrets with the date on which their legacy service account token was last used. The controller
+//! manager removes tokens that were not used for a year.
 
 use pintle_auth::UsedSecret;
 use pintle_config::WorkQueue;

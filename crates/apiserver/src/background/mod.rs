@@ -1,7 +1,8 @@
-//! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health checks and
-//! metrics, compaction, endpoints and identity of the server, the index of roles, custom resources, configuration files,
-//! encryption at rest, labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
-//! They write objects only through the pipeline that requests use.
+//! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health
+//! checks and metrics, compaction, endpoints and identity of the server, the index of roles, custom
+//! resources, configuration files, encryption at rest, labels of used legacy tokens, and controllers for
+//! clusters without a controller manager. All loops end on shutdown. They write objects only through the
+//! pipeline that requests use.
 
 mod accounts;
 mod admission_manifests;

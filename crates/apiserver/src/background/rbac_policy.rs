@@ -1,5 +1,5 @@
-//! Reconciles the default roles and bindings of earlier versions: adds missing rules and subjects, removes none, and leaves
-//! objects alone whose annotation `rbac.authorization.kubernetes.io/autoupdate` is "false".
+//! Reconciles the default roles and bindings of earlier versions: adds missing rules and subjects, removes
+//! none, and leaves objects alone whose annotation `rbac.authorization.kubernetes.io/autoupdate` is "false".
 //!
 //! Upstream: reconciliation.computeReconciledRole, reconciliation.computeReconciledRoleBinding
 

@@ -1,5 +1,5 @@
-//! Bootstrap objects that depend on the server's settings: the Service `kubernetes`, the default ServiceCIDR, and the
-//! ConfigMap with which extension API servers authenticate requests.
+//! Bootstrap objects that depend on the server's settings: the Service `kubernetes`, the default ServiceCIDR,
+//! and the ConfigMap with which extension API servers authenticate requests.
 
 use super::bootstrap::BootstrapObject;
 use pintle_config::{Cidr, Config};
@@ -97,8 +97,8 @@ fn service_cidr(ranges: &[Cidr], now: &str) -> Value {
     ])
 }
 
-/// ConfigMap `kube-system/extension-apiserver-authentication`: CA bundles and header names with which extension API
-/// servers authenticate requests.
+/// ConfigMap `kube-system/extension-apiserver-authentication`: CA bundles and header names with which
+/// extension API servers authenticate requests.
 pub(super) fn authentication(config: &Config) -> Value {
     let proxy = &config.authentication.front_proxy;
     let mut data = Map::new();

@@ -1,5 +1,5 @@
-//! Storage health check. Runs at an interval, so that requests to `/healthz` and `/readyz` don't cause storage
-//! requests.
+//! Storage health check. Runs at an interval, so that requests to `/healthz` and `/readyz` don't cause
+//! storage requests.
 
 use futures_util::future::join_all;
 use pintle_handlers::{Server, StorageHealth};

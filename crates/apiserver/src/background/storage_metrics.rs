@@ -38,7 +38,8 @@ pub(super) async fn counts(server: Arc<Server>) {
     }
 }
 
-/// Waits until the next interval. After an error the metrics keep their values: the storage health check logs outages.
+/// Waits until the next interval. After an error the metrics keep their values: the storage health check logs
+/// outages.
 async fn pause_after(outcome: Result<()>, interval: Duration) {
     if let Err(error) = outcome {
         tracing::debug!(%error, "reading metrics of storage failed; retrying after the interval");

@@ -109,12 +109,13 @@ pub enum StartError {
     ServiceAccountKeys(#[from] KeyFileError),
 }
 
-/// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can connect, and
-/// `ready` with the listening address when all requests can be served: the watch cache is loaded and the bootstrap
-/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`. The server
-/// starts again when storage is restored or replaced.
+/// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can
+/// connect, and `ready` with the listening address when all requests can be served: the watch cache is loaded
+/// and the bootstrap objects exist. `exporter` is the recorder of metrics, and the source of those at
+/// `/metrics`. The server starts again when storage is restored or replaced.
 ///
-/// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in each caller.
+/// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in
+/// each caller.
 ///
 /// # Errors
 /// [`StartError`], before any request is served or at such a restart.
@@ -287,7 +288,8 @@ fn cache_config(config: &Config) -> CacheConfig {
     let defaults = CacheConfig::default();
 
     CacheConfig {
-        // Storage in this process reads each disk block once per page, and returns values without copying them.
+        // Storage in this process reads each disk block once per page, and returns values without copying
+        // them.
         page_size: if config.storage_in_process { PAGE_SIZE_IN_PROCESS } else { defaults.page_size },
         storage_prefix: config.storage_prefix.clone(),
         resources: stored.map(resource_config).collect(),

@@ -1,4 +1,5 @@
-//! Metrics that are read when Prometheus asks for them. Nothing here depends on the number of clients or watches.
+//! Metrics that are read when Prometheus asks for them. Nothing here depends on the number of clients or
+//! watches.
 
 use super::stale_series::StaleSeries;
 use ::metrics::{Key, Label, counter, gauge};
@@ -26,7 +27,8 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
             set_object_metrics(&server);
             set_api_service_metrics(&server);
             set_webhook_metrics(&server);
-            // A call that outlives its webhook creates the series again. While the watch cache loads, they stay.
+            // A call that outlives its webhook creates the series again. While the watch cache loads, they
+            // stay.
             stale_series.remove(&server).now_or_never();
         }
         observe_work_queues();
@@ -40,8 +42,8 @@ fn set_feature_gates(gates: FeatureGates) {
     }
 }
 
-/// Creates series that exist from the start. Alerts on the rate of errors return nothing if there was none yet and the
-/// series does not exist.
+/// Creates series that exist from the start. Alerts on the rate of errors return nothing if there was none
+/// yet and the series does not exist.
 fn create_series(server: &Server) {
     let served = server.served();
     let Some(pods) = served.preferred("", "pods") else { return };

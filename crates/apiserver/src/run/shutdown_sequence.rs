@@ -1,5 +1,5 @@
-//! Shutdown, after the delay in which load balancers find other servers: the port closes, requests finish, watches end
-//! one after the other, and then all other streams.
+//! Shutdown, after the delay in which load balancers find other servers: the port closes, requests finish,
+//! watches end one after the other, and then all other streams.
 
 use pintle_handlers::Server;
 use pintle_transport::ShutdownPhases;

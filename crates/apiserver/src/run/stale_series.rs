@@ -1,5 +1,5 @@
-//! Removes the series of deleted webhooks, policies, bindings, conversions and APIServices, so that their number is
-//! bounded by the objects that exist.
+//! Removes the series of deleted webhooks, policies, bindings, conversions and APIServices, so that their
+//! number is bounded by the objects that exist.
 //!
 //! A series stays as long as any object in the watch cache or in a manifest has its labels. Those who record
 //! such a series must look it up each time: a handle that they kept would not be exported again.

@@ -1,5 +1,5 @@
-//! Directory of `staticManifestsDir`: the policies and bindings, or the webhook configurations, that one plugin
-//! reads from files. A directory is loaded as a whole, or not at all.
+//! Directory of `staticManifestsDir`: the policies and bindings, or the webhook configurations, that one
+//! plugin reads from files. A directory is loaded as a whole, or not at all.
 //!
 //! Upstream: manifest.LoadFiles, source.StaticPolicySource, source.staticWebhookSource
 

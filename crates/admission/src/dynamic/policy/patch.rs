@@ -103,8 +103,8 @@ fn apply_configuration(
     Ok(versioned.defaulted(object))
 }
 
-/// Checks that an object that was patched in the version of `matched` can return to that of the request. kube-apiserver
-/// converts it directly, which it can't between two versions of a built-in kind.
+/// Checks that an object that was patched in the version of `matched` can return to that of the request.
+/// kube-apiserver converts it directly, which it can't between two versions of a built-in kind.
 ///
 /// Upstream: mutating.dispatcher.dispatchOne
 pub(super) fn check_conversion(

@@ -1,5 +1,5 @@
-//! PodCertificateRequests: a kubelet requests certificates for the pods of its node, with their true identities.
-//! Signers trust these fields without looking them up.
+//! PodCertificateRequests: a kubelet requests certificates for the pods of its node, with their true
+//! identities. Signers trust these fields without looking them up.
 
 use super::NodeRequest;
 use super::pods::MIRROR;

@@ -94,8 +94,8 @@ pub(super) fn is_served(api_service: &Value, served: &ServedResources) -> bool {
     version.is_some_and(|version| !version.is_custom())
 }
 
-/// Deletes the APIServices of built-in versions that are off, and restores the specifications of the others. Retries
-/// while storage fails.
+/// Deletes the APIServices of built-in versions that are off, and restores the specifications of the others.
+/// Retries while storage fails.
 pub(super) async fn sync_stored(server: &Arc<Server>, wanted: &[BootstrapObject]) {
     while let Err(status) = sync_all(server, wanted).await {
         tracing::warn!(%status, "sync of the APIServices of built-in versions failed; retrying");
@@ -132,8 +132,8 @@ async fn sync_all(server: &Arc<Server>, wanted: &[BootstrapObject]) -> Result<()
     Ok(())
 }
 
-/// An object without the label belongs to the user, and one with another value to the CRD controller, unless its version
-/// is a built-in one now.
+/// An object without the label belongs to the user, and one with another value to the CRD controller, unless
+/// its version is a built-in one now.
 async fn sync(server: &Arc<Server>, mut stored: Value, wanted: Option<&Value>) -> Result<(), Status> {
     let endpoint =
         server.served().preferred(API_REGISTRATION_GROUP, PLURAL).ok_or_else(Status::no_such_path)?;

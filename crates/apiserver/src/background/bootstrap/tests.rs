@@ -105,8 +105,8 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     assert_eq!(stored("clusterroles/system:aggregate-to-edit")["rules"], parse(RULES.as_bytes()).unwrap());
 }
 
-/// Runs a server until all bootstrap objects exist, or until its first write after `writes` others. Returns whether it
-/// finished.
+/// Runs a server until all bootstrap objects exist, or until its first write after `writes` others. Returns
+/// whether it finished.
 pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64) -> bool {
     let storage = BlockingStorage::new(memory, writes);
     let tasks = TaskTracker::new();

@@ -1,5 +1,5 @@
-//! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
-//! bootstrap tokens. Objects of a resource that is turned off stay.
+//! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and
+//! expired bootstrap tokens. Objects of a resource that is turned off stay.
 
 use super::lister::{Key, Lister};
 use super::queue::{Queue, Synced};

@@ -45,7 +45,8 @@ impl Lister {
     /// `None` if the resource is not stored.
     pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Lister> {
         let storage = resource.storage.as_ref()?;
-        // Events of the group events.k8s.io are stored as those of the core group, even if these are turned off.
+        // Events of the group events.k8s.io are stored as those of the core group, even if these are turned
+        // off.
         if storage.kind.group != resource.group {
             return Some(Lister::built_in(server, &storage.kind.group, &resource.names.plural));
         }
@@ -112,7 +113,8 @@ impl Lister {
         }
     }
 
-    /// Reads the entry of an object without decoding it. `namespace` is ignored if the resource is cluster-scoped.
+    /// Reads the entry of an object without decoding it. `namespace` is ignored if the resource is
+    /// cluster-scoped.
     pub(super) async fn lookup(
         &self,
         namespace: &str,
@@ -162,7 +164,8 @@ impl Lister {
         as_stored.ok_or(status)
     }
 
-    /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all objects again.
+    /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all
+    /// objects again.
     pub(super) async fn watch_events(&self, handler: impl Fn(&WatchEvent)) {
         Informer::run(&self.view, |delivery| {
             if let Delivery::Event(event) = delivery {
@@ -172,7 +175,8 @@ impl Lister {
         .await;
     }
 
-    /// Runs a controller that syncs each object for which `is_wanted` holds, at the start and after its changes.
+    /// Runs a controller that syncs each object for which `is_wanted` holds, at the start and after its
+    /// changes.
     pub(super) async fn sync_each<F: Future<Output = Synced>>(
         &self,
         queue_name: &'static str,
@@ -188,8 +192,8 @@ impl Lister {
         tokio::join!(watching, queue.run(sync));
     }
 
-    /// Runs a controller that keeps an object with this name in every namespace that is not terminating. `sync` gets the
-    /// namespace, after each change of it or of the object.
+    /// Runs a controller that keeps an object with this name in every namespace that is not terminating.
+    /// `sync` gets the namespace, after each change of it or of the object.
     pub(super) async fn sync_in_namespaces<F: Future<Output = Synced>>(
         &self,
         server: &Server,
@@ -234,8 +238,8 @@ pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {
     object.set_finalizers(kept.iter().map(Str::as_str));
 }
 
-/// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
-/// watch begins with all objects.
+/// Watches all served resources, also those that are defined later, except events: they are not in the watch
+/// cache. Each watch begins with all objects.
 pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Delivery)) {
     let handle = &handle;
     let mut changes = server.served_changes();

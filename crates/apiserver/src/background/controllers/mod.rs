@@ -1,7 +1,8 @@
 //! Controllers for a cluster without a controller manager. One API server runs them, and only while no
 //! kube-controller-manager renews its Lease.
 //!
-//! Each has the same parts: watches add keys to a [`queue`], and a sync function reconciles the objects of a key.
+//! Each has the same parts: watches add keys to a [`queue`], and a sync function reconciles the objects of a
+//! key.
 
 pub(super) mod cluster_role_aggregation;
 mod expiry;

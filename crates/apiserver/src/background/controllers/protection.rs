@@ -125,7 +125,8 @@ fn uses_claim(pod: &Value, claim: &Value) -> bool {
     pod.items_at(&["spec", "volumes"]).iter().any(names_claim)
 }
 
-/// The phase alone does not decide: without a controller manager, a volume stays Bound after its claim is gone.
+/// The phase alone does not decide: without a controller manager, a volume stays Bound after its claim is
+/// gone.
 fn uses_volume(claim: &Value, volume: &Value) -> bool {
     let claim_ref = |key: &str| volume.text_at(&["spec", "claimRef", key]);
     volume.text_at(&["status", "phase"]) == "Bound"

@@ -1,5 +1,5 @@
-//! Work queue of a controller. A key waits in it once, however often it is added, and is never worked on twice at the
-//! same time.
+//! Work queue of a controller. A key waits in it once, however often it is added, and is never worked on
+//! twice at the same time.
 //!
 //! Upstream: workqueue.TypedRateLimitingInterface
 

@@ -1,4 +1,5 @@
-//! Counts the usage of each ResourceQuota. Admission only raises it; this controller sets it first, and lowers it.
+//! Counts the usage of each ResourceQuota. Admission only raises it; this controller sets it first, and
+//! lowers it.
 //!
 //! Upstream: resourcequota.Controller
 
@@ -18,9 +19,11 @@ use std::time::Duration;
 
 /// Delay after a change of an object, so that many changes cause one count.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// Interval between counts without a cause. A pod stops counting when its grace period is over, without an event.
+/// Interval between counts without a cause. A pod stops counting when its grace period is over, without an
+/// event.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd allows 128.
+/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd
+/// allows 128.
 const FIRST_COUNTS_MAX: usize = 100;
 
 struct QuotaController<'a> {
@@ -34,7 +37,8 @@ struct QuotaController<'a> {
 /// What one count of a quota covers.
 struct Plan {
     sources: Vec<Source>,
-    /// Zero for all counted names. They are set first, because pods and claims both count toward an extended resource.
+    /// Zero for all counted names. They are set first, because pods and claims both count toward an extended
+    /// resource.
     used: Amounts,
     /// The limits for the status.
     enforced: Value,
@@ -131,7 +135,8 @@ impl QuotaController<'_> {
         }
     }
 
-    /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is not stored.
+    /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is
+    /// not stored.
     async fn sync(&self, key: Key) -> Synced {
         let server = self.client.server;
         let Lookup { entry, revision } =
@@ -241,8 +246,9 @@ impl QuotaController<'_> {
             tokio::task::coop::consume_budget().await;
         }
 
-        // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-        // A transaction can't compare the keys of another cluster; there each create causes the next count.
+        // Nobody is charged for a limit that is not in the status yet, so a create would not change the
+        // quota. A transaction can't compare the keys of another cluster; there each create causes the next
+        // count.
         if !*is_first_count || self.is_separate(lister) {
             return Ok(None);
         }

@@ -58,7 +58,8 @@ async fn objects_that_are_not_served_are_neither_collected_nor_expired() {
     assert!(cluster.get("secrets", &token).await.is_some());
 }
 
-/// A server with its controllers, and the namespace `n`. Loopback requests also reach the resources that are off.
+/// A server with its controllers, and the namespace `n`. Loopback requests also reach the resources that are
+/// off.
 struct Cluster {
     server: Arc<Server>,
     _loops: JoinSet<()>,

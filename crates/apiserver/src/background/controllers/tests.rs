@@ -104,7 +104,8 @@ fn dependent_of(owner: &Value, fields: &str) -> String {
     format!(r#"{{"metadata":{{"name":"a","namespace":"n","ownerReferences":[{reference}]}},{fields}}}"#)
 }
 
-/// Two servers on one storage, and the namespace `n`. One runs the controllers, and the other gets all requests.
+/// Two servers on one storage, and the namespace `n`. One runs the controllers, and the other gets all
+/// requests.
 struct Cluster {
     storage: Arc<Memory>,
     leader: Arc<Server>,
@@ -126,7 +127,8 @@ impl Cluster {
         Cluster::run(storage, leader, other, halt).await
     }
 
-    /// Keeps one resource in a second cluster, whose revisions are higher. The field `storage` is that cluster.
+    /// Keeps one resource in a second cluster, whose revisions are higher. The field `storage` is that
+    /// cluster.
     async fn start_with_override(prefix: &str) -> Cluster {
         let second = Arc::new(Memory::new());
         for _ in 0..100 {

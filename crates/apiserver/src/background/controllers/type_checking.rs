@@ -1,4 +1,5 @@
-//! Writes the warnings of type checking into the status of each ValidatingAdmissionPolicy, once for each generation.
+//! Writes the warnings of type checking into the status of each ValidatingAdmissionPolicy, once for each
+//! generation.
 //!
 //! Upstream: validatingadmissionpolicystatus.Controller
 

@@ -1,5 +1,5 @@
-//! APIServices of custom resources: one for each served version of a group, as for the built-in groups. Clients and
-//! controllers read there which groups exist.
+//! APIServices of custom resources: one for each served version of a group, as for the built-in groups.
+//! Clients and controllers read there which groups exist.
 //!
 //! Upstream: crdregistration.crdRegistrationController, autoregister.autoRegisterController
 
@@ -11,7 +11,8 @@ use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Label of the objects that API servers create and delete. Those of built-in groups have the value `onstart`.
+/// Label of the objects that API servers create and delete. Those of built-in groups have the value
+/// `onstart`.
 const MANAGED_LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// Names of the managed objects.

@@ -24,16 +24,16 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const RELIST_INTERVAL: Duration = Duration::from_secs(5);
 /// Time after which the condition `Terminating` reports that objects are left, and the deletion begins again.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
-/// Shortest time for which `Terminating` is true if other finalizers keep the CRD. Clients poll for that condition,
-/// and count on the time that kube-apiserver needs to list the objects.
+/// Shortest time for which `Terminating` is true if other finalizers keep the CRD. Clients poll for that
+/// condition, and count on the time that kube-apiserver needs to list the objects.
 const TERMINATING_MIN: Duration = Duration::from_secs(1);
 /// Resources of kube-apiserver whose keys are those of custom resources. A CRD of them does not own their
 /// objects.
 const OVERLAPPING: [&str; 2] =
     ["apiservices.apiregistration.k8s.io", "customresourcedefinitions.apiextensions.k8s.io"];
 
-/// The CRD that was deleted. Its name is not enough: another server may finish first, and a client may then create the
-/// CRD and its objects again before this server knows.
+/// The CRD that was deleted. Its name is not enough: another server may finish first, and a client may then
+/// create the CRD and its objects again before this server knows.
 pub(super) struct DeletedCrd {
     pub(super) name: Str,
     pub(super) uid: Str,
@@ -94,8 +94,8 @@ async fn report(
     update_status(server, target, set_terminating).await
 }
 
-/// Changes a CRD that waits for the deletion of its objects, whatever other clients write meanwhile. `None` if it does
-/// not wait any more: every API server does this work.
+/// Changes a CRD that waits for the deletion of its objects, whatever other clients write meanwhile. `None`
+/// if it does not wait any more: every API server does this work.
 async fn update_status(
     server: &Arc<Server>,
     target: &DeletedCrd,
@@ -154,7 +154,8 @@ async fn delete_in_time(
     }
 }
 
-/// Deletes all objects, and waits until their finalizers have let them go. Stops if the CRD does not wait any more.
+/// Deletes all objects, and waits until their finalizers have let them go. Stops if the CRD does not wait any
+/// more.
 async fn delete_objects(
     server: &Arc<Server>,
     target: &DeletedCrd,

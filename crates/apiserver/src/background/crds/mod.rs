@@ -218,7 +218,8 @@ impl CrdController {
         }
     }
 
-    /// Replaces the served groups that changed, and ends watches whose clients have to list the objects again.
+    /// Replaces the served groups that changed, and ends watches whose clients have to list the objects
+    /// again.
     fn serve(&mut self, server: &Server, changed: &Changes) {
         for name in &changed.groups {
             let states = self.crds.values().filter(|state| state.group == *name);
@@ -296,8 +297,8 @@ impl CrdController {
         }
     }
 
-    /// Keeps one task for each CRD that waits for the deletion of its objects, with its current resource. So none
-    /// outlives a CRD whose finalizer a user has removed.
+    /// Keeps one task for each CRD that waits for the deletion of its objects, with its current resource. So
+    /// none outlives a CRD whose finalizer a user has removed.
     fn delete_objects(&mut self, server: &Arc<Server>) {
         let mut running = std::mem::take(&mut self.deletions);
 
@@ -316,8 +317,8 @@ impl CrdController {
     }
 }
 
-/// Waits until the watch cache has the deletions of the objects of a CRD that was gone at `revision`, so that watches
-/// deliver them before they end. They can come through another storage watch than the CRD.
+/// Waits until the watch cache has the deletions of the objects of a CRD that was gone at `revision`, so that
+/// watches deliver them before they end. They can come through another storage watch than the CRD.
 async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revision) {
     let Some(storage) = &resource.storage else { return };
     let view = server.cache.resource(&storage.prefix);

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 /// The CRD with the names that it can have, and the conditions about them; `None` if nothing changes.
 /// `accepted` has the accepted names of all CRDs of the group, also of this one.
 ///
-/// Unlike kube-apiserver, which waits for other servers, this sets Established together with NamesAccepted: requests for
-/// a new resource wait until their server knows it.
+/// Unlike kube-apiserver, which waits for other servers, this sets Established together with NamesAccepted:
+/// requests for a new resource wait until their server knows it.
 pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Value> {
     let empty = Value::map();
     let requested = crd.at(&["spec", "names"]).unwrap_or(&empty);

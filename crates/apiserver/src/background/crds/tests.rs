@@ -254,7 +254,8 @@ impl std::io::Write for Log {
 async fn lasting_sync_failure_is_logged_once() {
     let log = Log::default();
     let writer = log.clone();
-    // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log it.
+    // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log
+    // it.
     let _second_subscriber = tracing::Dispatch::new(tracing_subscriber::registry());
     let _logging = tracing::subscriber::set_default(
         tracing_subscriber::fmt().with_writer(move || writer.clone()).finish(),

@@ -11,7 +11,8 @@ const METRIC: &str = "pintle_encryption_stored_values";
 /// Shortest time between two counts that no reload or rewrite has caused.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// A count reads all encrypted values from storage, so the next one waits at least this many times its duration.
+/// A count reads all encrypted values from storage, so the next one waits at least this many times its
+/// duration.
 const PAUSE_FACTOR: u32 = 100;
 
 /// Counts until the future is dropped.

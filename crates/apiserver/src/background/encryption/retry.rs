@@ -1,5 +1,5 @@
-//! Reads the values of the watch cache again that could not be decrypted, so that their resources are served as
-//! soon as the key or the KMS plugin is back.
+//! Reads the values of the watch cache again that could not be decrypted, so that their resources are served
+//! as soon as the key or the KMS plugin is back.
 
 use pintle_catalog::catalog;
 use pintle_handlers::Server;

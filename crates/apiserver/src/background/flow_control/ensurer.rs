@@ -1,5 +1,5 @@
-//! Keeps the default FlowSchemas and priority levels as this version defines them. An administrator takes over a
-//! suggested one by setting its annotation `apf.kubernetes.io/autoupdate-spec` to false.
+//! Keeps the default FlowSchemas and priority levels as this version defines them. An administrator takes
+//! over a suggested one by setting its annotation `apf.kubernetes.io/autoupdate-spec` to false.
 //!
 //! Upstream: ensurer.EnsureConfiguration, ensurer.RemoveUnwantedObjects
 

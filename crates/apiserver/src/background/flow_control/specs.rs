@@ -1,4 +1,5 @@
-//! Reads FlowSchemas and PriorityLevelConfigurations. They have their defaults, and were valid when they were stored.
+//! Reads FlowSchemas and PriorityLevelConfigurations. They have their defaults, and were valid when they were
+//! stored.
 
 use pintle_flowcontrol::priority::{
     Distinguisher, LevelSpec, NonResourceRule, Queuing, ResourceRule, Rule, SchemaSpec, Subject,

@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 const MANAGER: &str = "api-priority-and-fairness-config-consumer-v1";
 
-/// Updates of one FlowSchema in [`WINDOW`]. Servers that disagree would otherwise overwrite each other without end.
+/// Updates of one FlowSchema in [`WINDOW`]. Servers that disagree would otherwise overwrite each other
+/// without end.
 const UPDATES_MAX: usize = 6;
 const WINDOW: Duration = Duration::from_secs(60);
 /// Updates that run at the same time, so that storage commits them together.

@@ -1,5 +1,5 @@
-//! Address at which other API servers reach this one: the key `peerserverleases/ID`. kube-apiservers of another version
-//! send requests there that only this server can serve.
+//! Address at which other API servers reach this one: the key `peerserverleases/ID`. kube-apiservers of
+//! another version send requests there that only this server can serve.
 //!
 //! Upstream: reconcilers.PeerEndpointLeaseController
 

@@ -1,5 +1,6 @@
-//! Key by which an API server tells others that it runs. It holds an Endpoints object, and a storage lease that deletes it
-//! when the server no longer renews it. The format is that of kube-apiserver, so that both can run in one cluster.
+//! Key by which an API server tells others that it runs. It holds an Endpoints object, and a storage lease
+//! that deletes it when the server no longer renews it. The format is that of kube-apiserver, so that both
+//! can run in one cluster.
 
 use bytes::Bytes;
 use pintle_config::storage_status;
@@ -71,8 +72,8 @@ impl ServerKey {
                     (Some(kv), Some(own)) => kv.lease == Some(own),
                     // No other server has renewed the key in the last seconds.
                     (None, None) => true,
-                    // The value is that of another server, or of this one before it was killed; or the key has expired,
-                    // perhaps for other servers too.
+                    // The value is that of another server, or of this one before it was killed; or the key
+                    // has expired, perhaps for other servers too.
                     (Some(_), None) | (None, Some(_)) => false,
                 };
                 self.lease = Some(lease);
@@ -84,7 +85,8 @@ impl ServerKey {
         }
     }
 
-    /// Deletes the key, unless another server uses it too: then it stays, and expires if that server stops as well.
+    /// Deletes the key, unless another server uses it too: then it stays, and expires if that server stops as
+    /// well.
     ///
     /// Upstream: reconcilers.storageLeases.RemoveLease
     ///

@@ -1,5 +1,5 @@
-//! Repair of ClusterIPs: creates missing IPAddress objects of Services, and deletes those of which no Service has the
-//! address.
+//! Repair of ClusterIPs: creates missing IPAddress objects of Services, and deletes those of which no Service
+//! has the address.
 
 use super::RepairOutcome;
 use pintle_catalog::strategy::service_allocation::allocated_cluster_ips;

@@ -1,6 +1,6 @@
-//! Repair of ClusterIP and node port allocations. Each write of a Service allocates and releases them itself; this loop
-//! repairs what a server left that stopped during a write, and allocations that older versions stored elsewhere. Any
-//! number of API servers can run it at the same time.
+//! Repair of ClusterIP and node port allocations. Each write of a Service allocates and releases them itself;
+//! this loop repairs what a server left that stopped during a write, and allocations that older versions
+//! stored elsewhere. Any number of API servers can run it at the same time.
 
 mod ip_addresses;
 mod node_ports;
@@ -24,9 +24,9 @@ struct Interval {
 const INTERVAL: Interval = Interval { min: Duration::from_secs(600), jitter: Duration::from_secs(60) };
 /// After a repair that found allocations that may be leaked.
 const SHORT_INTERVAL: Interval = Interval { min: Duration::from_secs(60), jitter: Duration::from_secs(10) };
-/// Minimum age of an unused allocation before it is released; `--request-timeout`, if that is longer. Covers the
-/// duration of a write, the time that it has to release its allocations, and clock skew. So three repairs find a port
-/// without a Service before it is released.
+/// Minimum age of an unused allocation before it is released; `--request-timeout`, if that is longer. Covers
+/// the duration of a write, the time that it has to release its allocations, and clock skew. So three repairs
+/// find a port without a Service before it is released.
 const GRACE_PERIOD: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -27,8 +27,8 @@ impl LeakedPorts {
         Ok(if self.0.is_empty() { RepairOutcome::Consistent } else { RepairOutcome::PossibleLeaks })
     }
 
-    /// Repairs `ports`. Releases those that were first found without a Service before `leaked_before`, and returns the
-    /// others.
+    /// Repairs `ports`. Releases those that were first found without a Service before `leaked_before`, and
+    /// returns the others.
     fn repair_range(
         &self,
         ports: &mut NodePortRange,

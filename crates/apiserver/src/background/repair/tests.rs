@@ -1,5 +1,5 @@
-//! Repair after an interrupted write: exactly the ClusterIPs and node ports of Services stay allocated, whether the
-//! server stopped or only the request was cancelled.
+//! Repair after an interrupted write: exactly the ClusterIPs and node ports of Services stay allocated,
+//! whether the server stopped or only the request was cancelled.
 
 use super::*;
 use crate::background::bootstrap::tests::{BlockingStorage, bootstraps};

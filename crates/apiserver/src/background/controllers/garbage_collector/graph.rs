@@ -54,7 +54,8 @@ struct Finalizing {
 }
 
 impl Graph {
-    /// Takes the current state of an object; null if it has no owners and is not terminating. Returns the objects to check.
+    /// Takes the current state of an object; null if it has no owners and is not terminating. Returns the
+    /// objects to check.
     pub(super) fn update(&mut self, key: &Key, object: &Value) -> Vec<Key> {
         let references: Vec<Reference> =
             object.owner_references().iter().map(Reference::from_document).collect();
@@ -141,8 +142,8 @@ impl Graph {
         self.owners.get(uid).is_some_and(|owner| owner.dependents.values().any(|blocks| *blocks))
     }
 
-    /// Whether the deletion of exactly the object was seen that a dependent in `namespace` names. Its kind may
-    /// be unknown by now.
+    /// Whether the deletion of exactly the object was seen that a dependent in `namespace` names. Its kind
+    /// may be unknown by now.
     ///
     /// Upstream: GarbageCollector.absentOwnerCache
     pub(super) fn was_deleted(&self, reference: &Value, namespace: &str) -> bool {

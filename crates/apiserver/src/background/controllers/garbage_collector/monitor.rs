@@ -167,9 +167,9 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Whether the graph has every dependent that existed at `revisions`, in their clusters and in the resources
-    /// that are served now. Each resource has its own watch, so it may know of the deletion of an owner before
-    /// the creation of a dependent.
+    /// Whether the graph has every dependent that existed at `revisions`, in their clusters and in the
+    /// resources that are served now. Each resource has its own watch, so it may know of the deletion of an
+    /// owner before the creation of a dependent.
     ///
     /// # Errors
     /// If the watch cache stays behind `revisions`.

@@ -68,7 +68,8 @@ impl<'a> ResourceClient<'a> {
             Source::Extension(extension) => {
                 let Some(object) = extension.get(namespace, name).await? else { return Ok(None) };
 
-                // Its resourceVersion says nothing about our storage, so any consistent read gives the revision.
+                // Its resourceVersion says nothing about our storage, so any consistent read gives the
+                // revision.
                 let namespaces = Lister::built_in(self.client.server, "", "namespaces");
                 let revision = namespaces.lookup("", "default", Freshness::Latest).await?.revision;
                 Ok(Some(FoundObject { object, changed_at: revision, read_at: revision }))

@@ -138,7 +138,8 @@ impl Deleter<'_> {
         Ok(progress)
     }
 
-    /// An extension server that is down only blocks if it may have objects to delete. One for metrics has none.
+    /// An extension server that is down only blocks if it may have objects to delete. One for metrics has
+    /// none.
     fn check_discovery(&self, progress: &mut Progress) -> Result<(), Status> {
         let Some(api_services) = self.client.server.aggregation.api_services() else {
             return Err(Status::service_unavailable("the server has not read the APIServices yet"));

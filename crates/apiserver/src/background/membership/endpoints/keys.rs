@@ -24,8 +24,8 @@ pub(super) fn storage(server: &Server) -> &dyn Storage {
     &**server.storage.for_prefix(MASTER_LEASES)
 }
 
-/// Addresses of all API servers, sorted as text. Deletes keys without a storage lease, which would never expire: those
-/// of a restored backup, for example.
+/// Addresses of all API servers, sorted as text. Deletes keys without a storage lease, which would never
+/// expire: those of a restored backup, for example.
 ///
 /// Upstream: reconcilers.storageLeases.ListLeases
 ///
@@ -81,8 +81,8 @@ impl Changes {
         Changes { keys: KeyRange::prefix(prefix(server)), watch: None }
     }
 
-    /// Waits until an API server comes or goes. Also returns when the watch was opened, because earlier changes are
-    /// unknown.
+    /// Waits until an API server comes or goes. Also returns when the watch was opened, because earlier
+    /// changes are unknown.
     pub(super) async fn next(&mut self, storage: &dyn Storage) {
         loop {
             let Some(watch) = &mut self.watch else {

@@ -1,5 +1,5 @@
-//! Endpoints without keys (`--endpoint-reconciler-type=master-count`): each API server adds its own address. The
-//! addresses of killed servers stay until there are more than `--apiserver-count`.
+//! Endpoints without keys (`--endpoint-reconciler-type=master-count`): each API server adds its own address.
+//! The addresses of killed servers stay until there are more than `--apiserver-count`.
 //!
 //! Upstream: reconcilers.masterCountEndpointReconciler
 

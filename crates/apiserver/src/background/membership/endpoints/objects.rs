@@ -23,8 +23,8 @@ pub(super) enum Addresses<'a> {
     Without(&'a str),
 }
 
-/// What happens to a port that differs from the server's. All API servers have the same port; if it is changed, those
-/// that start last are right.
+/// What happens to a port that differs from the server's. All API servers have the same port; if it is
+/// changed, those that start last are right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ports {
     Replace,
@@ -108,8 +108,8 @@ pub(super) fn endpoints(
     if found == Some(&object) { None } else { Some(object) }
 }
 
-/// The list of `subset` stays if it has the wanted addresses in any order, so that two kinds of API servers don't
-/// overwrite each other.
+/// The list of `subset` stays if it has the wanted addresses in any order, so that two kinds of API servers
+/// don't overwrite each other.
 fn address_list(subset: &Value, wanted: &[String]) -> Value {
     let present = addresses(subset);
     let wanted_set: BTreeSet<&str> = wanted.iter().map(String::as_str).collect();
