@@ -1,6 +1,6 @@
-//! Keeps the ConfigMap `kube-system/extension-apiserver-authentication` up to date: the CA bundles and header names with
-//! which extension API servers authenticate requests. All API servers of a cluster write to it, so what others have added
-//! stays, until it expires.
+//! Keeps the ConfigMap `kube-system/extension-apiserver-authentication` up to date: the CA bundles and header
+//! names with which extension API servers authenticate requests. All API servers of a cluster write to it, so
+//! what others have added stays, until it expires.
 //!
 //! Upstream: clusterauthenticationtrust.Controller
 
@@ -76,7 +76,8 @@ async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
 
     let wanted = settings::authentication(&server.config);
     let Some(mut found) = loopback::get_stored(server, &endpoint, &wanted).await? else {
-        return loopback::create(server, &endpoint, wanted).await.map(drop);
+        loopback::create(server, &endpoint, wanted).await?;
+        return Ok(());
     };
 
     let data_of = |object: &Value| object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();

@@ -11,6 +11,7 @@ mod service_accounts;
 mod shutdown_sequence;
 mod stale_series;
 
+pub use authentication::OidcError;
 pub use frontend::ServeConnections;
 pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
@@ -31,9 +32,7 @@ use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{RequestHandler, Server, ServerParts};
-use pintle_meta::Str;
-use pintle_resources::{Aggregation, ClusterServices, ServedResources};
-use pintle_schema::protobuf::numbers;
+use pintle_resources::{Aggregation, ClusterServices, ServedResources, indexed_field};
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::Exporter;
@@ -41,7 +40,7 @@ use pintle_tls::TlsError;
 use pintle_transport::{
     KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,
 };
-use pintle_watchcache::{Config as CacheConfig, IndexedField, ResourceConfig, WatchCache};
+use pintle_watchcache::{Config as CacheConfig, ResourceConfig, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,7 +79,7 @@ pub enum StartError {
     AnonymousFlag,
     /// An OpenID Connect issuer can't be used.
     #[error("{0}")]
-    Oidc(String),
+    Oidc(#[from] OidcError),
     /// The kubeconfig file of the token webhook is missing or invalid.
     #[error("--authentication-token-webhook-config-file: {0}")]
     TokenWebhook(KubeconfigError),
@@ -110,12 +109,13 @@ pub enum StartError {
     ServiceAccountKeys(#[from] KeyFileError),
 }
 
-/// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can connect, and
-/// `ready` with the listening address when all requests can be served: the watch cache is loaded and the bootstrap
-/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`. The server
-/// starts again when storage is restored or replaced.
+/// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can
+/// connect, and `ready` with the listening address when all requests can be served: the watch cache is loaded
+/// and the bootstrap objects exist. `exporter` is the recorder of metrics, and the source of those at
+/// `/metrics`. The server starts again when storage is restored or replaced.
 ///
-/// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in each caller.
+/// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in
+/// each caller.
 ///
 /// # Errors
 /// [`StartError`], before any request is served or at such a restart.
@@ -288,7 +288,8 @@ fn cache_config(config: &Config) -> CacheConfig {
     let defaults = CacheConfig::default();
 
     CacheConfig {
-        // Storage in this process reads each disk block once per page, and returns values without copying them.
+        // Storage in this process reads each disk block once per page, and returns values without copying
+        // them.
         page_size: if config.storage_in_process { PAGE_SIZE_IN_PROCESS } else { defaults.page_size },
         storage_prefix: config.storage_prefix.clone(),
         resources: stored.map(resource_config).collect(),
@@ -299,10 +300,6 @@ fn cache_config(config: &Config) -> CacheConfig {
 }
 
 fn resource_config(storage: &ResourceStorage) -> ResourceConfig {
-    let indexed = storage.indexed.iter().map(|member| {
-        let json: Vec<Str> = member.split('.').map(Str::from).collect();
-        let protobuf = numbers(&storage.schema, &json).unwrap_or_default();
-        IndexedField { name: member.clone(), json, protobuf }
-    });
-    ResourceConfig { fields: indexed.collect(), ..ResourceConfig::new(storage.prefix.as_str()) }
+    let fields = storage.indexed.iter().map(|name| indexed_field(storage, name)).collect();
+    ResourceConfig { fields, ..ResourceConfig::new(storage.prefix.as_str()) }
 }

@@ -5,6 +5,7 @@
 mod breaker;
 mod call;
 mod clients;
+mod response_error;
 mod review;
 
 pub(super) use clients::Clients;
@@ -21,7 +22,7 @@ use pintle_catalog::admission_expressions::Compiler;
 use pintle_config::{AdmissionPhase, ConditionMetrics, WebhookMetrics};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::{Sensitivity, Step, Verdict};
+use pintle_resources::{ClientConfigError, Sensitivity, Step, Verdict};
 use review::Patch;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +44,7 @@ pub(super) struct Webhook {
     /// The first of its `admissionReviewVersions` that this server knows.
     review_version: Option<&'static str>,
     /// Its server, or what is wrong with its `clientConfig`.
-    server: Result<Arc<Server>, String>,
+    server: Result<Arc<Server>, ClientConfigError>,
     metrics: WebhookMetrics,
     condition_metrics: ConditionMetrics,
 }
@@ -235,7 +236,8 @@ async fn call_validating(
     let mut step = webhook.step(context.request);
     let outcome = webhook.call(context, versioned, call, &mut step).await;
     step.outcome(outcome.as_ref(), Sensitivity::Values);
-    outcome.map(drop)
+    outcome?;
+    Ok(())
 }
 
 /// Like [`select`], with a step in the trace for a webhook that is not called.
@@ -270,7 +272,9 @@ async fn select(
         Ok(true) => Ok(Some(versioned)),
         Ok(false) => Ok(None),
         Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),
-        Err(why) => Err(Status::forbidden(&context.request.attributes.resource, &context.name, &why)),
+        Err(error) => {
+            Err(Status::forbidden(&context.request.attributes.resource, &context.name, &error.to_string()))
+        }
     }
 }
 
@@ -285,7 +289,8 @@ fn apply(webhook: &Webhook, patch: &Patch, versioned: &VersionedAttributes) -> R
         return Err(Status::internal(why));
     }
 
-    let patched = patch.apply(&versioned.object).map_err(Status::internal)?;
-    let (object, _unknown_fields) = versioned.decode(patched).map_err(Status::internal)?;
+    let patched = patch.apply(&versioned.object).map_err(|error| Status::internal(error.to_string()))?;
+    let (object, _unknown_fields) =
+        versioned.decode(patched).map_err(|error| Status::internal(error.to_string()))?;
     Ok(object)
 }

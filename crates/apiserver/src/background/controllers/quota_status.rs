@@ -1,4 +1,5 @@
-//! Counts the usage of each ResourceQuota. Admission only raises it; this controller sets it first, and lowers it.
+//! Counts the usage of each ResourceQuota. Admission only raises it; this controller sets it first, and
+//! lowers it.
 //!
 //! Upstream: resourcequota.Controller
 
@@ -18,9 +19,11 @@ use std::time::Duration;
 
 /// Delay after a change of an object, so that many changes cause one count.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// Interval between counts without a cause. A pod stops counting when its grace period is over, without an event.
+/// Interval between counts without a cause. A pod stops counting when its grace period is over, without an
+/// event.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd allows 128.
+/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd
+/// allows 128.
 const FIRST_COUNTS_MAX: usize = 100;
 
 struct QuotaController<'a> {
@@ -34,7 +37,8 @@ struct QuotaController<'a> {
 /// What one count of a quota covers.
 struct Plan {
     sources: Vec<Source>,
-    /// Zero for all counted names. They are set first, because pods and claims both count toward an extended resource.
+    /// Zero for all counted names. They are set first, because pods and claims both count toward an extended
+    /// resource.
     used: Amounts,
     /// The limits for the status.
     enforced: Value,
@@ -131,7 +135,8 @@ impl QuotaController<'_> {
         }
     }
 
-    /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is not stored.
+    /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is
+    /// not stored.
     async fn sync(&self, key: Key) -> Synced {
         let server = self.client.server;
         let Lookup { entry, revision } =
@@ -183,13 +188,11 @@ impl QuotaController<'_> {
         let mut plan =
             Plan { sources: Vec::new(), used: Amounts::new(), enforced: quota["spec"]["hard"].clone() };
         let mut first_counts = 0;
+        let gates = self.client.server.config.feature_gates;
 
         for lister in Lister::namespaced(self.client.server) {
             let resource = lister.endpoint.group_resource();
-            let Some(mut evaluator) = Evaluator::of(&resource, self.client.server.config.feature_gates)
-            else {
-                continue;
-            };
+            let Some(mut evaluator) = Evaluator::of(&resource, gates) else { continue };
 
             if let Some(extended) = evaluator.extended_resources() {
                 self.add_device_classes(extended, revision).await?;
@@ -243,8 +246,9 @@ impl QuotaController<'_> {
             tokio::task::coop::consume_budget().await;
         }
 
-        // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-        // A transaction can't compare the keys of another cluster; there each create causes the next count.
+        // Nobody is charged for a limit that is not in the status yet, so a create would not change the
+        // quota. A transaction can't compare the keys of another cluster; there each create causes the next
+        // count.
         if !*is_first_count || self.is_separate(lister) {
             return Ok(None);
         }
@@ -261,8 +265,10 @@ impl QuotaController<'_> {
         };
 
         // Every count reads them, so it does not wait for their cluster if that is another one.
-        let freshness =
-            revision.in_cluster(classes.view.cluster()).map_or(Freshness::Any, Freshness::NotOlderThan);
+        let freshness = match revision.in_cluster(classes.view.cluster()) {
+            Some(revision) => Freshness::NotOlderThan(revision),
+            None => Freshness::Any,
+        };
 
         for entry in classes.list(None, freshness).await?.iter() {
             extended.add_class(&classes.decode(entry)?);

@@ -2,8 +2,8 @@
 
 use super::*;
 use pintle_handlers::{loopback, test_server};
-use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
+use pintle_meta::{Object, ObjectMut};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use tokio::time::timeout;
@@ -254,7 +254,8 @@ impl std::io::Write for Log {
 async fn lasting_sync_failure_is_logged_once() {
     let log = Log::default();
     let writer = log.clone();
-    // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log it.
+    // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log
+    // it.
     let _second_subscriber = tracing::Dispatch::new(tracing_subscriber::registry());
     let _logging = tracing::subscriber::set_default(
         tracing_subscriber::fmt().with_writer(move || writer.clone()).finish(),

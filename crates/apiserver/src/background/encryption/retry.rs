@@ -1,5 +1,5 @@
-//! Reads the values of the watch cache again that could not be decrypted, so that their resources are served as
-//! soon as the key or the KMS plugin is back.
+//! Reads the values of the watch cache again that could not be decrypted, so that their resources are served
+//! as soon as the key or the KMS plugin is back.
 
 use pintle_catalog::catalog;
 use pintle_handlers::Server;
@@ -61,7 +61,9 @@ async fn reload_all(server: &Server) -> Result<(), MissingValue> {
             Ok(Some(reason)) => Err(MissingValue::Undecryptable(reason)),
             Err(source) => Err(MissingValue::Unreadable { prefix, source }),
         };
-        outcome = outcome.and(reloaded);
+        if outcome.is_ok() {
+            outcome = reloaded;
+        }
     }
     outcome
 }

@@ -1,5 +1,5 @@
-//! Keeps the default FlowSchemas and priority levels as this version defines them. An administrator takes over a
-//! suggested one by setting its annotation `apf.kubernetes.io/autoupdate-spec` to false.
+//! Keeps the default FlowSchemas and priority levels as this version defines them. An administrator takes
+//! over a suggested one by setting its annotation `apf.kubernetes.io/autoupdate-spec` to false.
 //!
 //! Upstream: ensurer.EnsureConfiguration, ensurer.RemoveUnwantedObjects
 
@@ -82,7 +82,8 @@ fn revised(existing: &Value, default: &Value) -> Option<Value> {
     if auto_update(existing) != Some(is_ours) {
         *revised.entry_at(&AUTO_UPDATE)? = is_ours.to_string().into();
     }
-    (revised != *existing).then_some(revised)
+
+    if revised == *existing { None } else { Some(revised) }
 }
 
 /// The shares of the exempt level, and what it lends, are the administrator's to choose.
