@@ -11,7 +11,6 @@ use pintle_meta::value::parse;
 use pintle_meta::{Map, Object, Value};
 use pintle_schema::yaml;
 use std::collections::HashMap;
-use std::fmt;
 
 const ACCEPT: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,\
                       application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
@@ -28,39 +27,20 @@ pub(super) struct Discovery {
 }
 
 /// Why the resources of an extension server are not known.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 enum DiscoveryError {
+    #[error("the server is unreachable")]
     Unreachable,
     /// The request for `/apis` has no response.
+    #[error("{0}")]
     Request(ExtensionError),
-    UnexpectedStatus {
-        path: String,
-        status: StatusCode,
-    },
+    #[error("{path} has the status code {}", status.as_u16())]
+    UnexpectedStatus { path: String, status: StatusCode },
     /// The body is not a document of the expected kind.
-    WrongKind {
-        expected: &'static str,
-    },
-    ScopeMismatch {
-        resource: String,
-        subresource: String,
-    },
-}
-
-impl fmt::Display for DiscoveryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DiscoveryError::Unreachable => f.write_str("the server is unreachable"),
-            DiscoveryError::Request(error) => write!(f, "{error}"),
-            DiscoveryError::UnexpectedStatus { path, status } => {
-                write!(f, "{path} has the status code {}", status.as_u16())
-            }
-            DiscoveryError::WrongKind { expected } => write!(f, "the response is no {expected}"),
-            DiscoveryError::ScopeMismatch { resource, subresource } => {
-                write!(f, "the scopes of {resource} and its subresource {subresource} do not match")
-            }
-        }
-    }
+    #[error("the response is no {expected}")]
+    WrongKind { expected: &'static str },
+    #[error("the scopes of {resource} and its subresource {subresource} do not match")]
+    ScopeMismatch { resource: String, subresource: String },
 }
 
 impl Extension {

@@ -5,59 +5,40 @@ use http::uri::InvalidUri;
 use pintle_meta::base64::Base64Error;
 use pintle_tls::TlsError;
 use pintle_transport::UnreadableBody;
-use std::fmt;
 
 /// Why a request to an extension server has no response.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ExtensionError {
     /// Its Service has no address.
+    #[error("{0}")]
     Service(ServiceError),
     /// The address and the path make no URL.
+    #[error("invalid URL: {0}")]
     Url(InvalidUri),
     /// Its APIService makes no client.
+    #[error("{0}")]
     Client(ExtensionTlsError),
     /// The user has a text that no header may have.
+    #[error("the user can't be sent in headers: {0}")]
     User(http::Error),
     /// The connection has failed, for this reason.
+    #[error("{0}")]
     Connection(String),
     /// The response is not complete in time.
+    #[error("context deadline exceeded")]
     Timeout,
     /// The body of the response is too large, or damaged.
+    #[error("{0}")]
     Body(UnreadableBody),
 }
 
-impl fmt::Display for ExtensionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ExtensionError::Service(error) => write!(f, "{error}"),
-            ExtensionError::Url(error) => write!(f, "invalid URL: {error}"),
-            ExtensionError::Client(error) => write!(f, "{error}"),
-            ExtensionError::User(error) => write!(f, "the user can't be sent in headers: {error}"),
-            ExtensionError::Connection(reason) => f.write_str(reason),
-            ExtensionError::Timeout => f.write_str("context deadline exceeded"),
-            ExtensionError::Body(error) => write!(f, "{error}"),
-        }
-    }
-}
-
-impl std::error::Error for ExtensionError {}
-
 /// Why TLS to an extension server can't be set up.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum ExtensionTlsError {
     /// The `caBundle` of its APIService is not base64.
+    #[error("{0}")]
     CaBundle(Base64Error),
     /// A certificate or key is unusable.
+    #[error("{0}")]
     Tls(TlsError),
 }
-
-impl fmt::Display for ExtensionTlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ExtensionTlsError::CaBundle(error) => write!(f, "{error}"),
-            ExtensionTlsError::Tls(error) => write!(f, "{error}"),
-        }
-    }
-}
-
-impl std::error::Error for ExtensionTlsError {}
