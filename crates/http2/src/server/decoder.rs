@@ -2,7 +2,7 @@
 //! such as its token, is decoded and validated once.
 
 use crate::hpack::NAMES;
-use crate::{Field, Indexing, Malformed, Name};
+use crate::{Field, Indexing, Malformed, Name, Text};
 use bytes::Bytes;
 use http::uri::{Authority, Scheme};
 use http::{HeaderName, HeaderValue, Method, header};
@@ -14,6 +14,8 @@ use std::sync::LazyLock;
 pub(super) const TABLE_MAX: usize = 4096;
 /// Size of a field besides its name and value, in bytes.
 pub(super) const ENTRY_OVERHEAD: usize = 32;
+/// `authorization` in the static table.
+const AUTHORIZATION: Name<'static> = Name::Indexed(23);
 
 /// The static table. `:status` is invalid in requests, so its values don't matter.
 static STATIC_TABLE: LazyLock<Vec<Entry>> = LazyLock::new(|| {
@@ -65,6 +67,14 @@ pub(super) struct Entry {
     name_length: usize,
 }
 
+/// Authorization field that is not in the dynamic table. Most clients keep their token out of that, and send
+/// it with each request.
+#[derive(Debug)]
+struct Authorization {
+    encoded: Box<[u8]>,
+    entry: Entry,
+}
+
 /// Decoder of one connection.
 #[derive(Debug)]
 pub(super) struct Decoder {
@@ -72,11 +82,12 @@ pub(super) struct Decoder {
     entries: VecDeque<Entry>,
     size: usize,
     limit: usize,
+    last_authorization: Option<Box<Authorization>>,
 }
 
 impl Default for Decoder {
     fn default() -> Decoder {
-        Decoder { entries: VecDeque::new(), size: 0, limit: TABLE_MAX }
+        Decoder { entries: VecDeque::new(), size: 0, limit: TABLE_MAX, last_authorization: None }
     }
 }
 
@@ -92,7 +103,8 @@ impl Decoder {
     ) -> Result<(), Malformed> {
         let mut has_fields = false;
         while !block.is_empty() {
-            match Field::read(&mut block)?.0 {
+            let (field, encoded) = Field::read(&mut block)?;
+            match field {
                 Field::TableSize(limit) => {
                     if has_fields || limit > TABLE_MAX {
                         return Err(Malformed);
@@ -102,16 +114,15 @@ impl Decoder {
                     continue;
                 }
                 Field::Indexed(index) => add(Cow::Borrowed(self.entry(index)?)),
-                Field::Literal(name, value, indexing) => {
-                    let (kind, name_length) = self.name(name)?;
-                    let entry = Entry::new(kind, name_length, value.decode()?.into_owned().into());
-                    if indexing == Indexing::Incremental {
-                        add(Cow::Borrowed(&entry));
-                        self.insert(entry);
-                    } else {
-                        add(Cow::Owned(entry));
-                    }
+                Field::Literal(name, value, Indexing::Incremental) => {
+                    let entry = self.literal(name, value)?;
+                    add(Cow::Borrowed(&entry));
+                    self.insert(entry);
                 }
+                Field::Literal(AUTHORIZATION, value, _) if encoded.len() <= TABLE_MAX => {
+                    add(Cow::Borrowed(self.authorization(value, encoded)?));
+                }
+                Field::Literal(name, value, _) => add(Cow::Owned(self.literal(name, value)?)),
             }
             has_fields = true;
         }
@@ -123,6 +134,24 @@ impl Decoder {
             Some(at) => self.entries.get(at).ok_or(Malformed),
             None => STATIC_TABLE.get(index.wrapping_sub(1)).ok_or(Malformed),
         }
+    }
+
+    fn literal(&self, name: Name<'_>, value: Text<'_>) -> Result<Entry, Malformed> {
+        let (kind, name_length) = self.name(name)?;
+        let value = value.decode()?.into_owned();
+        Ok(Entry::new(kind, name_length, value.into()))
+    }
+
+    /// Decodes the value only if the `encoded` field differs from the last one.
+    fn authorization(&mut self, value: Text<'_>, encoded: &[u8]) -> Result<&Entry, Malformed> {
+        let authorization = match self.last_authorization.take() {
+            Some(last) if is_same_secret(&last.encoded, encoded) => last,
+            _ => {
+                let entry = self.literal(AUTHORIZATION, value)?;
+                Box::new(Authorization { encoded: encoded.into(), entry })
+            }
+        };
+        Ok(&self.last_authorization.insert(authorization).entry)
     }
 
     /// Returns the name of a literal field, with its length.
@@ -215,6 +244,13 @@ impl HeaderKind {
     }
 }
 
+/// Unlike `==`, this does not stop at the first difference. The users of a proxy share its connection, and
+/// must not learn from the time how much of another token they have guessed.
+fn is_same_secret(first: &[u8], second: &[u8]) -> bool {
+    let different_bits = first.iter().zip(second).fold(0, |bits, (a, b)| bits | (a ^ b));
+    first.len() == second.len() && different_bits == 0
+}
+
 /// Returns whether HTTP/2 forbids a header (RFC 9113, section 8.2.2).
 pub(super) fn is_connection_specific(name: &HeaderName) -> bool {
     matches!(
@@ -226,7 +262,6 @@ pub(super) fn is_connection_specific(name: &HeaderName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Text;
 
     /// Returns the fields of a block: the values of pseudo-headers, and `name=value` of others.
     fn decoded(decoder: &mut Decoder, block: &[u8]) -> Result<String, Malformed> {
@@ -283,6 +318,44 @@ mod tests {
         let mut decoder = Decoder::default();
         assert_eq!(decoded(&mut decoder, b"\x40\x01a\x01b\x40\x01x\x01\n").unwrap(), "a=b invalid");
         assert_eq!(decoded(&mut decoder, b"\xbf\xbe\x0f\x2f\x01y").unwrap(), "a=b invalid x=y");
+    }
+
+    #[test]
+    fn each_request_gets_its_own_authorization() {
+        let mut decoder = Decoder::default();
+        for (block, want) in [
+            (&b"\x1f\x08\x02ab"[..], "authorization=ab"),
+            (b"\x1f\x08\x02ab", "authorization=ab"),
+            (b"\x82", "GET"),
+            (b"\x1f\x08\x02ac", "authorization=ac"),
+            (b"\x1f\x08\x01a", "authorization=a"),
+            // The same two bytes, as text and as Huffman code.
+            (b"\x0f\x08\x02\x64\x21", "authorization=d!"),
+            (b"\x0f\x08\x82\x64\x21", "authorization=311"),
+            (b"\x0f\x08\x01\n\x0f\x08\x01\n", "invalid invalid"),
+        ] {
+            assert_eq!(decoded(&mut decoder, block).unwrap(), want);
+        }
+        assert!(decoder.entries.is_empty());
+    }
+
+    #[test]
+    fn repeated_authorization_is_decoded_once_unless_it_is_long() {
+        for (length, is_shared) in [(1000, true), (TABLE_MAX, false)] {
+            let token = vec![b't'; length];
+            let mut block = Vec::new();
+            Field::Literal(AUTHORIZATION, Text::plain(&token), Indexing::Never).write(&mut block);
+
+            let mut headers = Vec::new();
+            let add = |entry: Cow<'_, Entry>| headers.push(entry.into_owned().header);
+            Decoder::default().decode(&block.repeat(2), add).unwrap();
+
+            let [Header::Regular(_, first), Header::Regular(_, second)] = &headers[..] else {
+                panic!("{headers:?}");
+            };
+            assert_eq!(second.as_bytes(), token);
+            assert_eq!(std::ptr::eq(first.as_bytes(), second.as_bytes()), is_shared, "{length}");
+        }
     }
 
     #[test]
