@@ -20,8 +20,8 @@ pub use head::{
 };
 pub use hpack::{Field, Indexing, Name, Text};
 pub use server::{
-    ConnectionError, HeadTooLarge, RequestHead, ResponseHead, Sender, ServerConnection, Settings,
-    StreamHandler,
+    ConnectionError, ForbiddenHeader, HeadTooLarge, RequestHead, ResponseHead, Sender, ServerConnection,
+    Settings, StreamHandler,
 };
 
 /// Invalid frames or header fields.

@@ -37,6 +37,10 @@ fuzz_target!(|bytes: &[u8]| {
     if is_comparable {
         let mut later = served.iter();
         for request in accepted {
+            // Go's server rejects a repeated TE, and hyper does not.
+            if h2 && request.headers.get_all(http::header::TE).iter().count() > 1 {
+                continue;
+            }
             assert!(later.any(|served| *served == request), "{request:?} is not in {served:?}");
         }
     }

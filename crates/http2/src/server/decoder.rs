@@ -5,7 +5,7 @@ use crate::hpack::NAMES;
 use crate::{Field, Indexing, Malformed, Name, Text};
 use bytes::Bytes;
 use http::uri::{Authority, Scheme};
-use http::{HeaderName, HeaderValue, Method, header};
+use http::{HeaderName, HeaderValue, Method};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::LazyLock;
@@ -206,7 +206,6 @@ impl Header {
             HeaderKind::Authority => Authority::from_maybe_shared(value).ok().map(Header::Authority),
             HeaderKind::Path if value.is_empty() => None,
             HeaderKind::Path => Some(Header::Path(value)),
-            HeaderKind::Regular(name) if name == header::TE && value != "trailers" => None,
             HeaderKind::Regular(name) => {
                 HeaderValue::from_maybe_shared(value).ok().map(|value| Header::Regular(name.clone(), value))
             }
@@ -236,10 +235,7 @@ impl HeaderKind {
             b":path" => HeaderKind::Path,
             // `from_lowercase` accepts it, although a name in HTTP/1.1 can't have it.
             _ if name.contains(&b'"') => HeaderKind::Invalid,
-            _ => match HeaderName::from_lowercase(name) {
-                Ok(name) if !is_connection_specific(&name) => HeaderKind::Regular(name),
-                _ => HeaderKind::Invalid,
-            },
+            _ => HeaderName::from_lowercase(name).map_or(HeaderKind::Invalid, HeaderKind::Regular),
         }
     }
 }
@@ -249,14 +245,6 @@ impl HeaderKind {
 fn is_same_secret(first: &[u8], second: &[u8]) -> bool {
     let different_bits = first.iter().zip(second).fold(0, |bits, (a, b)| bits | (a ^ b));
     first.len() == second.len() && different_bits == 0
-}
-
-/// Returns whether HTTP/2 forbids a header (RFC 9113, section 8.2.2).
-pub(super) fn is_connection_specific(name: &HeaderName) -> bool {
-    matches!(
-        name.as_str(),
-        "connection" | "keep-alive" | "proxy-connection" | "transfer-encoding" | "upgrade"
-    )
 }
 
 #[cfg(test)]

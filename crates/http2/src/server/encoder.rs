@@ -1,10 +1,11 @@
 //! HPACK encoder of responses (RFC 7541). It uses no Huffman code, which costs more than the encryption of
 //! the bytes that it saves. Its dynamic table only grows: a server has few values that repeat.
 
-use super::decoder::{ENTRY_OVERHEAD, TABLE_MAX, is_connection_specific};
+use super::decoder::{ENTRY_OVERHEAD, TABLE_MAX};
+use super::forbidden_header::is_forbidden_in_response;
 use crate::hpack::NAMES;
 use crate::{Field, Indexing, Name, Text};
-use http::header::{CONNECTION, CONTENT_LENGTH, DATE, TE};
+use http::header::{CONNECTION, CONTENT_LENGTH, DATE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
 /// Maximum number of entries of the dynamic table, which is searched for each header.
@@ -90,7 +91,7 @@ impl Encoder {
         let has_connection = headers.contains_key(CONNECTION);
         for (name, value) in headers {
             let is_listed = has_connection && is_listed_in_connection(name, headers);
-            if !is_listed && !is_connection_specific(name) && name != TE {
+            if !is_listed && !is_forbidden_in_response(name) {
                 self.write_header(name, value, block);
             }
         }

@@ -13,6 +13,7 @@ mod decoder;
 mod encoder;
 mod error;
 mod floods;
+mod forbidden_header;
 mod headers;
 mod output;
 mod receive;
@@ -24,6 +25,7 @@ mod window;
 
 pub use encoder::ResponseHead;
 pub use error::ConnectionError;
+pub use forbidden_header::ForbiddenHeader;
 pub use request::{HeadTooLarge, RequestHead};
 pub use sender::Sender;
 

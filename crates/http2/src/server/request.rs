@@ -1,6 +1,7 @@
 //! Requests and trailers from the fields of a header block (RFC 9113, section 8).
 
 use super::decoder::{Entry, Header};
+use super::forbidden_header::ForbiddenHeader;
 use crate::Malformed;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, COOKIE};
@@ -25,6 +26,8 @@ pub struct RequestHead {
     pub content_length: Option<u64>,
     /// Whether DATA or trailers follow.
     pub has_body: bool,
+    /// If it has one, the request must get 400 and reach no handler.
+    pub forbidden_header: Option<ForbiddenHeader>,
 }
 
 /// The headers of a request exceed the limit, and were dropped. The request still needs a response.
@@ -105,12 +108,22 @@ impl Fields {
         }
 
         join_cookies(&mut headers)?;
-        Ok(Ok(RequestHead { method, scheme, authority, path, headers, content_length, has_body }))
+        let forbidden_header = ForbiddenHeader::find(&headers);
+        Ok(Ok(RequestHead {
+            method,
+            scheme,
+            authority,
+            path,
+            headers,
+            content_length,
+            has_body,
+            forbidden_header,
+        }))
     }
 
     /// Returns the trailers; `None` if they are too large.
     pub(super) fn into_trailers(self) -> Result<Option<HeaderMap>, Malformed> {
-        if self.is_malformed || self.has_pseudo_headers() {
+        if self.is_malformed || self.has_pseudo_headers() || ForbiddenHeader::find(&self.headers).is_some() {
             return Err(Malformed);
         }
         Ok(if self.is_too_large { None } else { Some(self.headers) })

@@ -107,9 +107,6 @@ fn malformed_requests_reset_their_stream() {
         ("", "empty"),
         ("x", "a\r\nb: c"),
         ("x", "\0"),
-        ("connection", "close"),
-        ("transfer-encoding", "chunked"),
-        ("te", "gzip"),
         ("content-length", "1"),
         ("content-length", "+0"),
         ("content-length", ""),
@@ -123,9 +120,30 @@ fn malformed_requests_reset_their_stream() {
 }
 
 #[test]
-fn connect_and_te_trailers_are_valid() {
+fn headers_of_http1_are_reported() {
+    use ForbiddenHeader::{ConnectionSpecific, Te};
+
+    for (headers, want) in [
+        (&[("connection", "close")][..], Some(ConnectionSpecific("Connection"))),
+        (&[("transfer-encoding", "chunked")], Some(ConnectionSpecific("Transfer-Encoding"))),
+        (&[("te", "gzip"), ("upgrade", "a"), ("keep-alive", "")], Some(ConnectionSpecific("Keep-Alive"))),
+        (&[("te", "gzip")], Some(Te)),
+        (&[("te", "trailers"), ("te", "trailers")], Some(Te)),
+        (&[("te", "trailers")], None),
+        (&[("te", "")], None),
+    ] {
+        let mut server = Server::new();
+        server.receive(&upload(1, headers)).unwrap();
+
+        let head = server.recorder(1).head.as_ref().unwrap();
+        assert_eq!(head.forbidden_header, want, "{headers:?}");
+    }
+}
+
+#[test]
+fn connect_is_valid_without_a_path() {
     let mut server = Server::new();
-    let connect = block(&[(":method", "CONNECT"), (":authority", "a:1"), ("te", "trailers")]);
+    let connect = block(&[(":method", "CONNECT"), (":authority", "a:1")]);
     assert_eq!(server.exchange(&frame(HEADERS, END_HEADERS, 1, &connect)), []);
 }
 
@@ -141,6 +159,7 @@ fn errors_in_a_body_reset_its_stream() {
         ([two_bytes, trailers(END_STREAM, b"")], Protocol),
         ([upload(1, &[]), trailers(0, b"")], Protocol),
         ([upload(1, &[]), trailers(END_STREAM, GET)], Protocol),
+        ([upload(1, &[]), trailers(END_STREAM, &block(&[("upgrade", "a")]))], Protocol),
         ([upload(1, &[]), data(1, STREAM_WINDOW as usize + 1)], FlowControl),
         ([get(1), data(1, 1)], StreamClosed),
         ([get(1), trailers(END_STREAM, b"")], StreamClosed),

@@ -79,6 +79,7 @@ impl<H: Handler> Requests<H> {
         self.drain.goaway_by_chance(self.sources, self.goaway_chance);
 
         let Ok(head) = head else { return Ok(self.reject(TooLarge.response(), waker)) };
+        let forbidden_header = head.forbidden_header;
         let (writer, reader) = if head.has_body {
             let expects_continue = expects_continue(&head);
             let (writer, reader) = pipe(head.content_length, expects_continue, waker.waker().clone());
@@ -88,12 +89,16 @@ impl<H: Handler> Requests<H> {
         };
 
         let request = build_request(head, reader)?;
+        if let Some(header) = forbidden_header {
+            let response = response::text(400, format!("{header}\n"));
+            return Ok(self.reject(for_method(request.method(), response), waker));
+        }
+
         let memory = match begin_request(&self.memory, &request) {
             Ok(memory) => memory,
-            Err(rejection) if request.method() == Method::HEAD => {
-                return Ok(self.reject(response::without_body(rejection.response()), waker));
+            Err(rejection) => {
+                return Ok(self.reject(for_method(request.method(), rejection.response()), waker));
             }
-            Err(rejection) => return Ok(self.reject(rejection.response(), waker)),
         };
 
         #[expect(clippy::disallowed_methods, reason = "the handle stops the task")]
@@ -114,6 +119,10 @@ async fn handle<H: Handler>(
     // A request body that remains unread ends only its stream.
     let handled = respond(&server.handler, request, server.client.clone(), &memory).await;
     Reply::new(handled.response, Some(&memory))
+}
+
+fn for_method(method: &Method, response: Response) -> Response {
+    if method == Method::HEAD { response::without_body(response) } else { response }
 }
 
 fn expects_continue(head: &RequestHead) -> bool {

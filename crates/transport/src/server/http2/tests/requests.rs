@@ -7,7 +7,7 @@ use crate::server::{LongTarget, response};
 use h2::Reason;
 use http::{HeaderMap, HeaderValue, Version};
 use http_body::Body;
-use pintle_http2::{CONTINUATION, Field, GOAWAY, PAYLOAD_MAX, RST_STREAM};
+use pintle_http2::{CONTINUATION, DATA, Field, GOAWAY, PAYLOAD_MAX, RST_STREAM};
 
 fn post() -> http::request::Builder {
     Request::post("https://a:6443/api?b=c")
@@ -144,6 +144,25 @@ async fn targets_that_uri_cannot_hold_are_escaped_or_moved() {
 
     client.send(&get(5, b"/a b", b"")).await;
     while client.next_of(RST_STREAM).await.stream != 5 {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn headers_of_http1_get_400_and_no_handler() {
+    let (mut server, mut client) = RawClient::connect().await;
+    for (stream, name, message) in [
+        (1, "upgrade", "request header \"Upgrade\" is not valid in HTTP/2\n"),
+        (3, "te", "request header \"TE\" may only be \"trailers\" in HTTP/2\n"),
+    ] {
+        let mut block = b"\x82\x87\x84".to_vec();
+        Field::new(name, b"a").write(&mut block);
+        client.send(&frame(HEADERS, END_HEADERS | END_STREAM, stream, &block)).await;
+
+        assert!(client.next_of(HEADERS).await.payload.starts_with(b"\x08\x03400"));
+        assert_eq!(client.next_of(DATA).await.payload, message.as_bytes());
+    }
+
+    settle().await;
+    assert!(server.calls.try_recv().is_err());
 }
 
 #[tokio::test(start_paused = true)]
