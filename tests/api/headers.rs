@@ -1,6 +1,6 @@
 //! Response headers that clients, caches and audit logs depend on, over HTTP/1.1 and HTTP/2.
 
-use pintle_tests::{Connection, Protocol, Reply, Server, Who};
+use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
@@ -35,6 +35,27 @@ async fn responses_have_a_date_and_are_not_cached() {
             assert_eq!(reply.header("cache-control"), "no-cache, private", "{path}");
             assert!(reply.header("date").ends_with(" GMT"), "{path}: {reply:?}");
         }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn options_of_the_server_needs_no_user() {
+    let server = Server::in_memory();
+    // Over HTTP/2, the client needs a scheme and an authority.
+    let absolute = http::Uri::builder().scheme("https").authority("localhost").path_and_query("*");
+
+    for (protocol, uri) in
+        [(Protocol::H1, http::Uri::from_static("*")), (Protocol::H2, absolute.build().unwrap())]
+    {
+        let mut options = request("OPTIONS", "/", &[], "");
+        *options.uri_mut() = uri;
+
+        let mut connection = server.connect(Who::Nobody, protocol).await;
+        let reply = connection.send(options).await.unwrap();
+        assert_eq!(reply.status, 200, "{protocol:?}");
+        assert_eq!(reply.header("content-length"), "0");
+        assert_eq!(reply.header("audit-id"), "");
     }
     server.stop().await;
 }

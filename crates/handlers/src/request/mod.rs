@@ -31,6 +31,8 @@ pub(crate) mod write;
 use crate::server::Server;
 use browser_headers::BrowserHeaders;
 use guard::{Outcome, guard};
+use http::HeaderValue;
+use http::header::CONTENT_LENGTH;
 use login::{PendingLogin, authenticate};
 use open_request::OpenRequest;
 use pintle_auth::{Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
@@ -56,6 +58,10 @@ impl Handler for RequestHandler {
     ) -> impl Future<Output = Response> + Send + 'static {
         let server = Arc::clone(&self.0);
         async move {
+            if is_options_of_server(&request) {
+                return options_of_server();
+            }
+
             let is_head = request.method() == http::Method::HEAD;
             let browser_headers = BrowserHeaders::for_request(&server.config.serving, request.headers());
 
@@ -70,6 +76,21 @@ impl AsRef<CpuScheduler> for RequestHandler {
     fn as_ref(&self) -> &CpuScheduler {
         &self.0.cpu
     }
+}
+
+/// `OPTIONS *`, which some load balancers send as their health check.
+fn is_options_of_server(request: &http::Request<Incoming>) -> bool {
+    let target = request.uri().path_and_query();
+    request.method() == http::Method::OPTIONS && target.is_some_and(|target| target.as_str() == "*")
+}
+
+/// Go's server sends it before any filter of kube-apiserver, so it needs no user and is not audited.
+///
+/// Upstream: http.globalOptionsHandler
+fn options_of_server() -> Response {
+    let mut response = response::empty(200);
+    response.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
+    response
 }
 
 async fn respond_to(

@@ -76,7 +76,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Respons
     let path = request.received.info.path.as_bytes();
     let escaped = percent_encode(&path[..path.len().min(ROUTED_MAX)], ESCAPED).to_string();
     let routed = Request::get(escaped).extension(Arc::new(Arguments { server, request })).body(Body::empty());
-    // `OPTIONS *` and CONNECT have no path.
+    // CONNECT and the target `*` have no path.
     let Ok(routed) = routed else { return not_found() };
 
     let Ok(mut response) = ROUTER.clone().call(routed).await;
