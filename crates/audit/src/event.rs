@@ -16,7 +16,6 @@ use pintle_meta::{Status, Str};
 use pintle_resources::{AuditContent, RequestInfo, header_text};
 use std::borrow::Cow;
 use std::io::Write;
-use std::net::IpAddr;
 
 /// Beginning of every event. The items of an EventList don't have it.
 pub(super) const TYPE: &[u8] = br#"{"kind":"Event","apiVersion":"audit.k8s.io/v1","#;
@@ -93,7 +92,7 @@ impl CommonFields {
             if index > 0 {
                 json.push(b',');
             }
-            write_address(&mut json, *address);
+            print(&mut json, format_args!("\"{address}\""));
         }
         json.push(b']');
         write_text(&mut json, "userAgent", &user_agent(request.headers));
@@ -191,7 +190,7 @@ impl RecordedResponse {
         }
 
         write_key(out, "code");
-        write_number(out, self.code);
+        print(out, format_args!("{}", self.code));
         out.push(b'}');
     }
 }
@@ -323,30 +322,6 @@ fn write_time(out: &mut Vec<u8>, time: MicroTime) {
     print(out, format_args!("\"{time}\""));
 }
 
-fn write_address(out: &mut Vec<u8>, address: IpAddr) {
-    out.push(b'"');
-    match address {
-        // `Display` would call a formatter for each number and each dot.
-        IpAddr::V4(address) => {
-            for (index, octet) in address.octets().into_iter().enumerate() {
-                if index > 0 {
-                    out.push(b'.');
-                }
-                write_number(out, octet.into());
-            }
-        }
-        IpAddr::V6(address) => print(out, format_args!("{address}")),
-    }
-    out.push(b'"');
-}
-
-fn write_number(out: &mut Vec<u8>, number: u16) {
-    if number >= 10 {
-        write_number(out, number / 10);
-    }
-    out.push(b'0' + (number % 10) as u8);
-}
-
 /// Appends a text field, unless it is empty.
 #[inline]
 fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
@@ -381,21 +356,4 @@ fn separate(out: &mut Vec<u8>) {
 
 fn print(out: &mut Vec<u8>, text: std::fmt::Arguments<'_>) {
     out.write_fmt(text).expect("writing to a Vec can't fail");
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_are_written_as_they_are_displayed() {
-        let mut addresses = vec![IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
-        addresses.extend((0..=u8::MAX).map(|octet| IpAddr::from([octet, 0, u8::MAX - octet, 10])));
-
-        for address in addresses {
-            let mut written = Vec::new();
-            write_address(&mut written, address);
-            assert_eq!(String::from_utf8(written).unwrap(), format!("\"{address}\""));
-        }
-    }
 }

@@ -72,7 +72,7 @@ impl Encoder {
         if let Some(length) = head.content_length
             && !head.headers.contains_key(CONTENT_LENGTH)
         {
-            write_literal(CONTENT_LENGTH_INDEX, decimal(length, &mut [0; 20]), block);
+            write_literal(CONTENT_LENGTH_INDEX, length.to_string().as_bytes(), block);
         }
     }
 
@@ -137,17 +137,4 @@ fn is_listed_in_connection(name: &HeaderName, headers: &HeaderMap) -> bool {
     let values = headers.get_all(CONNECTION).into_iter();
     let mut listed = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
     listed.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(name.as_ref()))
-}
-
-/// Returns the digits of a number, at the end of `digits`.
-fn decimal(mut number: u64, digits: &mut [u8; 20]) -> &[u8] {
-    let mut start = digits.len();
-    loop {
-        start -= 1;
-        digits[start] = b'0' + (number % 10) as u8;
-        number /= 10;
-        if number == 0 {
-            return &digits[start..];
-        }
-    }
 }

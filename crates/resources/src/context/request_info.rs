@@ -52,14 +52,20 @@ impl RequestInfo {
             raw_path.to_owned()
         };
 
-        let segments = segments(&path);
+        let mut info = RequestInfo::without_path(method, &path, query)?;
+        info.path = path;
+        Ok(info)
+    }
+
+    /// Parses a percent-decoded path, and leaves the field `path` empty.
+    fn without_path(method: &Method, path: &str, query: &Query) -> Result<RequestInfo, &'static str> {
+        let segments: SmallVec<[&str; 8]> = path.trim_matches('/').split('/').collect();
         let (prefix, group, version, parts) = match segments.as_slice() {
             ["api", version, parts @ ..] if !parts.is_empty() => ("api", "", *version, parts),
             ["apis", group, version, parts @ ..] if !parts.is_empty() => ("apis", *group, *version, parts),
             _ => {
-                drop(segments);
                 let verb = Str::from(method.as_str().to_lowercase());
-                return Ok(RequestInfo { verb, path, ..RequestInfo::default() });
+                return Ok(RequestInfo { verb, ..RequestInfo::default() });
             }
         };
 
@@ -75,9 +81,6 @@ impl RequestInfo {
         if !is_verb_segment(parts[0]) {
             info.read_selectors(query);
         }
-
-        drop(segments);
-        info.path = path;
         Ok(info)
     }
 
@@ -161,23 +164,6 @@ impl RequestInfo {
             self.label_selector = selector("labelSelector");
         }
     }
-}
-
-/// Segments of a path, without the slashes at its ends. Those of resources fit on the stack.
-fn segments(path: &str) -> SmallVec<[&str; 8]> {
-    let path = path.trim_matches('/');
-    let mut segments = SmallVec::new();
-    let mut start = 0;
-
-    // `split` calls `memchr` and `memcmp` for each of these short pieces.
-    for (at, byte) in path.bytes().enumerate() {
-        if byte == b'/' {
-            segments.push(&path[start..at]);
-            start = at + 1;
-        }
-    }
-    segments.push(&path[start..]);
-    segments
 }
 
 /// Whether the segment after the version is a verb, as in the deprecated `/api/v1/watch/pods`.

@@ -6,6 +6,7 @@ use super::{Response, response};
 use bytes::Bytes;
 use http::uri::PathAndQuery;
 use http::{Extensions, HeaderValue};
+use percent_encoding::percent_encode_byte;
 use std::borrow::Cow;
 
 /// Maximum size of a request line and its headers, in bytes: kube-apiserver's MaxHeaderBytes.
@@ -105,8 +106,7 @@ pub(super) fn escaped(target: &[u8]) -> Cow<'_, [u8]> {
     let mut escaped = Vec::with_capacity(target.len() + 16);
     for byte in target {
         if must_escape(byte) {
-            escaped.push(b'%');
-            escaped.extend([byte >> 4, byte & 0xf].map(|digit| b"0123456789ABCDEF"[usize::from(digit)]));
+            escaped.extend_from_slice(percent_encode_byte(*byte).as_bytes());
         } else {
             escaped.push(*byte);
         }
