@@ -5,6 +5,7 @@ use super::output::Output;
 use super::window::{DEFAULT_WINDOW, WINDOW_MAX};
 use super::{DRAIN_PING, STREAM_ID_MAX, ServerConnection, Settings, Stream, StreamHandler};
 use crate::head::{ACK, Head, PAYLOAD_MAX, PING, PRIORITY_LENGTH, SETTINGS};
+use std::ops::Range;
 
 const HEADER_TABLE_SIZE: u16 = 1;
 const ENABLE_PUSH: u16 = 2;
@@ -18,8 +19,8 @@ const ENABLE_CONNECT_PROTOCOL: u16 = 8;
 const SETTING_LENGTH: usize = 6;
 /// Length of GOAWAY without debug data, in bytes.
 const GOAWAY_LENGTH: usize = 8;
-/// Highest valid value of SETTINGS_MAX_FRAME_SIZE.
-const FRAME_SIZE_MAX: usize = (1 << 24) - 1;
+/// Valid values of SETTINGS_MAX_FRAME_SIZE.
+const FRAME_SIZES: Range<usize> = PAYLOAD_MAX..1 << 24;
 /// Number of streams whose windows are changed in the time of one simple frame.
 const STREAMS_PER_FRAME: usize = 16;
 
@@ -51,8 +52,10 @@ impl<H: StreamHandler> ServerConnection<H> {
             return Ok(());
         }
 
-        for &[high, low, ref value @ ..] in settings {
-            self.apply_setting(u16::from_be_bytes([high, low]), u32::from_be_bytes(*value))?;
+        for setting in settings {
+            let [id_high, id_low, value @ ..] = *setting;
+            let id = u16::from_be_bytes([id_high, id_low]);
+            self.apply_setting(id, u32::from_be_bytes(value))?;
         }
         self.has_client_settings = true;
         self.shared.output.frame(SETTINGS, ACK, 0, &[]);
@@ -60,18 +63,16 @@ impl<H: StreamHandler> ServerConnection<H> {
     }
 
     fn apply_setting(&mut self, id: u16, value: u32) -> Result<(), ConnectionError> {
-        let is_valid = match id {
-            HEADER_TABLE_SIZE => {
-                self.shared.encoder.limit_table(value);
-                true
-            }
-            INITIAL_WINDOW_SIZE => return self.set_initial_window(value.into()),
-            ENABLE_PUSH | ENABLE_CONNECT_PROTOCOL => value <= 1,
-            // Frames never exceed the default, so that streams can alternate.
-            MAX_FRAME_SIZE => (PAYLOAD_MAX..=FRAME_SIZE_MAX).contains(&(value as usize)),
-            _ => true,
-        };
-        if is_valid { Ok(()) } else { Err(ErrorCode::Protocol.because("invalid value of a setting")) }
+        let invalid = ErrorCode::Protocol.because("invalid value of a setting");
+        match id {
+            HEADER_TABLE_SIZE => self.shared.encoder.limit_table(value),
+            INITIAL_WINDOW_SIZE => self.set_initial_window(value.into())?,
+            ENABLE_PUSH | ENABLE_CONNECT_PROTOCOL if value > 1 => return Err(invalid),
+            // A valid size has no effect: frames never exceed the default, so that streams can alternate.
+            MAX_FRAME_SIZE if !FRAME_SIZES.contains(&(value as usize)) => return Err(invalid),
+            _ => {}
+        }
+        Ok(())
     }
 
     fn set_initial_window(&mut self, size: i64) -> Result<(), ConnectionError> {

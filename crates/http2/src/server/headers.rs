@@ -3,7 +3,7 @@
 use super::control::check_priority;
 use super::error::{ConnectionError, ErrorCode};
 use super::receive::Open;
-use super::request::Fields;
+use super::request::{Fields, HeadTooLarge};
 use super::window::ReceiveWindow;
 use super::{Drain, ServerConnection, Stream, StreamHandler, StreamState};
 use crate::head::{END_HEADERS, END_STREAM, FRAMES_MAX, HAS_PRIORITY, Head, PRIORITY_LENGTH, take};
@@ -111,12 +111,17 @@ impl<H: StreamHandler> ServerConnection<H> {
         let Ok(request) = fields.into_request(!is_request_complete) else {
             return self.reject_stream(id, ErrorCode::Protocol);
         };
+        let content_length = match &request {
+            Ok(request) => request.content_length,
+            Err(HeadTooLarge) => None,
+        };
+
         let state = StreamState {
             id,
             send_window: self.initial_window,
             receive_window: ReceiveWindow::new(self.settings.stream_window),
             unreleased: 0,
-            missing_length: request.as_ref().map_or(None, |request| request.content_length),
+            missing_length: content_length,
             is_request_complete,
             is_response_complete: false,
         };

@@ -56,8 +56,8 @@ impl Fields {
 
     pub(super) fn add(&mut self, entry: Cow<'_, Entry>) {
         // One byte of a block can stand for a field of thousands.
-        self.is_too_large |= entry.size > self.room;
-        if self.is_too_large {
+        if self.is_too_large || entry.size > self.room {
+            self.is_too_large = true;
             return;
         }
         self.room -= entry.size;
@@ -77,14 +77,17 @@ impl Fields {
             }
         };
 
-        // Pseudo-headers come first.
-        self.is_malformed |= is_repeated || !self.headers.is_empty();
+        let follows_regular_header = !self.headers.is_empty();
+        if is_repeated || follows_regular_header {
+            self.is_malformed = true;
+        }
     }
 
     pub(super) fn has_pseudo_headers(&self) -> bool {
         self.method.is_some() || self.scheme.is_some() || self.authority.is_some() || self.path.is_some()
     }
 
+    /// A request that is too large gets a response; the stream of a malformed one is reset.
     pub(super) fn into_request(self, has_body: bool) -> Result<Result<RequestHead, HeadTooLarge>, Malformed> {
         if self.is_malformed {
             return Err(Malformed);
@@ -144,14 +147,15 @@ fn join_cookies(headers: &mut HeaderMap) -> Result<(), Malformed> {
 
 /// Returns the number that all Content-Length headers have.
 fn content_length(headers: &HeaderMap) -> Result<Option<u64>, Malformed> {
-    let mut first = None;
+    let mut earlier = None;
     for value in headers.get_all(CONTENT_LENGTH) {
         let length = parse_length(value).ok_or(Malformed)?;
-        if *first.get_or_insert(length) != length {
+        if earlier.is_some_and(|earlier| earlier != length) {
             return Err(Malformed);
         }
+        earlier = Some(length);
     }
-    Ok(first)
+    Ok(earlier)
 }
 
 fn parse_length(value: &HeaderValue) -> Option<u64> {
