@@ -118,20 +118,14 @@ where
     let mut open = |connections: &mut JoinSet<()>, (stream, address)| {
         first_requests_due = Instant::now() + FIRST_REQUEST_MAX;
         let handshakes = Arc::clone(&handshakes);
-        connections.spawn(connect(
-            Arc::clone(&options),
-            handler.clone(),
-            tls.clone(),
-            handshakes,
-            stream,
-            address,
-        ));
+        let served = connect(Arc::clone(&options), handler.clone(), tls.clone(), handshakes, stream, address);
+        connections.spawn(served);
     };
 
     loop {
         let accepted = tokio::select! {
             accepted = listener.tcp.accept() => accepted,
-            // The panic hook has logged an error.
+            // Frees the tasks of ended connections. The panic hook has logged those that failed.
             Some(_ended) = connections.join_next() => continue,
             () = phases.close_port.cancelled() => break,
         };
@@ -156,8 +150,9 @@ where
         sleep_until(first_requests_due).await;
         sleep(LINGER_MAX).await;
     };
+    let all_ended = async { while connections.join_next().await.is_some() {} };
     tokio::select! {
-        () = async { while connections.join_next().await.is_some() {} } => {}
+        () = all_ended => {}
         () = close => connections.shutdown().await,
     }
 }

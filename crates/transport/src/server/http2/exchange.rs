@@ -124,26 +124,31 @@ impl Exchange {
                 Poll::Pending => return Turn::Waiting,
             },
         };
-        let Some(Reply { status, headers, content_length, first, rest, is_long_running }) = reply else {
-            return Turn::Ended;
-        };
+        match reply {
+            Some(reply) => self.begin_response(reply, sender, data_max),
+            None => Turn::Ended,
+        }
+    }
+
+    /// Sends the head, and at most `data_max` bytes of the body.
+    fn begin_response(&mut self, reply: Reply, sender: &mut Sender<'_>, data_max: usize) -> Turn {
+        let Reply { status, headers, content_length, first, rest, is_long_running } = reply;
         // HTTP/2 has no upgrades.
         if status.is_informational() {
             return Turn::Ended;
         }
-
         if is_long_running {
             self.delays_shutdown = None;
         }
+
+        let head = ResponseHead { status, headers: &headers, date: &date::now(), content_length };
         let is_empty = first.is_empty() && rest.is_none();
-        sender.send_head(
-            &ResponseHead { status, headers: &headers, date: &date::now(), content_length },
-            is_empty,
-        );
+        sender.send_head(&head, is_empty);
         if is_empty {
             return Turn::Ended;
         }
 
+        let mut cx = Context::from_waker(self.waker.waker());
         let mut content = Content { piece: first, is_charged: false, rest, is_long_running };
         let turn = content.send(sender, data_max, self.memory.as_ref(), &mut cx);
         self.phase = Phase::Sending(content);
@@ -168,7 +173,8 @@ impl Content {
                 return if sender.stream_window() == 0 { Turn::Waiting } else { Turn::HasMore };
             }
 
-            sender.send_data(&std::mem::take(&mut self.piece), self.rest.is_none());
+            sender.send_data(&self.piece, self.rest.is_none());
+            self.piece = Bytes::new();
             data_max -= length;
             let Some(body) = &mut self.rest else { return Turn::Ended };
 

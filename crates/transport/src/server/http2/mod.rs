@@ -127,17 +127,19 @@ pub(super) async fn serve(
     };
 
     let ended = poll_fn(|cx| connection.poll(cx)).await;
-    if let Ok(()) | Err(Error::Protocol(_)) = ended {
-        // Boxed, so that open connections don't have its memory.
-        let closed = Box::pin(connection.socket.close(connection.protocol.output()));
-        tokio::select! {
-            biased;
-            () = connection.signals.out_of_memory() => {}
-            // The error of the protocol is the better reason.
-            closed = closed => return ended.and(closed.map_err(Error::Io)),
-        }
+    let sends_last_output = matches!(ended, Ok(()) | Err(Error::Protocol(_)));
+    if !sends_last_output {
+        return ended;
     }
-    ended
+
+    // Boxed, so that open connections don't have its memory.
+    let closing = Box::pin(connection.socket.close(connection.protocol.output()));
+    tokio::select! {
+        biased;
+        () = connection.signals.out_of_memory() => ended,
+        // The error of the protocol is the better reason.
+        closed = closing => ended.and(closed.map_err(Error::Io)),
+    }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
@@ -147,15 +149,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
 
         // tokio runs this task right after the handler that has woken it. Other handlers that are ready run
         // first, so that their responses share a TLS record and a system call.
-        self.has_yielded = !self.has_yielded && self.streams.has_ready() && self.requests.has_handlers();
-        if self.has_yielded {
+        if !self.has_yielded && self.streams.has_ready() && self.requests.has_handlers() {
+            self.has_yielded = true;
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+        self.has_yielded = false;
 
         if self.socket.is_blocked() {
             self.socket.write(&mut self.protocol, cx)?;
         }
+
+        // A blocked connection can't write its output, and would keep the buffer of the thread.
         if self.socket.is_blocked() {
             self.exchange_frames(cx)?;
         } else {
@@ -183,7 +188,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
 
         self.signals.handle(&mut self.protocol)?;
         let outcome = self.streams.run(&mut self.protocol, self.socket.is_blocked());
-        self.signals.note_requests(&self.protocol);
+        self.signals.start_idle_time(&self.protocol);
 
         if outcome.has_long_running {
             self.socket.allow_pause();
@@ -223,7 +228,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
             };
 
             self.protocol.receive(bytes, |id, head| {
-                self.signals.note_request();
+                self.signals.end_idle_time();
                 self.requests.open(head, self.wakeups.stream_waker(id))
             })?;
         }

@@ -95,6 +95,7 @@ impl Producer {
                 Some(Ok(frame)) if frame.is_data() && !http_body::Body::is_end_stream(&body) => {
                     self.push(Some(Ok(frame)), false);
                 }
+                // The last data, trailers, an error, or nothing.
                 last => break last,
             }
             poll_fn(|cx| self.poll_room(cx)).await;
@@ -107,7 +108,7 @@ impl Producer {
     }
 
     fn push(&self, frame: Option<NextFrame>, is_last: bool) {
-        let frame = frame.map(|frame| Ok(frame?.map_data(|data| self.charged(data))));
+        let frame = frame.map(|frame| self.charged(frame));
 
         let mut queue = self.queue.lock();
         if let Some(frame) = frame {
@@ -123,10 +124,13 @@ impl Producer {
         }
     }
 
-    fn charged(&self, data: Bytes) -> Bytes {
-        let Some(memory) = &self.memory else { return data };
-        let is_shared = !data.is_unique();
-        memory.unsent(data, is_shared)
+    fn charged(&self, frame: NextFrame) -> NextFrame {
+        let Some(memory) = &self.memory else { return frame };
+        let charge = |data: Bytes| {
+            let is_shared = !data.is_unique();
+            memory.unsent(data, is_shared)
+        };
+        Ok(frame?.map_data(charge))
     }
 
     fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()> {

@@ -59,7 +59,9 @@ impl RunQueue {
                 exchange.is_parked = false;
             }
             let turn = exchange.run(&mut sender, capacity.min(TURN_MAX));
-            outcome.has_long_running |= exchange.is_long_running();
+            if exchange.is_long_running() {
+                outcome.has_long_running = true;
+            }
 
             match turn {
                 Turn::Waiting => {}
@@ -69,8 +71,10 @@ impl RunQueue {
                         self.ready.push_back(id);
                     }
                 }
+                // It has used up the window of the connection, or the room in its output.
                 Turn::HasMore => {
-                    if !std::mem::replace(&mut exchange.is_parked, true) {
+                    if !exchange.is_parked {
+                        exchange.is_parked = true;
                         self.park(id, protocol);
                     }
                 }

@@ -60,12 +60,12 @@ impl Signals {
     }
 
     /// Records that a request has arrived.
-    pub(super) fn note_request(&mut self) {
+    pub(super) fn end_idle_time(&mut self) {
         self.idle_since = None;
     }
 
-    /// Starts the idle time if the last request has ended.
-    pub(super) fn note_requests(&mut self, protocol: &ServerConnection<Exchange>) {
+    /// Does nothing while a request is open, or if the connection is idle already.
+    pub(super) fn start_idle_time(&mut self, protocol: &ServerConnection<Exchange>) {
         if self.idle_since.is_none() && protocol.handlers().len() == 0 {
             self.idle_since = Some(Instant::now());
         }
@@ -76,9 +76,10 @@ impl Signals {
     /// # Errors
     /// If the connection has to be closed: for its memory, without a preface, or when it is idle in its drain.
     pub(super) fn handle(&mut self, protocol: &mut ServerConnection<Exchange>) -> Result<(), Error> {
-        if !std::mem::take(&mut self.is_woken) {
+        if !self.is_woken {
             return Ok(());
         }
+        self.is_woken = false;
 
         let SignalSources { waker, out_of_memory, drain_due, aging, timer, goaway } = &mut *self.sources;
         let mut cx = Context::from_waker(waker);
