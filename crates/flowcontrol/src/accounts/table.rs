@@ -156,17 +156,12 @@ impl Limit {
         group_of_row.into_iter().map(|at| stays[at]).collect()
     }
 
+    /// Whether each group stays.
     fn staying_groups(&self, groups: &[Group<'_>], total: Counts) -> Vec<bool> {
-        let mut ranked: Vec<(f64, usize)> =
-            groups.iter().map(|group| group.counts.weight(total)).zip(0..).collect();
-        ranked.sort_unstable_by(|a, b| {
-            b.0.total_cmp(&a.0).then_with(|| groups[a.1].fields.cmp(&groups[b.1].fields))
-        });
-
         let mut stays = vec![false; groups.len()];
         let mut staying = 0;
         let mut groups_of_users: HashMap<&str, usize> = HashMap::default();
-        for (_, at) in ranked {
+        for at in heaviest_first(groups, total) {
             if staying == self.groups_max {
                 break;
             }
@@ -181,6 +176,18 @@ impl Limit {
         }
         stays
     }
+}
+
+/// Positions of the groups, by weight and then by their fields.
+fn heaviest_first(groups: &[Group<'_>], total: Counts) -> Vec<usize> {
+    let weights: Vec<f64> = groups.iter().map(|group| group.counts.weight(total)).collect();
+
+    let mut positions: Vec<usize> = (0..groups.len()).collect();
+    positions.sort_unstable_by(|&a, &b| {
+        let by_weight = weights[b].total_cmp(&weights[a]);
+        by_weight.then_with(|| groups[a].fields.cmp(&groups[b].fields))
+    });
+    positions
 }
 
 #[cfg(test)]

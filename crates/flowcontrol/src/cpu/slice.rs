@@ -142,8 +142,21 @@ pub fn yield_while_busy<T>(context: &mut Context<'_>) -> Poll<T> {
 
 /// Ends the poll of a request, which goes on in its next turn. Returns at once outside of the scheduler.
 pub(super) async fn end_turn() {
-    let mut has_turn = update(|slice| slice.needs_turn = true).is_none();
-    poll_fn(|_| if std::mem::replace(&mut has_turn, true) { Poll::Ready(()) } else { Poll::Pending }).await;
+    let is_scheduled = update(|slice| slice.needs_turn = true).is_some();
+    if !is_scheduled {
+        return;
+    }
+
+    // It needs no waker: the scheduler polls it again in its next turn.
+    let mut has_turn = false;
+    poll_fn(|_| {
+        if has_turn {
+            return Poll::Ready(());
+        }
+        has_turn = true;
+        Poll::Pending
+    })
+    .await;
 }
 
 /// Announces that the rest of the request has long polls. Returns when it may block its thread.

@@ -10,7 +10,7 @@ use std::path::{Component, Path, PathBuf};
 /// process.
 const LIMIT_FILES: [&str; 3] = ["memory.max", "memory.high", "memory.limit_in_bytes"];
 
-/// Size that the files fit in which are read often, in bytes.
+/// Bytes that suffice for each file that is read often.
 const USUAL_FILE_SIZE: usize = 4096;
 
 /// What the system says about the memory of this process.
