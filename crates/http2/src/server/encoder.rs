@@ -1,10 +1,11 @@
 //! HPACK encoder of responses (RFC 7541). It uses no Huffman code, which costs more than the encryption of
 //! the bytes that it saves. Its dynamic table only grows: a server has few values that repeat.
 
-use super::decoder::{ENTRY_OVERHEAD, TABLE_MAX, is_connection_specific};
+use super::decoder::{ENTRY_OVERHEAD, TABLE_MAX};
+use super::forbidden_header::is_forbidden_in_response;
 use crate::hpack::NAMES;
 use crate::{Field, Indexing, Name, Text};
-use http::header::{CONNECTION, CONTENT_LENGTH, DATE, TE};
+use http::header::{CONNECTION, CONTENT_LENGTH, DATE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
 /// Maximum number of entries of the dynamic table, which is searched for each header.
@@ -71,7 +72,7 @@ impl Encoder {
         if let Some(length) = head.content_length
             && !head.headers.contains_key(CONTENT_LENGTH)
         {
-            write_literal(CONTENT_LENGTH_INDEX, decimal(length, &mut [0; 20]), block);
+            write_literal(CONTENT_LENGTH_INDEX, length.to_string().as_bytes(), block);
         }
     }
 
@@ -90,7 +91,7 @@ impl Encoder {
         let has_connection = headers.contains_key(CONNECTION);
         for (name, value) in headers {
             let is_listed = has_connection && is_listed_in_connection(name, headers);
-            if !is_listed && !is_connection_specific(name) && name != TE {
+            if !is_listed && !is_forbidden_in_response(name) {
                 self.write_header(name, value, block);
             }
         }
@@ -136,17 +137,4 @@ fn is_listed_in_connection(name: &HeaderName, headers: &HeaderMap) -> bool {
     let values = headers.get_all(CONNECTION).into_iter();
     let mut listed = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
     listed.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(name.as_ref()))
-}
-
-/// Returns the digits of a number, at the end of `digits`.
-fn decimal(mut number: u64, digits: &mut [u8; 20]) -> &[u8] {
-    let mut start = digits.len();
-    loop {
-        start -= 1;
-        digits[start] = b'0' + (number % 10) as u8;
-        number /= 10;
-        if number == 0 {
-            return &digits[start..];
-        }
-    }
 }

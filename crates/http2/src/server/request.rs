@@ -1,6 +1,7 @@
 //! Requests and trailers from the fields of a header block (RFC 9113, section 8).
 
 use super::decoder::{Entry, Header};
+use super::forbidden_header::ForbiddenHeader;
 use crate::Malformed;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, COOKIE};
@@ -25,6 +26,8 @@ pub struct RequestHead {
     pub content_length: Option<u64>,
     /// Whether DATA or trailers follow.
     pub has_body: bool,
+    /// If it has one, the request must get 400 and reach no handler.
+    pub forbidden_header: Option<ForbiddenHeader>,
 }
 
 /// The headers of a request exceed the limit, and were dropped. The request still needs a response.
@@ -53,8 +56,8 @@ impl Fields {
 
     pub(super) fn add(&mut self, entry: Cow<'_, Entry>) {
         // One byte of a block can stand for a field of thousands.
-        self.is_too_large |= entry.size > self.room;
-        if self.is_too_large {
+        if self.is_too_large || entry.size > self.room {
+            self.is_too_large = true;
             return;
         }
         self.room -= entry.size;
@@ -74,14 +77,17 @@ impl Fields {
             }
         };
 
-        // Pseudo-headers come first.
-        self.is_malformed |= is_repeated || !self.headers.is_empty();
+        let follows_regular_header = !self.headers.is_empty();
+        if is_repeated || follows_regular_header {
+            self.is_malformed = true;
+        }
     }
 
     pub(super) fn has_pseudo_headers(&self) -> bool {
         self.method.is_some() || self.scheme.is_some() || self.authority.is_some() || self.path.is_some()
     }
 
+    /// A request that is too large gets a response; the stream of a malformed one is reset.
     pub(super) fn into_request(self, has_body: bool) -> Result<Result<RequestHead, HeadTooLarge>, Malformed> {
         if self.is_malformed {
             return Err(Malformed);
@@ -105,12 +111,22 @@ impl Fields {
         }
 
         join_cookies(&mut headers)?;
-        Ok(Ok(RequestHead { method, scheme, authority, path, headers, content_length, has_body }))
+        let forbidden_header = ForbiddenHeader::find(&headers);
+        Ok(Ok(RequestHead {
+            method,
+            scheme,
+            authority,
+            path,
+            headers,
+            content_length,
+            has_body,
+            forbidden_header,
+        }))
     }
 
     /// Returns the trailers; `None` if they are too large.
     pub(super) fn into_trailers(self) -> Result<Option<HeaderMap>, Malformed> {
-        if self.is_malformed || self.has_pseudo_headers() {
+        if self.is_malformed || self.has_pseudo_headers() || ForbiddenHeader::find(&self.headers).is_some() {
             return Err(Malformed);
         }
         Ok(if self.is_too_large { None } else { Some(self.headers) })
@@ -131,14 +147,15 @@ fn join_cookies(headers: &mut HeaderMap) -> Result<(), Malformed> {
 
 /// Returns the number that all Content-Length headers have.
 fn content_length(headers: &HeaderMap) -> Result<Option<u64>, Malformed> {
-    let mut first = None;
+    let mut earlier = None;
     for value in headers.get_all(CONTENT_LENGTH) {
         let length = parse_length(value).ok_or(Malformed)?;
-        if *first.get_or_insert(length) != length {
+        if earlier.is_some_and(|earlier| earlier != length) {
             return Err(Malformed);
         }
+        earlier = Some(length);
     }
-    Ok(first)
+    Ok(earlier)
 }
 
 fn parse_length(value: &HeaderValue) -> Option<u64> {
