@@ -55,7 +55,7 @@ pub(super) trait UpdatedObjectInfo: Send + Sync {
 
 /// Object after an update.
 pub(super) struct Updated {
-    pub(super) object: Value,
+    pub(super) written: LiveObject,
     /// The update created it.
     pub(super) is_new: bool,
 }
@@ -86,7 +86,7 @@ pub(super) async fn create(
     ctx: &WriteContext,
     mutated: Mutated,
     options: CommitOptions,
-) -> Result<Value, Status> {
+) -> Result<LiveObject, Status> {
     escalation::check(ctx, &mutated.document, None).await?;
 
     let has_generate_name = !mutated.document.generate_name().is_empty();
@@ -140,7 +140,7 @@ pub(super) async fn update(
             None => (mutate_new(ctx, info, options).await?, Base::CreateOnUpdate),
         };
         let outcome = allocate_and_commit(ctx, mutated, base, commit_options).await?;
-        Ok(outcome.map(|object| Updated { object, is_new: live.is_none() }))
+        Ok(outcome.map(|written| Updated { written, is_new: live.is_none() }))
     })
     .await
 }
@@ -222,7 +222,7 @@ async fn allocate_and_commit(
     mut mutated: Mutated,
     base: Base<'_>,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let live = match base {
         Base::Update(live) => Some(live),
         Base::Create | Base::CreateOnUpdate => None,
@@ -239,7 +239,7 @@ async fn allocate_and_commit(
         None => commit_create(ctx, mutated, base, &mut allocation, options).await,
     };
 
-    if let Ok(CommitOutcome::Done(object)) = &outcome
+    if let Ok(CommitOutcome::Done(LiveObject { object, .. })) = &outcome
         && ctx.tracer().is_on()
     {
         match live {
@@ -276,7 +276,7 @@ async fn commit_create(
     base: Base<'_>,
     allocation: &mut Allocation,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
@@ -304,7 +304,7 @@ async fn commit_update(
     live: &LiveObject,
     allocation: &mut Allocation,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::update(ctx, mutated, live));
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
@@ -315,11 +315,10 @@ async fn commit_update(
     }
 
     let stored = commit::to_stored(ctx, admitted, Some(live)).await?;
-    if commit::is_unchanged(&stored, live) {
+    if stored.is_unchanged(live) {
         return commit::skip(ctx, &ctx.name, live).await;
     }
-    let outcome = commit::update(ctx, &ctx.name, stored, live, allocation, options).await?;
-    Ok(outcome.map(|updated| updated.object))
+    commit::update(ctx, &ctx.name, stored, live, allocation, options).await
 }
 
 /// Whether the update removes the last finalizer of an object that is being deleted.
@@ -331,22 +330,24 @@ fn finishes_deletion(ctx: &WriteContext, object: &Value, live: &LiveObject) -> b
         && ctx.endpoint.resource.strategy.may_finish_deletion(object)
 }
 
+/// Deletes the live object. The response has the updated one, although that is never stored.
 async fn finish_deletion(
     ctx: &WriteContext,
     admitted: Admitted,
     live: &LiveObject,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let (object, permit) = admitted.into_deletion();
+    let updated = LiveObject { object, ..live.clone() };
     if options.dry_run {
-        return Ok(CommitOutcome::Done(object));
+        return Ok(CommitOutcome::Done(updated));
     }
 
     Ok(match commit::delete(ctx, &ctx.name, live, permit).await? {
         CommitOutcome::Conflict(Some(now)) => CommitOutcome::Conflict(Some(now)),
         CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),
         // If another request deleted it, the outcome is the same.
-        CommitOutcome::Done(_) | CommitOutcome::Conflict(None) => CommitOutcome::Done(object),
+        CommitOutcome::Done(_) | CommitOutcome::Conflict(None) => CommitOutcome::Done(updated),
     })
 }
 

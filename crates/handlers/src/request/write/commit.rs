@@ -5,6 +5,9 @@
 //! stored is [`CommitOutcome::Unconfirmed`].
 
 mod separate_quotas;
+mod stored;
+
+pub(super) use stored::{Stored, to_stored};
 
 use super::WriteContext;
 use super::allocator::{self, Allocation, Outcome};
@@ -12,11 +15,9 @@ use super::live::{self, LiveObject, Refreshed};
 use super::validating_admission::{AdmissionPermit, Admitted};
 use super::{quota, trace};
 use bytes::Bytes;
-use pintle_admission::{EncodedQuota, QuotaCharge, QuotaReservation};
-use pintle_config::{storage_status, stored_status};
-use pintle_meta::value::to_json;
-use pintle_meta::{Object, ObjectMut, ResourceVersion, Status, Value};
-use pintle_schema::{decode, form};
+use pintle_admission::{EncodedQuota, QuotaReservation};
+use pintle_config::storage_status;
+use pintle_meta::{Object, ResourceVersion, Status};
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
     Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
@@ -30,22 +31,6 @@ pub(super) struct CommitOptions {
     pub(super) dry_run: bool,
     /// Store an object that is too large without its managed fields.
     pub(super) may_drop_managed_fields: bool,
-}
-
-/// Object in its storage version, encoded.
-#[derive(Clone, Debug)]
-pub(super) struct Stored {
-    object: Value,
-    bytes: Bytes,
-    /// The bytes that it replaces.
-    before: Option<Bytes>,
-    charge: Option<QuotaCharge>,
-}
-
-impl Stored {
-    pub(super) fn into_bytes(self) -> Bytes {
-        self.bytes
-    }
 }
 
 /// Outcome of a commit.
@@ -85,7 +70,7 @@ pub(super) async fn create(
     admitted: Admitted,
     allocation: &mut Allocation,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     let sent_version = ResourceVersion::parse(admitted.object.resource_version());
     let stored = to_stored(ctx, admitted, None).await?;
 
@@ -97,12 +82,11 @@ pub(super) async fn create(
         };
         return match live::get_stored(ctx, name).await? {
             Some(live) => Ok(CommitOutcome::Conflict(Some(live))),
-            None => Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?)),
+            None => Ok(CommitOutcome::Done(stored.into_live(ctx, revision).await?)),
         };
     }
 
-    let outcome = put(ctx, None, name, stored, allocation, options).await?;
-    Ok(outcome.map(|created| created.object))
+    put(ctx, None, name, stored, allocation, options).await
 }
 
 /// Replaces the live object, and returns the new one.
@@ -115,8 +99,7 @@ pub(super) async fn update(
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     if options.dry_run {
-        let object = served(ctx, stored.object, live.revision).await?;
-        return Ok(CommitOutcome::Done(LiveObject::written(stored.bytes, object, live.revision)));
+        return Ok(CommitOutcome::Done(stored.into_live(ctx, live.revision).await?));
     }
     put(ctx, Some(live.revision), name, stored, allocation, options).await
 }
@@ -126,9 +109,9 @@ pub(super) async fn skip(
     ctx: &WriteContext,
     name: &str,
     live: &LiveObject,
-) -> Result<CommitOutcome<Value>, Status> {
+) -> Result<CommitOutcome<LiveObject>, Status> {
     Ok(match live::refresh(ctx, name, live.version()).await? {
-        Refreshed::Current => CommitOutcome::Done(live.object.clone()),
+        Refreshed::Current => CommitOutcome::Done(live.clone()),
         Refreshed::Changed(now) => CommitOutcome::Conflict(Some(now)),
         Refreshed::Deleted => CommitOutcome::Conflict(None),
     })
@@ -168,8 +151,8 @@ async fn put(
     settle(ctx, revision).await;
     // Quotas share the object until here, and the response would have to copy it to edit it.
     drop(charge);
-    Ok(match served(ctx, stored.object, revision).await {
-        Ok(object) => CommitOutcome::Done(LiveObject::written(stored.bytes, object, revision)),
+    Ok(match stored.into_live(ctx, revision).await {
+        Ok(written) => CommitOutcome::Done(written),
         Err(status) => CommitOutcome::failed_after_store(status),
     })
 }
@@ -224,7 +207,7 @@ impl Put<'_> {
     ) -> Result<ControlFlow<CommitOutcome<Revision>, Revision>, Status> {
         let mut result = self.send(txn).await;
         if self.options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
-            self.drop_managed_fields()?;
+            *self.stored = self.stored.without_managed_fields(self.ctx)?;
             result = self.send(txn).await;
         }
         let response = match result {
@@ -263,15 +246,9 @@ impl Put<'_> {
 
     /// Sends `txn` with the write of the object.
     async fn send(&mut self, txn: &Txn) -> StorageResult<TxnResponse> {
-        let span = if self.stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
+        let span = if self.expected.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
         let request = put_bytes(self.ctx, txn, &self.key, self.stored.bytes.clone());
         run(self.ctx, span, &self.key, self.allocation, request).await
-    }
-
-    fn drop_managed_fields(&mut self) -> Result<(), Status> {
-        self.stored.object.remove_meta("managedFields");
-        self.stored.bytes = stored_bytes(self.ctx, &self.stored.object, self.stored.before.as_ref())?;
-        Ok(())
     }
 
     /// Prepares the next transaction after one has failed at `revision` although the object is as expected.
@@ -385,11 +362,6 @@ fn storage_failure<T>(error: &StorageError) -> Result<CommitOutcome<T>, Status> 
     if error.may_have_applied() { Ok(CommitOutcome::Unconfirmed(status)) } else { Err(status) }
 }
 
-/// Whether storing it would change nothing.
-pub(super) fn is_unchanged(stored: &Stored, live: &LiveObject) -> bool {
-    !live.stale && stored.bytes == live.stored
-}
-
 /// Deletes the live object.
 pub(super) async fn delete(
     ctx: &WriteContext,
@@ -438,72 +410,6 @@ async fn conflicting_object(ctx: &WriteContext, response: TxnResponse) -> Result
         Some(kv) => live::from_storage(ctx, &kv).await.map(Some),
         None => Ok(None),
     }
-}
-
-/// Converts the object to its storage version and encodes it. `live` is the object that it replaces.
-pub(super) async fn to_stored(
-    ctx: &WriteContext,
-    admitted: Admitted,
-    live: Option<&LiveObject>,
-) -> Result<Stored, Status> {
-    let storage = ctx.storage()?;
-    let resource = &ctx.endpoint.resource;
-
-    let mut step = ctx.tracer().step("storage", "defaults and pruning after admission");
-    step.before(&admitted.object);
-    let object = as_read_back(ctx, admitted.object);
-    trace::if_notable(step, object.as_ref());
-
-    let object = object?;
-    let (version, object) =
-        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
-    let object = form::to_stored(resource, storage, version, object);
-
-    let before = live.map(|live| live.stored.clone());
-    let bytes = stored_bytes(ctx, &object, before.as_ref())?;
-    Ok(Stored { object, bytes, before, charge: admitted.charge })
-}
-
-/// Prunes a custom object, or sets the defaults of a built-in one. kube-apiserver does so when it reads the
-/// object back, so validating admission sees neither for what mutating admission and preparation have
-/// changed.
-fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
-    let version = ctx.endpoint.version();
-    if version.schema.is_open() {
-        return decode::stored(object, &version.schema).map_err(|error| Status::internal(error.to_string()));
-    }
-
-    form::default(&ctx.endpoint.resource, version, &mut object);
-    Ok(object)
-}
-
-/// Encodes an object in its storage version, with the unknown fields of the bytes that it replaces.
-fn stored_bytes(ctx: &WriteContext, object: &Value, before: Option<&Bytes>) -> Result<Bytes, Status> {
-    let storage = ctx.storage()?;
-    let bytes = form::stored_bytes(storage, object, ctx.server.config.stored_as)
-        .map_err(|error| Status::internal(error.to_string()))?;
-
-    match before {
-        Some(before) => {
-            form::keep_unknown(storage, before, bytes).map_err(|error| Status::internal(error.to_string()))
-        }
-        None => Ok(bytes),
-    }
-}
-
-/// Converts an object in its storage version to the version of the request.
-async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result<Value, Status> {
-    let resource = &ctx.endpoint.resource;
-    let version = ctx.endpoint.version();
-    let Some(storage) = resource.storage.as_ref() else { return Ok(stored) };
-    if resource.strategy.conversion_webhook().is_none() {
-        return Ok(form::serve(resource, storage, version, stored, revision.get()));
-    }
-
-    let bytes = Bytes::from(to_json(&stored));
-    let readable = ctx.server.conversions.stored(resource, version, bytes).await?;
-    form::from_stored(resource, storage, version, &readable, revision.get())
-        .map_err(|error| stored_status(&error))
 }
 
 #[cfg(test)]

@@ -113,7 +113,8 @@ pub(super) async fn create_in(ctx: &WriteContext, object: Value) -> Result<Value
     field_manager::track_create(ctx, &mut object);
 
     let mutated = mutating_admission::create(ctx, object, false).await?;
-    attempt::create(ctx, mutated, CommitOptions::default()).await
+    let created = attempt::create(ctx, mutated, CommitOptions::default()).await?;
+    Ok(created.object)
 }
 
 /// The object with the name and namespace of `named`, read from storage.
@@ -188,7 +189,7 @@ pub async fn update(
 pub(super) async fn update_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
     let object = normalize(ctx, object)?;
     let updated = attempt::update(ctx, &Replacement(object), &WriteOptions::default()).await?;
-    Ok(updated.object)
+    Ok(updated.written.object)
 }
 
 impl WriteContext {

@@ -4,6 +4,7 @@ mod several_clusters;
 
 use super::apply::ApplyConfiguration;
 use super::delete::{DeleteOptions, Deleted};
+use super::live::LiveObject;
 use super::options::WriteOptions;
 use super::*;
 use crate::test_server::test_server;
@@ -95,7 +96,9 @@ async fn background_delete_drops_the_orphan_finalizer_in_one_write() {
     let map = cluster.create("", "configmaps", map).await.unwrap();
 
     let options = r#"{"propagationPolicy":"Background"}"#;
-    let Deleted::Gone(mut gone) = cluster.delete("configmaps", &map, options).await else {
+    let Deleted::Gone(LiveObject { object: mut gone, .. }) =
+        cluster.delete("configmaps", &map, options).await
+    else {
         panic!("the object still exists")
     };
 
@@ -113,7 +116,7 @@ async fn namespace_delete_without_orphans_is_a_foreground_delete() {
     let Deleted::Pending(marked) = cluster.delete("namespaces", &namespace, options).await else {
         panic!("the namespace was deleted at once")
     };
-    assert_eq!(marked.finalizers().collect::<Vec<_>>(), ["foregroundDeletion"]);
+    assert_eq!(marked.object.finalizers().collect::<Vec<_>>(), ["foregroundDeletion"]);
 }
 
 #[tokio::test]

@@ -22,7 +22,7 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
     metadata::dedup_owner_references(&ctx, &mut object, "");
 
     let updated = attempt::update(&ctx, &Replacement(object), &options).await?;
-    ctx.respond(updated.code(), updated.object)
+    ctx.respond(updated.code(), updated.written.object)
 }
 
 impl UpdatedObjectInfo for Replacement {

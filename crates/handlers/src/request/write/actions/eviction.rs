@@ -175,22 +175,20 @@ async fn delete_pod(
 
 /// Sets the condition `DisruptionTarget`, if the pod fulfils the preconditions of its deletion.
 async fn mark(ctx: &WriteContext, options: &DeleteOptions, permit: AdmissionPermit) -> Result<Value, Status> {
-    attempt::retry(ctx, &ctx.name, options.dry_run, |live| async move {
+    let update = attempt::retry(ctx, &ctx.name, options.dry_run, |live| async move {
         let live = live.ok_or_else(|| ctx.not_found())?;
         metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
 
         let pod = prepare::canonical(ctx, with_disruption_target(&live.object, &ctx.now()));
         let stored = commit::to_stored(ctx, permit.admit(pod), Some(&live)).await?;
-        if commit::is_unchanged(&stored, &live) {
+        if stored.is_unchanged(&live) {
             return commit::skip(ctx, &ctx.name, &live).await;
         }
 
         let allocation = &mut Allocation::default();
-        let outcome =
-            commit::update(ctx, &ctx.name, stored, &live, allocation, CommitOptions::default()).await?;
-        Ok(outcome.map(|marked| marked.object))
-    })
-    .await
+        commit::update(ctx, &ctx.name, stored, &live, allocation, CommitOptions::default()).await
+    });
+    Ok(update.await?.object)
 }
 
 /// Returns the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both. If

@@ -129,7 +129,7 @@ impl ControllerClient<'_> {
 
         let applied =
             self.write(Box::pin(attempt::update(&ctx, &configuration, &WriteOptions::default()))).await;
-        audited.end(&ctx, applied.map(|updated| updated.object)).await.map(drop)
+        audited.end(&ctx, applied.map(|updated| updated.written.object)).await.map(drop)
     }
 
     /// Whether a controller has written the object with an update, as earlier releases did where this one
@@ -208,7 +208,7 @@ impl ControllerClient<'_> {
         ctx.record(|audit| audit.record_document(&document));
 
         let deleted = self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await;
-        let deleted = deleted.map(|(Deleted::Gone(object) | Deleted::Pending(object))| object);
+        let deleted = deleted.map(|(Deleted::Gone(last) | Deleted::Pending(last))| last.object);
         match audited.end(&ctx, deleted).await {
             Err(status) if status.code != 404 => Err(status),
             Ok(_) | Err(_) => Ok(()),

@@ -41,21 +41,25 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
 
     let deleted = delete_object(&ctx, &ctx.name, &options).await?;
     match deleted {
-        Deleted::Pending(object) if options.orphan_dependents == Some(false) => ctx.respond(202, object),
-        Deleted::Pending(object) => ctx.respond(200, object),
-        Deleted::Gone(object) if ctx.endpoint.resource.flags.returns_deleted_object => {
-            ctx.respond(200, object)
+        Deleted::Pending(marked) if options.orphan_dependents == Some(false) => {
+            ctx.respond(202, marked.object)
         }
-        Deleted::Gone(object) => Ok(respond::status_document(200, &ctx.negotiated, success(&ctx, &object))),
+        Deleted::Pending(marked) => ctx.respond(200, marked.object),
+        Deleted::Gone(last) if ctx.endpoint.resource.flags.returns_deleted_object => {
+            ctx.respond(200, last.object)
+        }
+        Deleted::Gone(last) => {
+            Ok(respond::status_document(200, &ctx.negotiated, success(&ctx, &last.object)))
+        }
     }
 }
 
 /// Object after a delete.
 pub(super) enum Deleted {
     /// Deleted: its last state.
-    Gone(Value),
+    Gone(LiveObject),
     /// Marked with a deletionTimestamp: it waits for its grace period or for finalizers.
-    Pending(Value),
+    Pending(LiveObject),
 }
 
 /// Adds a warning for kinds that orphan their dependents by default, unless the request has a propagation
@@ -120,7 +124,7 @@ impl Deletion<'_> {
             match &outcome {
                 CommitOutcome::Done(Deleted::Gone(_)) => trace::deleted(self.ctx, &live.object, is_dry_run),
                 CommitOutcome::Done(Deleted::Pending(marked)) => {
-                    trace::written(self.ctx, Some(&live.object), marked, is_dry_run);
+                    trace::written(self.ctx, Some(&live.object), &marked.object, is_dry_run);
                 }
                 CommitOutcome::Conflict(_) | CommitOutcome::Unconfirmed(_) => {}
             }
@@ -148,16 +152,13 @@ impl Deletion<'_> {
                 }
                 self.remove(live, &seen).await
             }
-            Plan::Mark(object) => {
-                let outcome = self.mark(live, object, &seen).await?;
-                Ok(outcome.map(|marked| Deleted::Pending(marked.object)))
-            }
+            Plan::Mark(object) => Ok(self.mark(live, object, &seen).await?.map(Deleted::Pending)),
             Plan::MarkAndRemove(object) => match self.mark(live, object, &seen).await? {
                 CommitOutcome::Done(marked) if !options.dry_run => {
                     let removed = self.remove_marked(marked, &seen).await;
                     Ok(removed.unwrap_or_else(CommitOutcome::failed_after_store))
                 }
-                outcome => Ok(outcome.map(|marked| Deleted::Gone(marked.object))),
+                outcome => Ok(outcome.map(Deleted::Gone)),
             },
         }
     }
@@ -177,16 +178,16 @@ impl Deletion<'_> {
     ) -> Result<CommitOutcome<Deleted>, Status> {
         let permit = self.admit(live, seen).await?;
         if self.options.dry_run {
-            return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
+            return Ok(CommitOutcome::Done(Deleted::Gone(live.clone())));
         }
 
         let outcome = commit::delete(self.ctx, self.name, live, permit).await?;
         Ok(outcome.map(|revision| {
             // The watch event of the deletion has the same resourceVersion.
             let schema = &self.ctx.endpoint.version().schema;
-            let mut object = live.object.clone();
-            object_meta::set_meta(schema, &mut object, "resourceVersion", revision.to_string());
-            Deleted::Gone(object)
+            let mut last = LiveObject { revision, ..live.clone() };
+            object_meta::set_meta(schema, &mut last.object, "resourceVersion", revision.to_string());
+            Deleted::Gone(last)
         }))
     }
 
@@ -222,7 +223,7 @@ impl Deletion<'_> {
         }
 
         // Another request deleted it, and may have created another one with its name.
-        Ok(CommitOutcome::Done(Deleted::Gone(marked.object)))
+        Ok(CommitOutcome::Done(Deleted::Gone(marked)))
     }
 }
 

@@ -1,0 +1,115 @@
+//! The object of a commit: in its storage version before the transaction, and as the client sees it afterwards.
+
+use super::super::live::LiveObject;
+use super::super::validating_admission::Admitted;
+use super::super::{WriteContext, trace};
+use bytes::Bytes;
+use pintle_admission::QuotaCharge;
+use pintle_config::stored_status;
+use pintle_meta::value::to_json;
+use pintle_meta::{ObjectMut, Status, Value};
+use pintle_schema::{decode, form};
+use pintle_storage::Revision;
+
+/// Object in its storage version, encoded.
+#[derive(Clone, Debug)]
+pub(in crate::request::write) struct Stored {
+    object: Value,
+    pub(super) bytes: Bytes,
+    /// The bytes that it replaces.
+    before: Option<Bytes>,
+    pub(super) charge: Option<QuotaCharge>,
+}
+
+/// Converts the object to its storage version and encodes it. `live` is the object that it replaces.
+pub(in crate::request::write) async fn to_stored(
+    ctx: &WriteContext,
+    admitted: Admitted,
+    live: Option<&LiveObject>,
+) -> Result<Stored, Status> {
+    let storage = ctx.storage()?;
+    let resource = &ctx.endpoint.resource;
+
+    let mut step = ctx.tracer().step("storage", "defaults and pruning after admission");
+    step.before(&admitted.object);
+    let object = as_read_back(ctx, admitted.object);
+    trace::if_notable(step, object.as_ref());
+
+    let object = object?;
+    let (version, object) =
+        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
+    let object = form::to_stored(resource, storage, version, object);
+
+    let before = live.map(|live| live.stored.clone());
+    Ok(Stored { charge: admitted.charge, ..Stored::encode(ctx, object, before)? })
+}
+
+impl Stored {
+    /// Encodes an object in its storage version, with the unknown fields of the bytes that it replaces.
+    fn encode(ctx: &WriteContext, object: Value, before: Option<Bytes>) -> Result<Stored, Status> {
+        let storage = ctx.storage()?;
+        let encoded = form::stored_bytes(storage, &object, ctx.server.config.stored_as)
+            .map_err(|error| Status::internal(error.to_string()))?;
+
+        let bytes = match &before {
+            Some(before) => form::keep_unknown(storage, before, encoded)
+                .map_err(|error| Status::internal(error.to_string()))?,
+            None => encoded,
+        };
+        Ok(Stored { object, bytes, before, charge: None })
+    }
+
+    /// A smaller object for another transaction, whose quotas are reserved already.
+    pub(super) fn without_managed_fields(&self, ctx: &WriteContext) -> Result<Stored, Status> {
+        let mut object = self.object.clone();
+        object.remove_meta("managedFields");
+        Stored::encode(ctx, object, self.before.clone())
+    }
+
+    /// Whether storing it in place of `live` would change nothing.
+    pub(in crate::request::write) fn is_unchanged(&self, live: &LiveObject) -> bool {
+        !live.stale && self.bytes == live.stored
+    }
+
+    pub(in crate::request::write) fn into_bytes(self) -> Bytes {
+        self.bytes
+    }
+
+    /// The object in the version of the request, once it is stored at `revision`.
+    pub(super) async fn into_live(
+        self,
+        ctx: &WriteContext,
+        revision: Revision,
+    ) -> Result<LiveObject, Status> {
+        let object = served(ctx, self.object, revision).await?;
+        Ok(LiveObject::written(self.bytes, object, revision))
+    }
+}
+
+/// Prunes a custom object, or sets the defaults of a built-in one. kube-apiserver does so when it reads the
+/// object back, so validating admission sees neither for what mutating admission and preparation have
+/// changed.
+fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
+    let version = ctx.endpoint.version();
+    if version.schema.is_open() {
+        return decode::stored(object, &version.schema).map_err(|error| Status::internal(error.to_string()));
+    }
+
+    form::default(&ctx.endpoint.resource, version, &mut object);
+    Ok(object)
+}
+
+/// Converts an object in its storage version to the version of the request.
+async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result<Value, Status> {
+    let resource = &ctx.endpoint.resource;
+    let version = ctx.endpoint.version();
+    let Some(storage) = resource.storage.as_ref() else { return Ok(stored) };
+    if resource.strategy.conversion_webhook().is_none() {
+        return Ok(form::serve(resource, storage, version, stored, revision.get()));
+    }
+
+    let bytes = Bytes::from(to_json(&stored));
+    let readable = ctx.server.conversions.stored(resource, version, bytes).await?;
+    form::from_stored(resource, storage, version, &readable, revision.get())
+        .map_err(|error| stored_status(&error))
+}
