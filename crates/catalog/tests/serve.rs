@@ -22,6 +22,8 @@ const VARIANTS_MAX: usize = 80;
 struct Tally {
     straight: usize,
     the_long_way: usize,
+    /// Objects whose write would respond with the stored message.
+    written: usize,
     problems: Vec<String>,
 }
 
@@ -41,10 +43,11 @@ fn fast_path_equals_decoding() {
             compare_all(&base64::decode(entry.text_at(&[member]).as_bytes()).unwrap(), &mut tally);
         }
     }
-    let Tally { straight, the_long_way, problems } = tally;
+    let Tally { straight, the_long_way, written, problems } = tally;
     eprintln!("{straight} objects use the fast path, {the_long_way} are decoded");
     assert!(problems.is_empty(), "{} differ\n{}", problems.len(), problems.join("\n"));
     assert!(straight > the_long_way, "most stored objects use the fast path");
+    assert!(written > 0, "some writes use the fast path");
 }
 
 /// Compares the object, and the object without each of its fields.
@@ -83,12 +86,35 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
         }
     }
     compare_repeated_reads(resource, version, stored, what);
+    compare_write(resource, version, stored, what, tally);
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
         if served != long {
             let found = shared::differences(&served, &long);
             tally.problems.push(format!("{what}, protobuf: {found:?}"));
         }
+    }
+}
+
+/// Compares the response to a write of the object with the encoding of the served object.
+fn compare_write(resource: &Resource, version: &Version, stored: &[u8], what: &str, tally: &mut Tally) {
+    let mut object = Envelope::read(stored).unwrap().document(&version.schema).unwrap();
+    form::set_revision(&version.schema, &mut object, 0);
+    if !serve::is_unchanged_by_read(resource, version, &object) {
+        return;
+    }
+    tally.written += 1;
+
+    let written = protobuf::enveloped(&version.schema, &object).unwrap();
+    let mut served = form::serve(resource, resource.storage.as_ref().unwrap(), version, object.clone(), 77);
+    resource.strategy.hide_fields(&mut served);
+    if serve::with_revision(version, &written, 77) != protobuf::enveloped(&version.schema, &served).ok() {
+        tally.problems.push(format!("{what}: protobuf response to a write"));
+    }
+
+    form::set_revision(&version.schema, &mut object, 77);
+    if to_json(&object) != to_json(&served) {
+        tally.problems.push(format!("{what}: JSON response to a write"));
     }
 }
 

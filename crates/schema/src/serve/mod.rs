@@ -6,9 +6,11 @@
 mod stored_json;
 mod stored_message;
 mod verdict;
+mod written;
 
 pub use stored_message::ServedMessage;
 pub use verdict::Verdict;
+pub use written::{is_unchanged_by_read, with_revision};
 
 use crate::protobuf::MAGIC;
 use crate::resource::{Resource, Version};

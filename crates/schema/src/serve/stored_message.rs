@@ -6,6 +6,7 @@ use crate::field_mask::FieldMask;
 use crate::protobuf::stored::{EscapedRegions, Revised, check, print_object_members, put_header};
 use crate::protobuf::wire::{FieldContent, Fields};
 use crate::protobuf::{self, END, MAGIC};
+use crate::resource::Version;
 use bytes::Bytes;
 use pintle_meta::GroupVersionKind;
 
@@ -21,7 +22,14 @@ pub struct ServedMessage<'a> {
     revised: Revised<'a>,
 }
 
-impl ServedMessage<'_> {
+impl<'a> ServedMessage<'a> {
+    /// The message in an envelope that this server has encoded in `version`.
+    pub(super) fn unchecked(version: &Version, bytes: &'a [u8], revision: u64) -> Option<ServedMessage<'a>> {
+        let envelope = StoredEnvelope::read(bytes)?;
+        let revised = Revised::new(&version.schema, envelope.message, revision)?;
+        Some(ServedMessage { envelope, revised })
+    }
+
     /// Length of the message without an envelope.
     pub fn encoded_len(&self) -> usize {
         self.revised.len()

@@ -338,7 +338,7 @@ async fn finish_deletion(
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     let (object, permit) = admitted.into_deletion();
-    let updated = LiveObject { object, ..live.clone() };
+    let updated = LiveObject { object, is_served_as_stored: false, ..live.clone() };
     if options.dry_run {
         return Ok(CommitOutcome::Done(updated));
     }

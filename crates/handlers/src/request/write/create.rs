@@ -25,7 +25,7 @@ pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
     let created = attempt::create(&ctx, mutated, commit_options).await?;
 
-    ctx.respond(201, created.object)
+    ctx.respond_with_live(201, created)
 }
 
 /// The object with its managed fields. One from a backup has managers already, which may use other versions.

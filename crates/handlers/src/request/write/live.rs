@@ -27,6 +27,9 @@ pub(super) struct LiveObject {
     pub(super) stale: bool,
     /// It comes from the watch cache, which may be behind.
     pub(super) cached: bool,
+    /// `stored` is known to be the protobuf encoding of `object`, except for the resourceVersion. Only the
+    /// request that has encoded it knows that.
+    pub(super) is_served_as_stored: bool,
 }
 
 /// Version of a live object, to compare with storage.
@@ -37,11 +40,6 @@ pub(super) struct LiveVersion {
 }
 
 impl LiveObject {
-    /// The object that this request has stored at `revision`.
-    pub(super) fn written(stored: Bytes, object: Value, revision: Revision) -> LiveObject {
-        LiveObject { stored, object, revision, stale: false, cached: false }
-    }
-
     pub(super) fn version(&self) -> LiveVersion {
         LiveVersion { revision: self.revision, cached: self.cached }
     }
@@ -70,7 +68,7 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let revision = entry.mod_revision();
     let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
     let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
-    Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true }))
+    Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
 }
 
 /// The object of this name from storage.
@@ -97,7 +95,14 @@ pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<Li
     let resource = &ctx.endpoint.resource;
     let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
     let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
-    Ok(LiveObject { stored, object, revision: kv.mod_revision, stale: kv.stale, cached: false })
+    Ok(LiveObject {
+        stored,
+        object,
+        revision: kv.mod_revision,
+        stale: kv.stale,
+        cached: false,
+        is_served_as_stored: false,
+    })
 }
 
 /// Reads the object from storage, and compares it with `version`. A stale one counts as changed.

@@ -45,6 +45,7 @@ use super::receive;
 use super::respond::{self, Negotiated, ResponseEncoder};
 use crate::server::Server;
 use bytes::Bytes;
+use live::LiveObject;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_config::User;
@@ -225,6 +226,17 @@ impl WriteContext {
     /// Response with the object in the negotiated format.
     fn respond(&self, code: u16, object: Value) -> Result<Response, Status> {
         self.encoder()?.object(code, self.visible_document(object))
+    }
+
+    /// Like [`respond`](Self::respond), without a second encoding where the stored one will do.
+    fn respond_with_live(&self, code: u16, live: LiveObject) -> Result<Response, Status> {
+        let encoder = self.encoder()?;
+        if live.is_served_as_stored
+            && let Some(response) = encoder.written(code, &live.stored, live.revision)
+        {
+            return Ok(response);
+        }
+        encoder.object(code, self.visible_document(live.object))
     }
 
     /// Document of an object without its hidden fields. kube-apiserver's subresources do not hide them.

@@ -52,7 +52,7 @@ pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response,
     };
 
     let updated = attempt::update(&ctx, &*info, &options).await?;
-    ctx.respond(updated.code(), updated.written.object)
+    ctx.respond_with_live(updated.code(), updated.written)
 }
 
 impl UpdatedObjectInfo for ParsedPatch {

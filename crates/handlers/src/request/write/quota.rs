@@ -44,6 +44,7 @@ async fn encode_one(ctx: &WriteContext, before: &StoredQuota, quota: &Value) -> 
         revision: before.revision,
         stale: false,
         cached: true,
+        is_served_as_stored: false,
     };
 
     let mut object = quota.clone();

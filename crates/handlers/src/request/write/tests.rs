@@ -1,13 +1,14 @@
 //! Tests of writes whose result depends on several stages.
 
+mod protobuf_responses;
 mod several_clusters;
 
 use super::apply::ApplyConfiguration;
 use super::delete::{DeleteOptions, Deleted};
-use super::live::LiveObject;
 use super::options::WriteOptions;
 use super::*;
 use crate::test_server::test_server;
+use pintle_config::StoredAs;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_schema::decode;
@@ -28,9 +29,14 @@ impl Cluster {
     /// Starts a server with the node `m` in the zone `z`, and the namespace `n` with a service account for
     /// pods.
     async fn start() -> Cluster {
+        Cluster::storing(StoredAs::Json).await
+    }
+
+    async fn storing(stored_as: StoredAs) -> Cluster {
         let halt = CancellationToken::new();
         let storage = Arc::new(Memory::new());
-        let server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
+        let mut server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
+        Arc::get_mut(&mut server).unwrap().config.stored_as = stored_as;
         server.cache.wait_ready().await;
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };

@@ -22,7 +22,7 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
     metadata::dedup_owner_references(&ctx, &mut object, "");
 
     let updated = attempt::update(&ctx, &Replacement(object), &options).await?;
-    ctx.respond(updated.code(), updated.written.object)
+    ctx.respond_with_live(updated.code(), updated.written)
 }
 
 impl UpdatedObjectInfo for Replacement {

@@ -22,7 +22,7 @@ use pintle_meta::{List, Map, Object, Status, Str, Value};
 use pintle_resources::{Query, ResourceEndpoint};
 use pintle_schema::resource::View;
 use pintle_schema::table::{self, IncludeObject};
-use pintle_schema::{form, partial};
+use pintle_schema::{form, partial, serve};
 use pintle_storage::Revision;
 use pintle_transport::{Response, response};
 use pintle_watchcache::{Entry, EventFormat, EventKind, ListReader};
@@ -105,6 +105,17 @@ impl ResponseEncoder {
 
         let body = self.body(form, entry)?;
         Ok(response::bytes(code, self.negotiated.format.content_type(), body))
+    }
+
+    /// Response with a copy of the message that a write has stored. `None` if the client gets anything else
+    /// than that object in protobuf.
+    pub(crate) fn written(&self, code: u16, stored: &[u8], revision: Revision) -> Option<Response> {
+        if self.shared_form() != Some(SharedForm::Protobuf) || *self.endpoint.view() != View::Whole {
+            return None;
+        }
+
+        let body = serve::with_revision(self.endpoint.version(), stored, revision.get())?;
+        Some(response::bytes(code, self.negotiated.format.content_type(), body))
     }
 
     /// Whether a webhook has to convert objects before they are encoded. That includes their metadata,

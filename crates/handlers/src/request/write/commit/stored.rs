@@ -8,7 +8,8 @@ use pintle_admission::QuotaCharge;
 use pintle_config::stored_status;
 use pintle_meta::value::to_json;
 use pintle_meta::{ObjectMut, Status, Value};
-use pintle_schema::{decode, form};
+use pintle_schema::protobuf::MAGIC;
+use pintle_schema::{decode, form, serve};
 use pintle_storage::Revision;
 
 /// Object in its storage version, encoded.
@@ -18,6 +19,8 @@ pub(in crate::request::write) struct Stored {
     pub(super) bytes: Bytes,
     /// The bytes that it replaces.
     before: Option<Bytes>,
+    /// Whether `bytes` has fields of `before` that this server does not know.
+    has_unknown_fields: bool,
     pub(super) charge: Option<QuotaCharge>,
 }
 
@@ -52,11 +55,12 @@ impl Stored {
             .map_err(|error| Status::internal(error.to_string()))?;
 
         let bytes = match &before {
-            Some(before) => form::keep_unknown(storage, before, encoded)
+            Some(before) => form::keep_unknown(storage, before, encoded.clone())
                 .map_err(|error| Status::internal(error.to_string()))?,
-            None => encoded,
+            None => encoded.clone(),
         };
-        Ok(Stored { object, bytes, before, charge: None })
+        let has_unknown_fields = bytes != encoded;
+        Ok(Stored { object, bytes, before, has_unknown_fields, charge: None })
     }
 
     /// A smaller object for another transaction, whose quotas are reserved already.
@@ -81,8 +85,29 @@ impl Stored {
         ctx: &WriteContext,
         revision: Revision,
     ) -> Result<LiveObject, Status> {
-        let object = served(ctx, self.object, revision).await?;
-        Ok(LiveObject::written(self.bytes, object, revision))
+        // The dry run of a create has no resourceVersion.
+        let is_served_as_stored = revision != Revision::ZERO && self.is_served_as_stored(ctx);
+
+        let mut object = self.object;
+        if is_served_as_stored {
+            form::set_revision(&ctx.endpoint.version().schema, &mut object, revision.get());
+        } else {
+            object = served(ctx, object, revision).await?;
+        }
+        Ok(LiveObject {
+            stored: self.bytes,
+            object,
+            revision,
+            stale: false,
+            cached: false,
+            is_served_as_stored,
+        })
+    }
+
+    fn is_served_as_stored(&self, ctx: &WriteContext) -> bool {
+        self.bytes.starts_with(MAGIC)
+            && !self.has_unknown_fields
+            && serve::is_unchanged_by_read(&ctx.endpoint.resource, ctx.endpoint.version(), &self.object)
     }
 }
 

@@ -42,11 +42,11 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     let deleted = delete_object(&ctx, &ctx.name, &options).await?;
     match deleted {
         Deleted::Pending(marked) if options.orphan_dependents == Some(false) => {
-            ctx.respond(202, marked.object)
+            ctx.respond_with_live(202, marked)
         }
-        Deleted::Pending(marked) => ctx.respond(200, marked.object),
+        Deleted::Pending(marked) => ctx.respond_with_live(200, marked),
         Deleted::Gone(last) if ctx.endpoint.resource.flags.returns_deleted_object => {
-            ctx.respond(200, last.object)
+            ctx.respond_with_live(200, last)
         }
         Deleted::Gone(last) => {
             Ok(respond::status_document(200, &ctx.negotiated, success(&ctx, &last.object)))
