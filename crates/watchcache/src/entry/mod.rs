@@ -13,6 +13,7 @@ pub use field_texts::SelectableFieldsId;
 pub use indexed_field::IndexedField;
 pub use labels::Labels;
 
+use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -26,6 +27,12 @@ use label_set::LabelSet;
 
 /// Estimated size of an entry without key and value.
 const OVERHEAD: usize = 240;
+
+/// Bytes of a line in the processor's cache.
+const CACHE_LINE: usize = 64;
+
+/// Lines at the start of a value that mostly hold its type and its metadata up to the resourceVersion.
+const PREFETCHED_LINES: usize = 3;
 
 /// Stored bytes of one object at one revision.
 #[derive(Debug)]
@@ -143,6 +150,18 @@ impl Entry {
     /// from storage for a single response.
     pub fn id(&self) -> Option<u64> {
         (self.id != 0).then_some(self.id)
+    }
+
+    /// Loads what a reader needs first into the processor's cache. In a loop that does nothing else, the
+    /// misses of many entries overlap. A reader waits for each in turn, at the latest when it clones the `Arc`.
+    pub(crate) fn prefetch(self: &Arc<Entry>) {
+        black_box(Arc::strong_count(self));
+        black_box(self.mod_revision);
+
+        let Content::Bytes(value) = &self.content else { return };
+        for byte in value.iter().step_by(CACHE_LINE).take(PREFETCHED_LINES) {
+            black_box(*byte);
+        }
     }
 
     /// Full key.

@@ -340,15 +340,21 @@ impl ListReader {
         let Some(list) = list.get() else { return false };
 
         let mut entries = list.within(rest);
+        let mut selected = Vec::with_capacity(CACHE_BATCH);
         for entry in entries.by_ref().take(FILTERED_MAX) {
             if filter.is_none_or(|filter| passes(filter, entry)) {
-                self.batch.push_back(Arc::clone(entry));
+                selected.push(entry);
             }
             // A filter that takes long spends the budget of the task.
-            if self.batch.len() == CACHE_BATCH || (filter.is_some() && !has_budget_remaining()) {
+            if selected.len() == CACHE_BATCH || (filter.is_some() && !has_budget_remaining()) {
                 break;
             }
         }
+
+        for entry in &selected {
+            entry.prefetch();
+        }
+        self.batch.extend(selected.into_iter().cloned());
 
         self.is_filtered = filter.is_some();
         self.rest = entries.next().map(|next| starting_at(rest, Bytes::copy_from_slice(next.key())));
