@@ -8,10 +8,9 @@ use bytes::Bytes;
 use pintle_meta::{Status, Value};
 use pintle_schema::protobuf::wire::{ReverseWriter, put_text, text_len};
 use pintle_schema::protobuf::{self, Envelope};
+use pintle_schema::serve::ServedMessage;
 use pintle_transport::Response;
-use pintle_watchcache::Entry;
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 /// Field numbers of WatchEvent, and of the RawExtension in it.
 const TYPE: u32 = 1;
@@ -50,10 +49,10 @@ impl ResponseEncoder {
             }
             let Some(object) = objects.next().await? else { break };
 
-            let item = self.item_message(object)?;
-            length += text_len(field, item.len());
+            let (item, item_length) = self.measured(object)?;
+            length += text_len(field, item_length);
             if rest.is_none() {
-                kept_bytes += item.len();
+                kept_bytes += item_length;
                 kept.push_back(item);
             }
         }
@@ -70,13 +69,46 @@ impl ResponseEncoder {
         streamed_list::respond(Format::Protobuf.content_type(), head, items).await
     }
 
-    /// The message of an object without its envelope.
-    fn item_message(&self, object: Object) -> Result<ItemMessage, Status> {
+    /// The item of an object, and the length of its message.
+    fn measured(&self, object: Object) -> Result<(Item, usize), Status> {
+        if let Some(length) = self.message_as_stored(&object).map(|message| message.encoded_len()) {
+            return Ok((Item::Object(object), length));
+        }
+
+        let message = self.encoded_message(object)?;
+        let length = message.len();
+        Ok((Item::Encoded(message), length))
+    }
+
+    /// Appends an item as this field of a list.
+    fn put_item(&self, field: u32, item: Item, out: &mut Vec<u8>) -> Result<(), Status> {
+        let message = match item {
+            Item::Object(object) => {
+                if let Some(message) = self.message_as_stored(&object) {
+                    message.put_field(field, out);
+                    return Ok(());
+                }
+                self.encoded_message(object)?
+            }
+            Item::Encoded(message) => message,
+        };
+
+        put_text(field, &message, out);
+        Ok(())
+    }
+
+    /// The message of an object, if it can be copied from its stored bytes.
+    fn message_as_stored<'a>(&'a self, object: &'a Object) -> Option<ServedMessage<'a>> {
+        match (object, self.shared_form()) {
+            (Object::Stored(entry), Some(SharedForm::Protobuf)) => self.stored_message(entry),
+            _ => None,
+        }
+    }
+
+    /// The message of any other object, without its envelope.
+    fn encoded_message(&self, object: Object) -> Result<Bytes, Status> {
         let envelope = match (object, self.shared_form()) {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
-                if let Some(length) = self.stored_message(&entry).map(|message| message.encoded_len()) {
-                    return Ok(ItemMessage::Stored { entry, length });
-                }
                 self.encoded(form, &entry, entry.mod_revision())?
             }
             (object, _) => {
@@ -86,27 +118,16 @@ impl ResponseEncoder {
         };
 
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
-        Ok(ItemMessage::Encoded(envelope.slice_ref(message)))
+        Ok(envelope.slice_ref(message))
     }
 }
 
-/// Message of an item of a list.
-enum ItemMessage {
-    /// It is copied from the stored bytes when it is sent.
-    Stored {
-        entry: Arc<Entry>,
-        length: usize,
-    },
+/// Item of a list.
+enum Item {
+    /// It is copied or encoded when it is sent.
+    Object(Object),
+    /// Its message, which had to be encoded to find its length.
     Encoded(Bytes),
-}
-
-impl ItemMessage {
-    fn len(&self) -> usize {
-        match self {
-            ItemMessage::Stored { length, .. } => *length,
-            ItemMessage::Encoded(message) => message.len(),
-        }
-    }
 }
 
 fn internal(error: impl std::fmt::Display) -> Status {
@@ -116,7 +137,7 @@ fn internal(error: impl std::fmt::Display) -> Status {
 /// Items of a list, and the bytes after them.
 struct ProtobufItems {
     encoder: ResponseEncoder,
-    kept: VecDeque<ItemMessage>,
+    kept: VecDeque<Item>,
     /// Items after the kept ones.
     rest: Option<Objects>,
     /// Field number of the items in the list.
@@ -127,14 +148,13 @@ struct ProtobufItems {
 }
 
 impl ProtobufItems {
-    async fn next(&mut self) -> Result<Option<ItemMessage>, Status> {
-        if let Some(message) = self.kept.pop_front() {
-            return Ok(Some(message));
+    async fn next(&mut self) -> Result<Option<Item>, Status> {
+        if let Some(item) = self.kept.pop_front() {
+            return Ok(Some(item));
         }
 
         let Some(rest) = &mut self.rest else { return Ok(None) };
-        let Some(object) = rest.next().await? else { return Ok(None) };
-        self.encoder.item_message(object).map(Some)
+        Ok(rest.next().await?.map(Item::Object))
     }
 }
 
@@ -142,7 +162,7 @@ impl Items for ProtobufItems {
     async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
         // All objects are read at one revision, so an item that is encoded twice has the same length.
         let length_changed = || Status::internal("length of list items changed during encoding");
-        let Some(message) = self.next().await? else {
+        let Some(item) = self.next().await? else {
             if self.length != 0 {
                 return Err(length_changed());
             }
@@ -150,14 +170,9 @@ impl Items for ProtobufItems {
             return Ok(false);
         };
 
-        let encoded_len = text_len(self.field, message.len());
-        self.length = self.length.checked_sub(encoded_len).ok_or_else(length_changed)?;
-        match message {
-            ItemMessage::Stored { entry, .. } => {
-                self.encoder.stored_message(&entry).ok_or_else(length_changed)?.put_field(self.field, out);
-            }
-            ItemMessage::Encoded(message) => put_text(self.field, &message, out),
-        }
+        let start = out.len();
+        self.encoder.put_item(self.field, item, out)?;
+        self.length = self.length.checked_sub(out.len() - start).ok_or_else(length_changed)?;
         Ok(true)
     }
 }
