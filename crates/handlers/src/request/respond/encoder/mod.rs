@@ -79,13 +79,12 @@ impl ResponseEncoder {
             _ => IncludeObject::default(),
         };
 
-        let group_version = Str::from(endpoint.version().group_version().to_string());
         Ok(ResponseEncoder {
             server: Arc::clone(server),
             endpoint: endpoint.clone(),
             negotiated,
             include,
-            group_version,
+            group_version: endpoint.version().kind.api_version(),
         })
     }
 
