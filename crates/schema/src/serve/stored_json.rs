@@ -17,18 +17,7 @@ impl StoredObject<'_> {
 
         let stored = self.bytes.trim_ascii_end();
         let member = [REVISION_START, Decimal::new(self.revision).as_bytes(), b"\""].concat();
-        if served.len() != stored.len() + member.len() {
-            return false;
-        }
-
-        // The member may begin with the same bytes as the one after it.
-        let common = stored.iter().zip(served).take_while(|(stored, served)| stored == served).count();
-        let is_inserted_at = |position: &usize| {
-            served[*position..].strip_prefix(&member[..]).is_some_and(|rest| rest == &stored[*position..])
-        };
-        let Some(position) = (common.saturating_sub(member.len())..=common).find(is_inserted_at) else {
-            return false;
-        };
+        let Some(position) = insertion_point(stored, &member, served) else { return false };
 
         self.verdict.set_revision_position(self.resource.generation, position);
         true
@@ -65,6 +54,18 @@ impl StoredObject<'_> {
         rest = strip_texts(rest, &["\"apiVersion\":\"", &kind.group, slash, &kind.version, "\","])?;
         Some(self.bytes.len() - rest.len())
     }
+}
+
+/// Position in `stored` at which an insertion of `member` gives `served`.
+fn insertion_point(stored: &[u8], member: &[u8], served: &[u8]) -> Option<usize> {
+    if served.len() != stored.len() + member.len() {
+        return None;
+    }
+
+    // The member may begin with the same bytes as the one after it.
+    let latest = stored.iter().zip(served).take_while(|(stored, served)| stored == served).count();
+    let earliest = latest.saturating_sub(member.len());
+    (earliest..=latest).find(|&position| served[position..].strip_prefix(member) == Some(&stored[position..]))
 }
 
 /// The rest of `bytes`, if they begin with these texts.

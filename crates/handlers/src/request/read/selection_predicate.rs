@@ -43,44 +43,16 @@ impl SelectionPredicate {
         let fields_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
 
-        let mut predicate = SelectionPredicate {
+        let indexed = view.fields();
+        let scanned = scanned_fields(endpoint, &options.fields, &indexed);
+        SelectionPredicate {
             endpoint: endpoint.clone(),
             labels: options.labels.clone(),
             fields: options.fields.clone(),
-            indexed: view.fields(),
-            scanned: Vec::new(),
+            indexed,
+            scanned,
             fields_id,
-        };
-        predicate.scanned = predicate.scanned_fields();
-        predicate
-    }
-
-    /// Fields that the selector names, and that are plain strings in a protobuf message.
-    fn scanned_fields(&self) -> Vec<IndexedField> {
-        let mut scanned: Vec<IndexedField> = Vec::new();
-        for selectable in &self.endpoint.version().selectable_fields {
-            let name = &selectable.field;
-            let is_named =
-                self.fields.requirements().iter().any(|required| required.field == selectable.label);
-            if !is_named
-                || name.starts_with("metadata.")
-                || self.indexed.iter().any(|field| field.name == *name)
-            {
-                continue;
-            }
-
-            // The strategy decides by the name alone which fields it computes.
-            let is_computed = self.endpoint.resource.strategy.selectable_field(&Value::map(), name).is_some();
-            let schema = &field_version(&self.endpoint).schema;
-            let json: Vec<Str> = name.split('.').map(Str::from).collect();
-            if !is_computed
-                && matches!(schema.type_at(&json), Some(Type::String))
-                && let Some(protobuf) = protobuf::numbers(schema, &json)
-            {
-                scanned.push(IndexedField { name: name.clone(), json, protobuf });
-            }
         }
-        scanned
     }
 
     /// Whether every object matches.
@@ -248,6 +220,44 @@ impl SelectionPredicate {
             _ => Str::new(),
         }
     }
+}
+
+/// Fields that `selector` names, and that can be scanned although they are not indexed.
+fn scanned_fields(
+    endpoint: &ResourceEndpoint,
+    selector: &FieldSelector,
+    indexed: &[IndexedField],
+) -> Vec<IndexedField> {
+    let mut scanned = Vec::new();
+    for selectable in &endpoint.version().selectable_fields {
+        let is_named = selector.requirements().iter().any(|required| required.field == selectable.label);
+        let is_indexed = indexed.iter().any(|field| field.name == selectable.field);
+        if is_named
+            && !is_indexed
+            && let Some(field) = scannable_field(endpoint, &selectable.field)
+        {
+            scanned.push(field);
+        }
+    }
+    scanned
+}
+
+/// The field with this path, if it is a plain string in a protobuf message, outside the metadata.
+fn scannable_field(endpoint: &ResourceEndpoint, name: &Str) -> Option<IndexedField> {
+    // The strategy decides by the name alone which fields it computes.
+    let is_computed = endpoint.resource.strategy.selectable_field(&Value::map(), name).is_some();
+    if is_computed || name.starts_with("metadata.") {
+        return None;
+    }
+
+    let schema = &field_version(endpoint).schema;
+    let json: Vec<Str> = name.split('.').map(Str::from).collect();
+    if !matches!(schema.type_at(&json), Some(Type::String)) {
+        return None;
+    }
+
+    let protobuf = protobuf::numbers(schema, &json)?;
+    Some(IndexedField { name: name.clone(), json, protobuf })
 }
 
 /// Version in which fields are read: the storage version, so that requests for all versions share the
