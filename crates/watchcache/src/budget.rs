@@ -44,8 +44,10 @@ impl Budget {
         self.resources.write().retain(|resource| Arc::strong_count(resource) > 1);
     }
 
-    pub(crate) fn each(&self, mut look: impl FnMut(&ResourceCache)) {
-        self.resources.read().iter().for_each(|resource| look(resource));
+    pub(crate) fn each(&self, mut visit: impl FnMut(&ResourceCache)) {
+        for resource in self.resources.read().iter() {
+            visit(resource);
+        }
     }
 
     /// Trims resources until all budgets are kept. Call it after changes were published.
@@ -68,23 +70,28 @@ impl Budget {
         }
     }
 
+    /// Shrinks the largest resources until all together have at most `limit` bytes.
     fn keep_to(&self, limit: usize, bytes: fn(&ResourceCache) -> usize, shrink: fn(&ResourceCache, usize)) {
         let resources = self.resources.read();
         loop {
-            let (mut sum, mut largest) = (0, None);
+            let mut sum = 0;
+            let mut largest = None;
+            let mut largest_bytes = 0;
             for resource in resources.iter() {
                 let bytes = bytes(resource);
                 sum += bytes;
-                if largest.is_none_or(|(most, _)| bytes > most) {
-                    largest = Some((bytes, resource));
+                if bytes > largest_bytes {
+                    largest = Some(resource);
+                    largest_bytes = bytes;
                 }
             }
-            match largest {
-                Some((most, largest)) if sum > limit && most > 0 => {
-                    shrink(largest, (sum - limit).max(limit / STEP).min(most));
-                }
-                _ => return,
+
+            let Some(largest) = largest else { return };
+            if sum <= limit {
+                return;
             }
+            let excess = (sum - limit).max(limit / STEP);
+            shrink(largest, excess.min(largest_bytes));
         }
     }
 }

@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn fields_are_extracted_once_per_generation() {
-        let (fields, mut extracted) = (FieldTexts::default(), Vec::new());
+        let fields = FieldTexts::default();
+        let mut extracted = Vec::new();
         for generation in [1, 1, 2, 2, 2] {
             let id = SelectableFieldsId { group: "example.com".into(), version: Str::new(), generation };
             let texts = fields.get_or_extract(&id, || {

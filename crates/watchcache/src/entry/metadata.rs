@@ -28,9 +28,9 @@ impl Entry {
 
     fn metadata_member(&self, (name, number): (&str, u32)) -> Option<&[u8]> {
         let bytes = self.value().ok()?;
-        match bytes.starts_with(protobuf::MAGIC) {
-            true => protobuf::find(protobuf::enveloped(bytes)?, &[1, number]),
-            false => json::find(bytes, &["metadata", name]).filter(|raw| *raw != b"null"),
+        if bytes.starts_with(protobuf::MAGIC) {
+            return protobuf::find(protobuf::enveloped(bytes)?, &[1, number]);
         }
+        json::find(bytes, &["metadata", name]).filter(|raw| *raw != b"null")
     }
 }

@@ -149,7 +149,7 @@ impl Entry {
     /// Unique number of the entry within this process, used to cache its encodings. `None` for an entry that was read
     /// from storage for a single response.
     pub fn id(&self) -> Option<u64> {
-        (self.id != 0).then_some(self.id)
+        if self.id == 0 { None } else { Some(self.id) }
     }
 
     /// Loads what a reader needs first into the processor's cache. In a loop that does nothing else, the

@@ -27,33 +27,39 @@ impl ResourceView {
     /// [`Timing::read_timeout`](crate::Timing::read_timeout), [`Expired`](crate::Error::Expired) if an exact revision is compacted,
     /// [`Undecryptable`](crate::Error::Undecryptable), and [`Storage`](crate::Error::Storage).
     pub async fn get(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
-        let found = match freshness {
-            _ if self.is_fresh_enough(freshness) => self.get_cached(key),
-            // The other ways are boxed, because this future is a part of every request.
-            Freshness::Latest if self.reflector.cached => {
-                if self.wait_until_consistent(self.context.timing.get_timeout).await? {
+        // The rare ways are boxed, because this future is a part of every request.
+        let found = if self.is_fresh_enough(freshness) {
+            self.get_cached(key)
+        } else if !self.reflector.cached {
+            Box::pin(self.get_from_storage(key, freshness)).await?
+        } else {
+            match freshness {
+                Freshness::Latest => self.get_latest(key).await?,
+                Freshness::Any => Box::pin(self.get_once_loaded(key)).await?,
+                Freshness::NotOlderThan(revision) => {
+                    self.wait_for_revision(revision).await?;
                     self.get_cached(key)
-                } else {
-                    Box::pin(self.get_from_storage(key, freshness)).await?
                 }
+                Freshness::Exact(revision) => Box::pin(self.get_at(key, revision)).await?,
             }
-            _ => Box::pin(self.get_with_wait(key, freshness)).await?,
         };
+
         match found.entry.as_ref().and_then(|entry| undecryptable(entry)) {
             Some(error) => Err(error),
             None => Ok(found),
         }
     }
 
-    async fn get_with_wait(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
-        match freshness {
-            Freshness::Any if self.reflector.cached => self.wait_until_loaded(self.deadline()).await?,
-            Freshness::NotOlderThan(revision) if self.reflector.cached => {
-                self.wait_for_revision(revision).await?
-            }
-            Freshness::Exact(revision) if self.reflector.cached => return self.get_at(key, revision).await,
-            _ => return self.get_from_storage(key, freshness).await,
+    /// Reads storage if the cache does not catch up in time.
+    async fn get_latest(&self, key: &[u8]) -> Result<GetResponse> {
+        if self.wait_until_consistent(self.context.timing.get_timeout).await? {
+            return Ok(self.get_cached(key));
         }
+        Box::pin(self.get_from_storage(key, Freshness::Latest)).await
+    }
+
+    async fn get_once_loaded(&self, key: &[u8]) -> Result<GetResponse> {
+        self.wait_until_loaded(self.deadline()).await?;
         Ok(self.get_cached(key))
     }
 

@@ -115,12 +115,16 @@ impl ResourceView {
             // Upstream: cacher.watchCache.Compact
             Freshness::Exact(revision) if self.context.is_compacted(revision) => Ok(None),
             Freshness::Exact(revision) => self.list_cached_at(request, revision).await,
-            Freshness::Latest => match self.wait_until_consistent(self.context.timing.read_timeout).await? {
-                true => Ok(Some(self.list_cached(request))),
+            Freshness::Latest => {
+                if self.wait_until_consistent(self.context.timing.read_timeout).await? {
+                    return Ok(Some(self.list_cached(request)));
+                }
                 // The cache is reading all objects already.
-                false if request.limit == 0 && self.is_loading() => Err(Error::NotReady),
-                false => Ok(None),
-            },
+                if request.limit == 0 && self.is_loading() {
+                    return Err(Error::NotReady);
+                }
+                Ok(None)
+            }
         }
     }
 

@@ -139,6 +139,7 @@ impl ResourceView {
             rest: Some(request.range.clone()),
             source,
         };
+
         if let Some(cached) = cached {
             let mut reader = new(cached.revision(), Source::Cache(Arc::new(RevocableSnapshot::new(cached))));
             // Without the filter, which may have to wait for a converter.
@@ -150,9 +151,11 @@ impl ResourceView {
             }
             return Ok(reader);
         }
+
         let most = FIRST_BATCH.min(self.context.page_size);
         let batch = if request.limit > 0 { request.limit.min(most) } else { most };
         let mut reader = new(Revision::ZERO, Source::Storage { batch, beyond: 0 });
+
         // Only reads that the cache should have served are limited.
         let _permit = if self.is_cached() { Some(self.storage_permit().await?) } else { None };
         Box::pin(reader.fill_from_storage(batch, request.freshness)).await?;
@@ -249,6 +252,7 @@ impl ListReader {
             rest: None,
             ..self.clone()
         };
+
         let mut kept_bytes = 0;
         let mut length = 0;
         let mut last = None;
@@ -283,19 +287,26 @@ impl ListReader {
         if self.batch.is_empty() && self.rest.is_some() {
             self.fill().await?;
         }
-        let in_cache = match &self.source {
-            // As in kube-apiserver, any further object leads to another page, even if it is not selected.
-            Source::Cache(list) => list.get().map(|list| list.has_any_after(last)),
-            Source::Storage { .. } => None,
-        };
-        if !in_cache.unwrap_or(!self.batch.is_empty() || self.rest.is_some()) {
+        if !self.has_any_after(last) {
             return Ok(None);
         }
+
         let remaining = match self.filter {
             None => Some(self.count_after(last).await?),
             Some(_) => None,
         };
         Ok(Some(NextPage { after: last.to_vec(), remaining }))
+    }
+
+    /// Whether another page follows. As in kube-apiserver, any further object leads to one, even if it is not
+    /// selected.
+    fn has_any_after(&self, last: &[u8]) -> bool {
+        if let Source::Cache(list) = &self.source
+            && let Some(list) = list.get()
+        {
+            return list.has_any_after(last);
+        }
+        !self.batch.is_empty() || self.rest.is_some()
     }
 
     /// Number of objects after `last`, the last one that was read without a filter. It is kept for the next page.
@@ -380,18 +391,24 @@ impl ListReader {
             Freshness::Exact(revision) => revision,
             _ => response.revision,
         };
+
         let beyond = response.count.saturating_sub(response.kvs.len() as u64);
         let taken: VecDeque<_> = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
-        let bytes = taken.iter().map(|entry| entry.size() as u64).sum::<u64>().max(1);
-        let fitting = taken.len() as u64 * BATCH_BYTES / bytes;
-        let most = self.view.context.page_size.min(limit.saturating_mul(4)).max(1);
-        self.source = Source::Storage { batch: fitting.clamp(1, most), beyond };
+        self.source = Source::Storage { batch: self.next_batch_length(&taken, limit), beyond };
 
         let last = if response.more { taken.back() } else { None };
         self.rest = last.map(|last| starting_at(rest, key::successor(last.key())));
         self.batch = taken;
         self.is_filtered = false;
         Ok(())
+    }
+
+    /// Most keys in the batch from storage after `taken`, which had `limit` keys at most.
+    fn next_batch_length(&self, taken: &VecDeque<Arc<Entry>>, limit: u64) -> u64 {
+        let bytes: u64 = taken.iter().map(|entry| entry.size() as u64).sum();
+        let fitting = taken.len() as u64 * BATCH_BYTES / bytes.max(1);
+        let most = self.view.context.page_size.min(limit.saturating_mul(4));
+        fitting.min(most).max(1)
     }
 
     /// Allows the cached list to be dropped when the ring buffer no longer covers its revision.

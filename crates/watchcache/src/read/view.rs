@@ -101,7 +101,7 @@ impl ResourceView {
 
     /// Number of open watches.
     pub fn watchers(&self) -> usize {
-        self.resource.read(|state| state.watchers.count().0)
+        self.resource.read(|state| state.watchers.count())
     }
 
     /// Indexed fields of the resource.

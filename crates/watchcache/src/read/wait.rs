@@ -44,8 +44,11 @@ impl ResourceView {
 
     /// Whether the cached objects can be read at once.
     pub(super) fn is_fresh_enough(&self, freshness: Freshness) -> bool {
+        if !self.reflector.cached {
+            return false;
+        }
+
         match freshness {
-            _ if !self.reflector.cached => false,
             Freshness::Any => self.has_reached(Revision::ZERO),
             Freshness::NotOlderThan(revision) => self.has_reached(revision),
             Freshness::Exact(_) | Freshness::Latest => false,
@@ -79,12 +82,10 @@ impl ResourceView {
 
     /// Waits until the cache has reached the revision of a request.
     pub(super) async fn wait_until_synced(&self, revision: Revision, deadline: Instant) -> Result<()> {
-        match self.reflector.synced.wait_for(revision, deadline).await {
-            true => Ok(()),
-            false => {
-                Err(Error::TooLargeRevision { requested: revision, current: self.reflector.synced.get() })
-            }
+        if self.reflector.synced.wait_for(revision, deadline).await {
+            return Ok(());
         }
+        Err(Error::TooLargeRevision { requested: revision, current: self.reflector.synced.get() })
     }
 
     /// Waits until the cache contains every write acknowledged before the call. Returns false if it does not within

@@ -37,8 +37,12 @@ impl ResourceView {
             Start::InitialThenLive(freshness) => {
                 let range = scope.range(&self.resource.prefix);
                 let request = ListRequest::new(range, freshness).field(scope.field.clone());
-                let (scope, filter, fields) = (scope.clone(), filter.clone(), self.fields());
-                let chosen = Arc::new(InitialEventsFilter { scope, filter, fields });
+                let chosen = Arc::new(InitialEventsFilter {
+                    scope: scope.clone(),
+                    filter: filter.clone(),
+                    fields: self.fields(),
+                });
+
                 let cached = self.read_cache_for(&request, Some(&*chosen)).await?;
                 let objects = self.read_from(cached, &request, Some(chosen)).await?;
                 let revision = objects.revision();

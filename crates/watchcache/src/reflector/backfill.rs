@@ -31,8 +31,13 @@ pub(super) async fn read(
     let deadline = Instant::now() + context.timing.backfill_timeout;
     // An empty store has no history.
     while floor < loaded && loaded > Revision::FIRST {
-        let (range, limit) = (&reflector.range, context.ring_bytes);
-        let history = History { range, events: VecDeque::new(), bytes: 0, limit, floor };
+        let history = History {
+            range: &reflector.range,
+            events: VecDeque::new(),
+            bytes: 0,
+            limit: context.ring_bytes,
+            floor,
+        };
         match timeout_at(deadline, replay(reflector, context, history, loaded)).await {
             Ok(Ok(history)) => return (history.events.into(), history.floor),
             Ok(Err(Error::Compacted { revision })) if revision > floor => floor = revision,

@@ -22,9 +22,10 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
     loop {
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
-                let (history, floor) = match replays {
-                    true => backfill::read(&reflector, &context, revision).await,
-                    false => (Vec::new(), revision),
+                let (history, floor) = if replays {
+                    backfill::read(&reflector, &context, revision).await
+                } else {
+                    (Vec::new(), revision)
                 };
                 reflector.replace(entries, revision, history, floor);
                 context.budget.keep();

@@ -40,7 +40,9 @@ impl EntryMap {
     /// Replaces the indexed fields.
     pub(crate) fn index_by(&mut self, fields: Arc<[IndexedField]>) {
         self.index = FieldIndex::new(fields);
-        self.entries.values().for_each(|entry| self.index.replace(None, Some(entry)));
+        for entry in self.entries.values() {
+            self.index.replace(None, Some(entry));
+        }
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Arc<Entry>> {

@@ -28,14 +28,16 @@ impl FieldIndex {
     /// Updates the index after the entry of a key has changed.
     pub(super) fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
         for (field, keys) in self.fields.iter().zip(&mut self.keys) {
-            let (was, is) = (before.map(|entry| field.value(entry)), after.map(|entry| field.value(entry)));
-            if was == is {
+            let old = before.map(|entry| field.value(entry));
+            let new = after.map(|entry| field.value(entry));
+            if old == new {
                 continue;
             }
-            if let Some((value, entry)) = was.zip(before) {
+
+            if let Some((value, entry)) = old.zip(before) {
                 remove(keys, &value, entry.key());
             }
-            if let Some((value, entry)) = is.zip(after) {
+            if let Some((value, entry)) = new.zip(after) {
                 keys.entry(value).or_default().insert(Arc::clone(entry.shared_key()));
             }
         }

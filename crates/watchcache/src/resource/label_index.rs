@@ -206,7 +206,12 @@ impl LabelIndex {
         }
 
         let mut keys: Vec<_> = lookups.iter().map(|lookup| self.keys(lookup, range)).collect();
-        (0..COUNTED_MAX).find_map(|_| keys.iter_mut().position(|keys| keys.next().is_none())).unwrap_or(0)
+        for _ in 0..COUNTED_MAX {
+            if let Some(ended) = keys.iter_mut().position(|keys| keys.next().is_none()) {
+                return ended;
+            }
+        }
+        0
     }
 
     /// Keys of `lookup` in `range`, in order.

@@ -17,13 +17,15 @@ use crate::event::{EventFormat, EventKind};
 impl ResourceCache {
     /// Applies events in order. They must contain all events of a revision that belong to the resource.
     pub(crate) fn publish(&self, events: impl IntoIterator<Item = Event>) {
-        let (now, mut received) = (Instant::now(), 0);
+        let now = Instant::now();
+        let mut received = 0;
         self.update(|state, woken| {
             for event in events {
                 received += 1;
-                match self.retention.cached {
-                    true => self.apply(state, event, now, woken),
-                    false => self.apply_uncached(state, event, woken),
+                if self.retention.cached {
+                    self.apply(state, event, now, woken);
+                } else {
+                    self.apply_uncached(state, event, woken);
                 }
             }
         });
@@ -37,22 +39,27 @@ impl ResourceCache {
         if revision > state.applied && state.checkpoints.is_due(now) {
             state.checkpoints.keep(state.applied, &state.map, now);
         }
+
         let (current, previous) = match event {
             Event::Put { kv, .. } => {
                 let current = self.entry(state, kv);
-                (Some(Arc::clone(&current)), self.insert_within_limit(&mut state.map, current))
+                let previous = self.insert_within_limit(&mut state.map, Arc::clone(&current));
+                (Some(current), previous)
             }
             Event::Delete { key, .. } => (None, state.map.remove(&key)),
         };
         state.applied = revision;
+
         // The key was created and deleted in one revision.
         if current.is_none() && previous.is_none() {
             return;
         }
+
         state.checkpoints.count();
-        match previous.as_ref().is_none_or(|previous| previous.is_loaded()) {
-            true => state.append(Change::new(revision, current, previous), woken),
-            false => state.reset_ring(revision, woken),
+        if previous.as_ref().is_none_or(|previous| previous.is_loaded()) {
+            state.append(Change::new(revision, current, previous), woken);
+        } else {
+            state.reset_ring(revision, woken);
         }
     }
 
@@ -79,9 +86,7 @@ impl ResourceCache {
         let complete = map.bytes() + entry.size() <= self.retention.max_bytes;
         map.insert(if complete { entry } else { entry.without_value() })
     }
-}
 
-impl ResourceCache {
     /// Keeps an event of the change with this number for other watchers. Returns the bytes to send.
     pub(crate) fn keep_encoded(
         &self,

@@ -188,7 +188,8 @@ impl State {
                 let make = || entry.with_prefix(registered.prefix.len());
                 Some(Arc::clone(moved.entry(name).or_insert_with(make)))
             };
-            let (current, previous) = (under(&change.current), under(&change.previous));
+            let current = under(&change.current);
+            let previous = under(&change.previous);
             changes.push(Arc::new(change.with_entries(current, previous)));
         }
         (map, changes)

@@ -119,8 +119,11 @@ impl ResourceCache {
             self.set_usage(state.ring.change_bytes(), state.ring.encoded_bytes(), state.checkpoints.bytes());
             result
         };
+
         self.wakeups.fetch_add(woken.len() as u64, Ordering::Relaxed);
-        woken.iter().for_each(|watcher| watcher.wake_task());
+        for watcher in &woken {
+            watcher.wake_task();
+        }
         result
     }
 
@@ -225,7 +228,6 @@ impl ResourceCache {
     /// Adds the sizes and counts of this resource.
     pub(crate) fn count(&self, stats: &mut Stats) {
         let state = self.state.read();
-        let (watchers, idle) = state.watchers.count();
         stats.entries += state.map.len();
         stats.entry_bytes += state.map.bytes();
         stats.changes += state.ring.len();
@@ -233,8 +235,8 @@ impl ResourceCache {
         stats.encodings_bytes += state.ring.encoded_bytes();
         stats.checkpoints += state.checkpoints.len();
         stats.checkpoint_bytes += state.checkpoints.bytes();
-        stats.watchers += watchers;
-        stats.idle_watchers += idle;
+        stats.watchers += state.watchers.count();
+        stats.idle_watchers += state.watchers.count_idle();
         stats.wakeups += self.wakeups.load(Ordering::Relaxed);
     }
 }

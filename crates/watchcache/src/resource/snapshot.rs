@@ -210,12 +210,15 @@ pub(crate) fn starting_at(range: &KeyRange, start: Bytes) -> KeyRange {
 
 fn between<'a>(read: &'a [Arc<Entry>], range: &KeyRange) -> &'a [Arc<Entry>] {
     let Some((start, end)) = range.bounds() else { return &[] };
-    let index = |bound: Bound<&[u8]>, open: usize, before: bool| match bound {
-        Bound::Unbounded => open,
-        Bound::Included(key) if before => read.partition_point(|entry| entry.key() < key),
-        Bound::Included(key) => read.partition_point(|entry| entry.key() <= key),
-        Bound::Excluded(key) if before => read.partition_point(|entry| entry.key() <= key),
-        Bound::Excluded(key) => read.partition_point(|entry| entry.key() < key),
-    };
-    &read[index(start, 0, true)..index(end, read.len(), false)]
+    let first = read.partition_point(|entry| match start {
+        Bound::Unbounded => false,
+        Bound::Included(key) => entry.key() < key,
+        Bound::Excluded(key) => entry.key() <= key,
+    });
+    let after_last = read.partition_point(|entry| match end {
+        Bound::Unbounded => true,
+        Bound::Included(key) => entry.key() <= key,
+        Bound::Excluded(key) => entry.key() < key,
+    });
+    &read[first..after_last]
 }

@@ -128,11 +128,14 @@ impl WatcherIndex {
         *self = WatcherIndex::default();
     }
 
-    /// Number of watchers, and of idle ones.
-    pub(crate) fn count(&self) -> (usize, usize) {
-        self.groups.values().fold((0, 0), |(members, idle), group| {
-            (members + group.members.load(Ordering::Relaxed), idle + group.idle.lock().len())
-        })
+    /// Number of watchers.
+    pub(crate) fn count(&self) -> usize {
+        self.groups.values().map(|group| group.members.load(Ordering::Relaxed)).sum()
+    }
+
+    /// Number of watchers without undelivered events.
+    pub(crate) fn count_idle(&self) -> usize {
+        self.groups.values().map(|group| group.idle.lock().len()).sum()
     }
 
     fn has(&self, index: Index) -> bool {

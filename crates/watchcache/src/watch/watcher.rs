@@ -19,6 +19,13 @@ const CHANGES_PER_SCAN: u64 = 512;
 /// Most scans without a result before other tasks can run.
 const SCANS_PER_POLL: usize = 32;
 
+/// Change in the scope of a watcher, whose filter has not seen it yet.
+struct Candidate {
+    seq: Seq,
+    change: Arc<Change>,
+    selected: Selected,
+}
+
 /// Watch of one client. It ends when it is dropped. It buffers no events: between two calls of [`next`](Watcher::next)
 /// it only has a position in the ring buffer, and at first in the list of initial events.
 pub struct Watcher {
@@ -80,12 +87,14 @@ impl Watcher {
         if self.initial.is_some() {
             return self.poll_initial(context);
         }
+
         for _ in 0..SCANS_PER_POLL {
-            let take =
-                |_: &_, seq, change: &Arc<Change>, selected| Visit::Take((seq, Arc::clone(change), selected));
-            match self.scan(CHANGES_PER_SCAN, take) {
-                Scan::Found((seq, change, selected)) => {
-                    if let Some(event) = self.event_for(seq, &change, selected) {
+            let scan = self.scan(CHANGES_PER_SCAN, |_, seq, change, selected| {
+                Visit::Take(Candidate { seq, change: Arc::clone(change), selected })
+            });
+            match scan {
+                Scan::Found(candidate) => {
+                    if let Some(event) = self.event_for(candidate) {
                         return Poll::Ready(Delivery::Event(event));
                     }
                 }
@@ -97,6 +106,7 @@ impl Watcher {
                 }
             }
         }
+
         context.waker().wake_by_ref();
         Poll::Pending
     }
@@ -109,21 +119,25 @@ impl Watcher {
         }
 
         let Some(position) = self.registration.state.position() else { return false };
-        self.resource.read(|state| {
-            let revision = |seq: u64| state.ring.get(seq).map(|change| change.revision);
-            revision(position).is_some_and(|next| position.checked_sub(1).and_then(revision) == Some(next))
+        let Some(before) = position.checked_sub(1) else { return false };
+        self.resource.read(|state| match (state.ring.get(before), state.ring.get(position)) {
+            (Some(last), Some(next)) => last.revision == next.revision,
+            _ => false,
         })
     }
 
     /// The next initial event, or their end. Ends the watch early if a later change was dropped already.
     fn poll_initial(&mut self, context: &mut Context<'_>) -> Poll<Delivery> {
-        let position = self.registration.state.position();
-        let missed =
-            position.and_then(|position| self.resource.read(|state| self.abort_reason(state, position)));
-        let delivery = match (missed, &mut self.initial) {
-            (None, Some(initial)) => ready!(initial.poll_next(context)),
-            (missed, _) => Delivery::Ended(missed.unwrap_or(EndReason::Stopped)),
+        let aborted = match self.registration.state.position() {
+            Some(position) => self.resource.read(|state| self.abort_reason(state, position)),
+            None => None,
         };
+        let delivery = match (aborted, &mut self.initial) {
+            (Some(reason), _) => Delivery::Ended(reason),
+            (None, Some(initial)) => ready!(initial.poll_next(context)),
+            (None, None) => Delivery::Ended(EndReason::Stopped),
+        };
+
         match &delivery {
             Delivery::InitialEventsEnd(_) => self.initial = None,
             Delivery::Ended(reason) => self.ended = Some(*reason),
@@ -146,9 +160,10 @@ impl Watcher {
     }
 
     /// The event that a change in scope is for this watcher, if any.
-    fn event_for(&self, seq: Seq, change: &Change, mut selected: Selected) -> Option<WatchEvent> {
+    fn event_for(&self, candidate: Candidate) -> Option<WatchEvent> {
+        let Candidate { seq, change, mut selected } = candidate;
         if let Some(filter) = &self.filter {
-            selected = selected.and(filter.select(seq, change));
+            selected = selected.and(filter.select(seq, &change));
         }
 
         let kind = selected.kind()?;
