@@ -1,5 +1,6 @@
 //! Tests of writes whose result depends on several stages.
 
+mod protobuf_responses;
 mod several_clusters;
 
 use super::apply::ApplyConfiguration;
@@ -7,6 +8,7 @@ use super::delete::{DeleteOptions, Deleted};
 use super::options::WriteOptions;
 use super::*;
 use crate::test_server::test_server;
+use pintle_config::StoredAs;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_schema::decode;
@@ -27,9 +29,14 @@ impl Cluster {
     /// Starts a server with the node `m` in the zone `z`, and the namespace `n` with a service account for
     /// pods.
     async fn start() -> Cluster {
+        Cluster::storing(StoredAs::Json).await
+    }
+
+    async fn storing(stored_as: StoredAs) -> Cluster {
         let halt = CancellationToken::new();
         let storage = Arc::new(Memory::new());
-        let server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
+        let mut server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
+        Arc::get_mut(&mut server).unwrap().config.stored_as = stored_as;
         server.cache.wait_ready().await;
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
@@ -95,7 +102,9 @@ async fn background_delete_drops_the_orphan_finalizer_in_one_write() {
     let map = cluster.create("", "configmaps", map).await.unwrap();
 
     let options = r#"{"propagationPolicy":"Background"}"#;
-    let Deleted::Gone(mut gone) = cluster.delete("configmaps", &map, options).await else {
+    let Deleted::Gone(LiveObject { object: mut gone, .. }) =
+        cluster.delete("configmaps", &map, options).await
+    else {
         panic!("the object still exists")
     };
 
@@ -113,7 +122,7 @@ async fn namespace_delete_without_orphans_is_a_foreground_delete() {
     let Deleted::Pending(marked) = cluster.delete("namespaces", &namespace, options).await else {
         panic!("the namespace was deleted at once")
     };
-    assert_eq!(marked.finalizers().collect::<Vec<_>>(), ["foregroundDeletion"]);
+    assert_eq!(marked.object.finalizers().collect::<Vec<_>>(), ["foregroundDeletion"]);
 }
 
 #[tokio::test]
