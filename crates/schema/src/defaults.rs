@@ -1,7 +1,7 @@
 //! Defaults of types, applied to an object in canonical form. Defaults that depend on other fields follow in
 //! `Strategy::set_defaults`.
 
-use crate::decode::set_field;
+use crate::decode::{printed, set_field};
 use crate::types::{Checks, Field, Struct, Type};
 use pintle_meta::quantity::{Quantity, Scale};
 use pintle_meta::{Map, Value};
@@ -15,6 +15,37 @@ pub fn apply(ty: &Struct, document: &mut Value) {
     {
         *document = Value::Map(made);
     }
+}
+
+/// Fields of `ty` that get a default, or one below them, unless they are set: one bit for each index. `None` if it has
+/// too many fields. Computed once.
+#[inline]
+pub(crate) fn needed_by(ty: &Struct) -> Option<u64> {
+    *ty.needed_defaults.get_or_init(|| {
+        if ty.fields().len() > u64::BITS as usize {
+            return None;
+        }
+
+        let mut needed = 0;
+        for (index, field) in ty.fields().iter().enumerate() {
+            if member(field, printed(field, None).as_ref()).is_some() {
+                needed |= 1 << index;
+            }
+        }
+        Some(needed)
+    })
+}
+
+/// Whether a default would replace `value`.
+#[inline]
+pub(crate) fn is_unset(field: &Field, value: &Value) -> bool {
+    value.is_null() || !field.pointer && value.is_empty()
+}
+
+/// Whether `value` has quantities that defaulting rounds up.
+#[inline]
+pub(crate) fn needs_rounding(field: &Field, value: &Value) -> bool {
+    field.thousandths && rounded_up(value).is_some()
 }
 
 /// Struct with its defaults; `None` if none is missing.
@@ -45,7 +76,7 @@ fn structure(ty: &Struct, map: &Map) -> Option<Map> {
 
 /// Value of the field with its defaults; `None` if none is missing.
 #[inline]
-pub(crate) fn member(field: &Field, given: Option<&Value>) -> Option<Value> {
+fn member(field: &Field, given: Option<&Value>) -> Option<Value> {
     let mut made = missing_default(field, given).cloned();
     if field.thousandths
         && let Some(rounded) = made.as_ref().or(given).and_then(rounded_up)
@@ -75,12 +106,12 @@ fn below(ty: &Type, value: &Value) -> Option<Value> {
 /// Default that has to be set.
 fn missing_default<'a>(field: &'a Field, given: Option<&Value>) -> Option<&'a Value> {
     let default = field.set_when_unset()?;
-    let unset = match given {
-        None | Some(Value::Null) => true,
-        Some(value) => !field.pointer && value.is_empty(),
-    };
+    if given.is_some_and(|value| !is_unset(field, value)) {
+        return None;
+    }
+
     // A zero default changes nothing if the field is not a pointer.
-    (unset && (field.pointer || !default.is_empty())).then_some(default)
+    if field.pointer || !default.is_empty() { Some(default) } else { None }
 }
 
 /// Quantities rounded up to thousandths; `None` if all have this precision.

@@ -1,26 +1,39 @@
 //! Structs of the decoders for regular documents. They are marked as checked, so later passes skip them.
 
+use super::mark::MarkBuilder;
 use super::normal::{assemble_set, assemble_sorted};
 use crate::form::is_lost_in_storage;
 use crate::types::{Checks, Field, Struct, Type};
 use pintle_meta::Value;
+use std::mem::replace;
 
 /// Fields for which a builder has room at first: those on the way to the deepest struct of a Pod.
 const FIELDS_MIN: usize = 48;
 
-/// Fields of the structs that a decoder has begun and not finished, by their index.
-pub(crate) struct StructBuilder(Vec<(u16, Value)>);
+/// Structs that a decoder has begun and not finished.
+pub(crate) struct StructBuilder {
+    /// Fields of all of them, by their index.
+    fields: Vec<(u16, Value)>,
+    /// Mark of the innermost one.
+    mark: MarkBuilder,
+}
 
-/// Position of a struct's first field in the builder.
-pub(crate) struct Begun(usize);
+/// Result of [`StructBuilder::begin`].
+pub(crate) struct Begun {
+    /// Position of the struct's first field in the builder.
+    first: usize,
+    /// Mark of the struct around it.
+    outer_mark: MarkBuilder,
+}
 
 impl StructBuilder {
     pub(crate) fn new() -> StructBuilder {
-        StructBuilder(Vec::with_capacity(FIELDS_MIN))
+        StructBuilder { fields: Vec::with_capacity(FIELDS_MIN), mark: MarkBuilder::new(Checks::CANONICAL) }
     }
 
-    pub(crate) fn begin(&self) -> Begun {
-        Begun(self.0.len())
+    pub(crate) fn begin(&mut self) -> Begun {
+        let outer_mark = replace(&mut self.mark, MarkBuilder::new(Checks::CANONICAL));
+        Begun { first: self.fields.len(), outer_mark }
     }
 
     /// Sets the field at `index` of the innermost struct to a canonical value. `None` if a later pass would
@@ -32,6 +45,7 @@ impl StructBuilder {
             return None;
         }
 
+        self.mark.add(index, field, &value);
         self.set_in_part(u16::try_from(index).ok()?, value);
         Some(())
     }
@@ -39,20 +53,23 @@ impl StructBuilder {
     /// Sets a field of a struct that [`StructBuilder::finish_part`] finishes.
     #[inline]
     pub(crate) fn set_in_part(&mut self, index: u16, value: Value) {
-        self.0.push((index, value));
+        self.fields.push((index, value));
     }
 
-    /// The innermost struct with only the fields that were set. It is not marked.
-    pub(crate) fn finish_part(&mut self, ty: &Struct, Begun(first): Begun) -> Value {
-        assemble_set(ty, self.0.drain(first..).collect())
+    /// The innermost struct with only the fields that were set. It is not marked, and the structs around it must be
+    /// parts, too.
+    pub(crate) fn finish_part(&mut self, ty: &Struct, begun: Begun) -> Value {
+        assemble_set(ty, self.fields.drain(begun.first..).collect())
     }
 
     /// The innermost struct in canonical form. No field may have been set twice.
-    pub(crate) fn finish(&mut self, ty: &Struct, Begun(first): Begun) -> Value {
-        self.0[first..].sort_unstable_by_key(|(index, _)| *index);
+    pub(crate) fn finish(&mut self, ty: &Struct, begun: Begun) -> Value {
+        self.fields[begun.first..].sort_unstable_by_key(|(index, _)| *index);
+        let map = assemble_sorted(ty, self.fields.drain(begun.first..));
 
-        let map = assemble_sorted(ty, self.0.drain(first..));
-        ty.note_passed(&map, Checks::DECODED);
+        let checks = replace(&mut self.mark, begun.outer_mark).finish(ty);
+        ty.note_passed(&map, checks);
+        self.mark.limit_to(checks);
         Value::Map(map)
     }
 }

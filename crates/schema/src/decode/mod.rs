@@ -7,6 +7,7 @@
 mod builder;
 mod conform;
 mod errors;
+mod mark;
 mod normal;
 mod open;
 pub(crate) mod raw;

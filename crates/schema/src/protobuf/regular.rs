@@ -26,7 +26,8 @@ struct Decoder<'a> {
 
 impl Decoder<'_> {
     fn structure(&mut self, ty: &Struct, message: &[u8], view: View<'_>) -> Option<Value> {
-        if message.is_empty() {
+        // As in the general decoder, a part of an empty message has all fields that Go prints.
+        if message.is_empty() && !view.is_whole() {
             return Some(zero(ty));
         }
 

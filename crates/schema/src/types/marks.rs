@@ -3,6 +3,7 @@
 
 use super::Struct;
 use pintle_meta::Map;
+use std::ops::{BitAnd, BitOr};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Properties of a map and of all values in it: the low bits of its mark. The other bits identify the struct for
@@ -19,9 +20,39 @@ impl Checks {
     pub(crate) const DEFAULTED: Checks = Checks(4);
     /// It has no empty value that protobuf would lose.
     pub(crate) const WITHOUT_EMPTY: Checks = Checks(8);
-    /// What the decoders of regular documents guarantee.
-    pub(crate) const DECODED: Checks = Checks(Checks::CANONICAL.0 | Checks::WITHOUT_EMPTY.0);
+    pub(crate) const NONE: Checks = Checks(0);
+
+    #[inline]
+    pub(crate) fn contains(self, checks: Checks) -> bool {
+        self & checks == checks
+    }
+
+    #[inline]
+    pub(crate) fn without(self, checks: Checks) -> Checks {
+        Checks(self.0 & !checks.0)
+    }
 }
+
+impl BitOr for Checks {
+    type Output = Checks;
+
+    #[inline]
+    fn bitor(self, other: Checks) -> Checks {
+        Checks(self.0 | other.0)
+    }
+}
+
+impl BitAnd for Checks {
+    type Output = Checks;
+
+    #[inline]
+    fn bitand(self, other: Checks) -> Checks {
+        Checks(self.0 & other.0)
+    }
+}
+
+/// Bits of all [`Checks`].
+const CHECKS: u32 = 15;
 
 /// All keys are sorted, which does not depend on a struct.
 const SORTED: u32 = 16;
@@ -33,11 +64,17 @@ const ID_STEP: u32 = 32;
 const NO_ID: u32 = 0;
 
 impl Struct {
+    /// Checks that `map` has passed as a value of this struct since its last edit.
+    #[inline]
+    pub(crate) fn passed_by(&self, map: &Map) -> Checks {
+        let mark = map.mark();
+        if id_in(mark) == self.id() { Checks(mark & CHECKS) } else { Checks::NONE }
+    }
+
     /// Whether `map` has passed `checks` as a value of this struct, and was not edited since.
     #[inline]
     pub(crate) fn has_passed(&self, map: &Map, checks: Checks) -> bool {
-        let mark = map.mark();
-        mark & checks.0 == checks.0 && id_in(mark) == self.id()
+        self.passed_by(map).contains(checks)
     }
 
     /// Notes that `map` has passed `checks` as a value of this struct.

@@ -109,6 +109,8 @@ pub struct Struct {
     always_printed: OnceLock<Box<[(u16, Value)]>>,
     has_defaults: OnceLock<bool>,
     defaulted: OnceLock<Box<[usize]>>,
+    /// Result of [`crate::defaults::needed_by`].
+    pub(crate) needed_defaults: OnceLock<Option<u64>>,
     pub(crate) message_layout: OnceLock<MessageLayout>,
     pub(crate) stored_plan: OnceLock<Option<Plan>>,
     printed: OnceLock<Vec<(Str, Option<Value>)>>,
@@ -262,6 +264,7 @@ impl Struct {
             always_printed: OnceLock::new(),
             has_defaults: OnceLock::new(),
             defaulted: OnceLock::new(),
+            needed_defaults: OnceLock::new(),
             message_layout: OnceLock::new(),
             stored_plan: OnceLock::new(),
             printed: OnceLock::new(),

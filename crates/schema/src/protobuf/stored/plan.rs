@@ -134,14 +134,9 @@ impl Plan {
         }
 
         let mut always_printed = 0;
-        let mut defaulted = 0;
         for (index, field) in ty.fields().iter().enumerate() {
-            let unset = printed(field, None);
-            if unset.is_some() {
+            if printed(field, None).is_some() {
                 always_printed |= 1 << index;
-            }
-            if defaults::member(field, unset.as_ref()).is_some() {
-                defaulted |= 1 << index;
             }
         }
 
@@ -150,7 +145,7 @@ impl Plan {
             rules: Rules::of(ty, ty.message_layout())?,
             members: ty.fields().iter().map(Member::of).collect(),
             always_printed,
-            defaulted,
+            defaulted: defaults::needed_by(ty)?,
             metadata: index_of("metadata"),
             resource_version: index_of("resourceVersion"),
         })
