@@ -5,7 +5,7 @@
 use super::layout::can_be_nil;
 use super::special;
 use super::wire::{ReverseWriter, TooDeep};
-use crate::types::{Content, Field, MapType, MessageLayout, Omit, Special, Struct, Type, Unset};
+use crate::types::{Field, MapType, MessageLayout, Omit, Special, Struct, Type, Unset};
 use bytes::Bytes;
 use pintle_meta::{Str, Value, base64};
 use smallvec::SmallVec;
@@ -37,18 +37,17 @@ pub fn put(ty: &Struct, document: &Value, out: &mut ReverseWriter) {
 type Values<'v> = SmallVec<[Option<&'v Value>; 64]>;
 
 fn members(home: &Struct, layout: &MessageLayout, values: &[Option<&Value>], out: &mut ReverseWriter) {
-    for (tag, entry) in layout.tags().iter().zip(layout.entries()).rev() {
-        let value = values.get(usize::from(tag.index)).copied().flatten();
+    for (position, tag) in layout.tags().iter().enumerate().rev() {
+        let index = usize::from(tag.index);
+        let value = values.get(index).copied().flatten();
         match (tag.unset, value) {
             (Unset::Omitted, None) => {}
             (Unset::Zero, None) => out.number(tag.number, 0),
             (Unset::Empty, None) => out.begin(tag.number, 0),
             (Unset::Empty, Some(Value::String(text))) => out.text(tag.number, text.as_bytes()),
-            _ => match &entry.content {
-                Content::Inline { layout, .. } => {
-                    out.message(tag.number, |out| members(home, layout, values, out));
-                }
-                Content::Field(at) => field(home, &home.fields()[*at], value, tag.number, out),
+            _ => match layout.embedded(position) {
+                Some(embedded) => out.message(tag.number, |out| members(home, embedded, values, out)),
+                None => field(home, &home.fields()[index], value, tag.number, out),
             },
         }
     }

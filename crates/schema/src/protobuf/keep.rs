@@ -9,7 +9,7 @@ use super::decode::decode;
 use super::encode::encode;
 use super::wire::{FieldContent, Fields, NESTING_MAX, ReverseWriter};
 use super::{ProtobufError, TooDeep};
-use crate::types::{Content, ListMarker, ListType, MessageLayout, Struct, Type, Unset};
+use crate::types::{ListMarker, ListType, MessageLayout, Struct, Type, Unset};
 use pintle_meta::Str;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -39,20 +39,22 @@ impl<'t> Shape<'t> {
         Shape { home: ty, layout: ty.message_layout() }
     }
 
-    fn content(self, number: u32, guess: usize) -> Option<(usize, &'t Content)> {
-        let at = self.layout.find(number, guess)?;
-        Some((at, &self.layout.entries()[at].content))
+    /// Type of the field at `position` of the layout; `None` for an embedded struct.
+    fn type_at(self, position: usize) -> Option<&'t Type> {
+        let index = self.layout.tags()[position].index;
+        self.home.fields().get(usize::from(index)).map(|field| &field.ty)
     }
 
-    /// Messages in a field: a struct, list items, or an embedded struct.
-    fn inside(self, content: &'t Content) -> Option<Shape<'t>> {
-        match content {
-            Content::Inline { layout, .. } => Some(Shape { layout, ..self }),
-            Content::Field(at) => match &self.home.fields()[*at].ty {
-                Type::Struct(ty) => Some(Shape::of(ty)),
-                Type::List(list) if !list.boxed => list.item.as_struct().map(|ty| Shape::of(ty)),
-                _ => None,
-            },
+    /// Messages in the field at `position`: a struct, list items, or an embedded struct.
+    fn inside(self, position: usize) -> Option<Shape<'t>> {
+        if let Some(layout) = self.layout.embedded(position) {
+            return Some(Shape { layout, ..self });
+        }
+
+        match self.type_at(position)? {
+            Type::Struct(ty) => Some(Shape::of(ty)),
+            Type::List(list) if !list.boxed => list.item.as_struct().map(|ty| Shape::of(ty)),
+            _ => None,
         }
     }
 
@@ -66,7 +68,7 @@ impl<'t> Shape<'t> {
 
             if let FieldContent::Bytes(bytes @ [_, ..]) = read
                 && self.layout.tags()[at].unset != Unset::Empty
-                && let Some(inner) = self.inside(&self.layout.entries()[at].content)
+                && let Some(inner) = self.inside(at)
                 && inner.any_unknown(bytes, nesting)?
             {
                 return Ok(true);
@@ -77,7 +79,7 @@ impl<'t> Shape<'t> {
 
     fn put_kept(self, before: &[u8], now: &[u8], out: &mut ReverseWriter) {
         let before = pieces(before);
-        let unknown = before.iter().rev().filter(|piece| self.content(piece.number, 0).is_none());
+        let unknown = before.iter().rev().filter(|piece| self.layout.find(piece.number, 0).is_none());
         unknown.for_each(|piece| out.bytes(piece.raw));
         let mut earlier = Earlier::of(&before);
         for piece in pieces(now).iter().rev() {
@@ -96,11 +98,11 @@ impl<'t> Shape<'t> {
         earlier: &mut Earlier<'m>,
         piece: &Piece<'m>,
     ) -> Option<(Shape<'t>, Cow<'m, [u8]>)> {
-        let (_, content) = self.content(piece.number, 0)?;
-        let inner = self.inside(content)?;
+        let position = self.layout.find(piece.number, 0)?;
+        let inner = self.inside(position)?;
         let messages = earlier.messages.get(&piece.number)?;
-        let found = match content {
-            Content::Field(at) if let Type::List(list) = &self.home.fields()[*at].ty => {
+        let found = match self.type_at(position) {
+            Some(Type::List(list)) => {
                 let items = earlier.items.entry(piece.number);
                 let items = items.or_insert_with(|| by_identity(list, inner.home, messages));
                 let identity = keys_of(list, inner.home, piece.bytes());

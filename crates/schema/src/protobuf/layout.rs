@@ -37,7 +37,7 @@ impl MessageLayout {
         let mut entries: Vec<Entry> = fields.chain(inlines).collect();
         entries.sort_by_key(|entry| entry.number);
         let tags = entries.iter().map(|entry| entry.tag(home)).collect();
-        MessageLayout { entries, tags }
+        MessageLayout { entries: entries.into(), tags }
     }
 
     pub(super) fn entries(&self) -> &[Entry] {
@@ -46,6 +46,20 @@ impl MessageLayout {
 
     pub(super) fn tags(&self) -> &[Tag] {
         &self.tags
+    }
+
+    /// Message of the field at `position`, if that is an embedded struct.
+    #[inline]
+    pub(super) fn embedded(&self, position: usize) -> Option<&MessageLayout> {
+        // Few fields are, and reading an entry costs a cache miss.
+        if self.tags[position].index != Tag::EMBEDDED {
+            return None;
+        }
+
+        match &self.entries[position].content {
+            Content::Inline { layout, .. } => Some(layout),
+            Content::Field(_) => None,
+        }
     }
 
     /// Field numbers that lead to the field at this index of the struct, through embedded structs.
@@ -85,7 +99,7 @@ impl Entry {
     fn tag(&self, home: &Struct) -> Tag {
         let number = self.number;
         let Content::Field(at) = self.content else {
-            return Tag { number, index: u16::MAX, unset: Unset::Other };
+            return Tag { number, index: Tag::EMBEDDED, unset: Unset::Other };
         };
 
         let field = &home.fields()[at];

@@ -6,7 +6,7 @@ use super::special;
 use super::wire::{FieldContent, Fields};
 use crate::decode::special::is_canonical;
 use crate::decode::{StructBuilder, zero, zero_of};
-use crate::types::{Content, Field, MessageLayout, Omit, Special, Struct, Type, Unset};
+use crate::types::{Field, MessageLayout, Omit, Special, Struct, Type, Unset};
 use pintle_meta::{List, Map, Str, Value, base64};
 
 /// Levels of structs in a regular message.
@@ -77,8 +77,7 @@ impl Decoder<'_> {
             }
 
             let Some(field) = home.fields().get(index) else {
-                let Content::Inline { layout, .. } = &layout.entries()[position].content else { return None };
-                self.members(home, layout, bytes(read)?, view)?;
+                self.members(home, layout.embedded(position)?, bytes(read)?, view)?;
                 continue;
             };
             let run = if is_repeated(field) { Run::take(number, read, &mut fields) } else { Run::of(read) };

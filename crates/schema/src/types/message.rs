@@ -3,7 +3,7 @@
 /// Fields of a message in the order of their numbers.
 #[derive(Debug)]
 pub(crate) struct MessageLayout {
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Box<[Entry]>,
     /// One for each entry.
     pub(crate) tags: Box<[super::Tag]>,
 }

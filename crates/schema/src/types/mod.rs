@@ -89,37 +89,46 @@ pub enum Special {
 }
 
 /// Go struct, or object schema of a CustomResourceDefinition. It can refer to itself.
+// A request visits dozens of structs that are not in the processor's cache. So the members come in groups that each
+// fill one cache line.
+#[repr(C, align(64))]
 pub struct Struct {
+    // For each pass over a document.
+    layout: OnceLock<Layout>,
+    /// Identifier in the marks of maps.
+    id: OnceLock<u32>,
+
+    // For decoders and encoders.
+    pub(crate) message_layout: OnceLock<MessageLayout>,
+    always_printed: OnceLock<Box<[(u16, Value)]>>,
+
+    // For defaults.
+    /// Result of [`crate::defaults::needed_by`].
+    pub(crate) needed_defaults: OnceLock<Option<u64>>,
+    has_defaults: OnceLock<bool>,
+    defaulted: OnceLock<Box<[usize]>>,
+    /// Schema of further members; `None` for Go structs.
+    open: Option<Arc<OpenSchema>>,
+
+    /// Server-side apply treats it as one value (`structType=atomic`).
+    pub atomic: bool,
+    /// Type of the members that are not fields, for server-side apply; `None` if it rejects them.
+    pub(crate) additional: Option<Type>,
+    zero: OnceLock<Value>,
+    pub(crate) stored_plan: OnceLock<Option<Plan>>,
     /// Bare Go name: `PodSpec`.
     pub go_name: Str,
     /// As Go's reflect prints it: `v1.PodSpec`.
     pub go_type: Str,
     /// Definition name in OpenAPI: `io.k8s.api.core.v1.PodSpec`.
     pub openapi_name: Str,
-    /// Server-side apply treats it as one value (`structType=atomic`).
-    pub atomic: bool,
-    /// Schema of further members; `None` for Go structs.
-    open: Option<Arc<OpenSchema>>,
-    /// Type of the members that are not fields, for server-side apply; `None` if it rejects them.
-    pub(crate) additional: Option<Type>,
-    layout: OnceLock<Layout>,
-    /// Identifier in the marks of maps.
-    id: OnceLock<u32>,
-    zero: OnceLock<Value>,
-    always_printed: OnceLock<Box<[(u16, Value)]>>,
-    has_defaults: OnceLock<bool>,
-    defaulted: OnceLock<Box<[usize]>>,
-    /// Result of [`crate::defaults::needed_by`].
-    pub(crate) needed_defaults: OnceLock<Option<u64>>,
-    pub(crate) message_layout: OnceLock<MessageLayout>,
-    pub(crate) stored_plan: OnceLock<Option<Plan>>,
     printed: OnceLock<Vec<(Str, Option<Value>)>>,
 }
 
 struct Layout {
-    fields: Vec<Field>,
+    fields: Box<[Field]>,
     names: Names,
-    inlines: Vec<Inline>,
+    inlines: Box<[Inline]>,
 }
 
 /// Field of a struct.
@@ -137,6 +146,8 @@ pub struct Field {
     pub pointer: bool,
     /// `mapType` or `structType` of the field. Lists have theirs in [`ListType`].
     pub map_marker: MapMarker,
+    /// Quantities of this map have a precision of thousandths; defaulting rounds finer ones up.
+    pub thousandths: bool,
     /// Go type as reflect prints it without the pointer: `[]v1.Container`, `v1.RestartPolicy`, `int32`.
     pub go_type: Str,
     /// Go field name; dotted when it is promoted from an inlined struct: `VolumeSource.HostPath`.
@@ -148,8 +159,6 @@ pub struct Field {
     /// Default that kube-apiserver sets in code, so that OpenAPI does not publish it. Not set together with
     /// [`Field::default`].
     pub implied: Option<Value>,
-    /// Quantities of this map have a precision of thousandths; defaulting rounds finer ones up.
-    pub thousandths: bool,
     /// Enum values in OpenAPI; empty if there is no enum.
     pub allowed: Vec<Str>,
     /// Strategy and key of strategic merge patches.
@@ -274,7 +283,8 @@ impl Struct {
     /// Sets the fields in the order of Go's JSON. Only the first call has an effect.
     pub fn lay_out(&self, fields: Vec<Field>, inlines: Vec<Inline>) {
         let names = Names::of(fields.len(), |at| fields[at].name.as_str());
-        let first = self.layout.set(Layout { fields, names, inlines }).is_ok();
+        let layout = Layout { fields: fields.into(), names, inlines: inlines.into() };
+        let first = self.layout.set(layout).is_ok();
         debug_assert!(first, "{} has its fields already", self.openapi_name);
     }
 

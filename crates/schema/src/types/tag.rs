@@ -5,9 +5,14 @@
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tag {
     pub(crate) number: u32,
-    /// Index of the field in its struct; beyond all fields for an embedded struct.
+    /// Index of the field in its struct, or [`Tag::EMBEDDED`].
     pub(crate) index: u16,
     pub(crate) unset: Unset,
+}
+
+impl Tag {
+    /// Index of an embedded struct. It is beyond all fields.
+    pub(crate) const EMBEDDED: u16 = u16::MAX;
 }
 
 /// Encoding of a field that is not set.
