@@ -82,7 +82,8 @@ fn split_digits(text: &str) -> (&str, &str) {
 
 /// Parses a number that fits in 64 bits without rounding. Returns `None` when only [`exact`] can parse it.
 fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Option<Quantity> {
-    let (whole, fraction) = (parts.whole.len() as i64, parts.fraction.len() as i64);
+    let whole = parts.whole.len() as i64;
+    let fraction = parts.fraction.len() as i64;
     let (spare, scale, multiplier) = match factor {
         Factor::Ten(exponent) => (QUICK_DIGITS - whole - fraction, exponent, 1),
         // Ten bits are about three digits.
@@ -98,12 +99,13 @@ fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Optio
     let written = parts.whole.bytes().chain(parts.fraction.bytes());
     let digits = written.fold(0, |number: i64, digit| number * 10 + i64::from(digit - b'0'));
     let value = digits.checked_mul(multiplier)?;
-    let canonical = match factor {
+    let value = if parts.negative { -value } else { value };
+
+    let is_canonical = match factor {
         Factor::Two(_) => digits & 7 != 0,
         Factor::Ten(_) => scale % 3 == 0 && digits % 1000 != 0 && parts.whole != "0",
     };
-    let value = if parts.negative { -value } else { value };
-    let text = canonical.then(|| Str::from(text));
+    let text = if is_canonical { Some(Str::from(text)) } else { None };
     Some(Quantity { amount: Amount::narrow(value, scale), format, text })
 }
 

@@ -20,7 +20,8 @@ pub(super) struct Civil {
 impl Civil {
     pub(super) fn from_unix(seconds: i64) -> Civil {
         let days = seconds.div_euclid(DAY) + EPOCH;
-        let (era, day_of_era) = (days.div_euclid(DAYS_PER_ERA), days.rem_euclid(DAYS_PER_ERA));
+        let era = days.div_euclid(DAYS_PER_ERA);
+        let day_of_era = days.rem_euclid(DAYS_PER_ERA);
         let year_of_era =
             (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
@@ -40,7 +41,8 @@ impl Civil {
     /// Seconds since 1970. The year must have four digits, or be one year outside that range.
     pub(super) fn unix(&self) -> i64 {
         let year = self.year - i64::from(self.month <= 2);
-        let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));
+        let era = year.div_euclid(400);
+        let year_of_era = year.rem_euclid(400);
         let from_march = (self.month + 9) % 12;
         let day_of_year = (153 * from_march + 2) / 5 + self.day - 1;
         let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
@@ -82,7 +84,8 @@ impl Civil {
 impl fmt::Display for Civil {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Civil { year, month, day, hour, minute, second } = *self;
-        let (sign, year) = (if year < 0 { "-" } else { "" }, year.abs());
+        let sign = if year < 0 { "-" } else { "" };
+        let year = year.abs();
         write!(f, "{sign}{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")
     }
 }

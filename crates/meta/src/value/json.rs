@@ -84,7 +84,10 @@ fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
     if bytes.len() <= levels {
         return Ok(());
     }
-    let (mut depth, mut in_string, mut escaped) = (0usize, false, false);
+
+    let mut depth = 0usize;
+    let mut in_string = false;
+    let mut escaped = false;
     for byte in bytes {
         match byte {
             _ if escaped => escaped = false,

@@ -57,10 +57,9 @@ impl KeyTree {
         if self.json == other.json {
             return Some(true);
         }
-        if self.json.len() != other.json.len() || self.is_sorted && other.is_sorted {
-            return Some(false);
-        }
-        None
+
+        let may_be_reordered = self.json.len() == other.json.len() && !(self.is_sorted && other.is_sorted);
+        if may_be_reordered { None } else { Some(false) }
     }
 }
 

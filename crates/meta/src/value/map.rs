@@ -203,12 +203,16 @@ impl Map {
         if removed.is_empty() {
             return;
         }
+
         removed.sort_unstable();
         removed.dedup();
-        let (mut removed, mut at) = (removed.into_iter().peekable(), 0);
+
+        let mut removed = removed.into_iter().peekable();
+        let mut index = 0;
         self.edit().retain(|_| {
-            at += 1;
-            removed.next_if_eq(&(at - 1)).is_none()
+            let is_removed = removed.next_if_eq(&index).is_some();
+            index += 1;
+            !is_removed
         });
     }
 
@@ -216,8 +220,12 @@ impl Map {
     pub fn extend(&mut self, entries: impl IntoIterator<Item = (Str, Value)>) {
         let entries: Vec<(Str, Value)> = entries.into_iter().collect();
         if entries.len() <= FEW {
-            return entries.into_iter().for_each(|(key, value)| drop(self.insert(key, value)));
+            for (key, value) in entries {
+                self.insert(key, value);
+            }
+            return;
         }
+
         let mut all: Vec<(Str, Value)> = self.take().collect();
         all.extend(entries);
         *self = Map::from_entries(all, |_| {});
@@ -466,10 +474,14 @@ impl PartialEq for Map {
             return is_equal;
         }
 
-        self.len() == other.len()
-            && self.iter().zip(other.iter()).all(|((key, value), (other_key, other_value))| {
-                if same_text(key, other_key) { value == other_value } else { other.get(key) == Some(value) }
-            })
+        if self.len() != other.len() {
+            return false;
+        }
+
+        // Keys are nearly always in the same order, and then none has to be searched.
+        self.iter().zip(other.iter()).all(|((key, value), (other_key, other_value))| {
+            if same_text(key, other_key) { value == other_value } else { other.get(key) == Some(value) }
+        })
     }
 }
 
@@ -540,14 +552,14 @@ mod tests {
         let edits: [fn(&mut Map); 12] = [
             |map| *map.get_mut("k1").unwrap() = Value::Null,
             |map| *map.entry("k1") = Value::Null,
-            |map| drop(map.insert("k1", 0)),
-            |map| drop(map.insert("new", 0)),
+            |map| assert!(map.insert("k1", 0).is_some()),
+            |map| assert!(map.insert("new", 0).is_none()),
             |map| map.push("new".into(), Value::Null),
             |map| map.insert_at(0, "new".into(), Value::Null),
-            |map| drop(map.remove("k1")),
+            |map| assert!(map.remove("k1").is_some()),
             |map| map.remove_all(["k1"]),
             |map| map.retain(|_, _| false),
-            |map| drop(map.iter_mut()),
+            |map| *map.iter_mut().next().unwrap().1 = Value::Null,
             |map| *map = map.replaced(|_, _| Some(Value::Null)).unwrap(),
             Map::sort,
         ];
