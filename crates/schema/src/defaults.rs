@@ -123,7 +123,8 @@ fn rounded_up(quantities: &Value) -> Option<Value> {
     }
     let rounded = map.replaced(|_, value| {
         let mut quantity = Quantity::from_value(value).ok()?;
-        (!quantity.round_up(Scale::Milli)).then(|| quantity.to_value())
+        let was_exact = quantity.round_up(Scale::Milli);
+        if was_exact { None } else { Some(quantity.to_value()) }
     });
     rounded.map(Value::Map)
 }

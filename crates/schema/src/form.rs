@@ -315,9 +315,11 @@ pub fn set_revision(schema: &Struct, object: &mut Value, revision: u64) {
         return;
     };
     let Some(Value::Map(meta)) = object.as_map_mut().map(|map| map.entry("metadata")) else { return };
-    match revision {
-        0 => drop(meta.remove("resourceVersion")),
-        _ => set_field(meta_type, meta, "resourceVersion", Value::from(revision.to_string())),
+
+    if revision == 0 {
+        meta.remove("resourceVersion");
+    } else {
+        set_field(meta_type, meta, "resourceVersion", Value::from(revision.to_string()));
     }
 }
 
@@ -389,12 +391,15 @@ pub fn keep_unknown(storage: &Storage, before: &[u8], now: Bytes) -> Result<Byte
     if !before.starts_with(MAGIC) || !now.starts_with(MAGIC) {
         return Ok(now);
     }
-    let (before, after) = (Envelope::read(before)?, Envelope::read(&now)?);
+
+    let before = Envelope::read(before)?;
+    let after = Envelope::read(&now)?;
     // Field numbers of other versions may have another meaning.
     let comparable = before.api_version == after.api_version && before.kind == after.kind;
     if !comparable || !protobuf::has_unknown(&storage.schema, before.raw)? {
         return Ok(now);
     }
+
     let out = ReverseWriter::with_capacity(before.raw.len() + after.raw.len());
     let kept = protobuf::seal(&after.api_version, &after.kind, out, |out| {
         protobuf::put_with_unknown(&storage.schema, before.raw, after.raw, out);
@@ -435,12 +440,14 @@ pub(crate) fn without_empty(ty: &Struct, object: &Map) -> Option<Map> {
             without_empty_below(&field.ty, value)
         }
     });
+
     if !has_unprinted {
         if kept.is_none() {
             ty.note_passed(object, Checks::WITHOUT_EMPTY);
         }
         return kept;
     }
+
     let mut kept = kept.unwrap_or_else(|| object.clone());
     kept.retain(|name, value| ty.field(name).is_none_or(|(_, field)| !is_unprinted(field, value)));
     Some(kept)
@@ -468,7 +475,7 @@ fn without_empty_below(ty: &Type, value: &Value) -> Option<Value> {
         }
         (Type::Map(map), Value::Map(members)) => {
             let member = |member: &Value| match map.value {
-                Type::Bytes => member.is_null().then(|| "".into()),
+                Type::Bytes if member.is_null() => Some(Value::from("")),
                 ref ty => without_empty_below(ty, member),
             };
             members.replaced(|_, value| member(value)).map(Value::Map)

@@ -18,17 +18,16 @@ const OF_GARBAGE_COLLECTOR: [&str; 4] = ["ownerReferences", "finalizers", "selfL
 /// Sets a metadata field at its position in Go's JSON.
 pub fn set_meta(schema: &Struct, object: &mut Value, key: &str, value: impl Into<Value>) {
     let meta_type = schema.field("metadata").and_then(|(_, field)| field.ty.as_struct());
-    let Some(Value::Map(meta)) = object.entry_at(&["metadata"]).map(|meta| {
-        if meta.is_null() {
-            *meta = Value::Map(Map::new());
-        }
-        meta
-    }) else {
-        return;
-    };
-    match meta_type {
-        Some(meta_type) => set_field(meta_type, meta, key, value.into()),
-        None => drop(meta.insert(key, value.into())),
+    let Some(meta) = object.entry_at(&["metadata"]) else { return };
+    if meta.is_null() {
+        *meta = Value::map();
+    }
+    let Value::Map(meta) = meta else { return };
+
+    if let Some(meta_type) = meta_type {
+        set_field(meta_type, meta, key, value.into());
+    } else {
+        meta.insert(key, value.into());
     }
 }
 
@@ -48,7 +47,9 @@ pub fn wipe_system(object: &mut Value) {
 pub fn changes_only_garbage_collection(object: &Value, old: &Value) -> bool {
     let without = |object: &Value| {
         let mut object = object.clone();
-        OF_GARBAGE_COLLECTOR.iter().for_each(|field| drop(object.remove_meta(field)));
+        for field in OF_GARBAGE_COLLECTOR {
+            object.remove_meta(field);
+        }
         object
     };
     without(object) == without(old)
@@ -85,9 +86,11 @@ pub fn restore_meta(schema: &Struct, object: &mut Value, old: &Value, key: &str)
     if object["metadata"].get(key) == wanted {
         return;
     }
-    match wanted {
-        Some(value) => set_meta(schema, object, key, value.clone()),
-        None => drop(object.remove_meta(key)),
+
+    if let Some(value) = wanted {
+        set_meta(schema, object, key, value.clone());
+    } else {
+        object.remove_meta(key);
     }
 }
 
@@ -101,7 +104,8 @@ pub fn bump_generation(schema: &Struct, strategy: &StrategyFlags, object: &mut V
 
 /// Whether a field changed. The unit of a quantity does not matter.
 fn differs(schema: &Struct, member: &str, object: &Value, old: &Value) -> bool {
-    let (object, old) = (FieldValue::root(object, schema), FieldValue::root(old, schema));
+    let object = FieldValue::root(object, schema);
+    let old = FieldValue::root(old, schema);
     let differs = |member: &str| !object.get(member).is_equal(&old.get(member));
     if member != "*" {
         return differs(member);

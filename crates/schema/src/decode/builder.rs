@@ -40,8 +40,9 @@ impl StructBuilder {
     /// change it.
     #[inline]
     pub(crate) fn set(&mut self, index: usize, field: &Field, value: Value) -> Option<()> {
-        let is_zero_special = matches!(field.ty, Type::Special(_)) && !field.pointer;
-        if value.is_null() && !is_zero_special || is_lost_in_storage(field, &value) {
+        let has_null_as_zero = matches!(field.ty, Type::Special(_)) && !field.pointer;
+        let is_nil = value.is_null() && !has_null_as_zero;
+        if is_nil || is_lost_in_storage(field, &value) {
             return None;
         }
 

@@ -54,7 +54,7 @@ fn value(ty: &Type, value: &Value, nulls: Nulls, mark: &mut MarkBuilder) -> Opti
             Some(Canonical::Same)
         }
         (Type::Float, Value::Int(number)) => Some(Canonical::Other(Value::Float(*number as f64))),
-        (Type::Int(int), Value::Int(number)) => int.fits(*number).then_some(Canonical::Same),
+        (Type::Int(int), Value::Int(number)) if int.fits(*number) => Some(Canonical::Same),
         (Type::Bytes, Value::String(text)) => match special::bytes(text).ok()? {
             made if made == *value => Some(Canonical::Same),
             made => Some(Canonical::Other(made)),

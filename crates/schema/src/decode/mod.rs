@@ -83,12 +83,12 @@ pub fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
     if ty.is_open() {
         return open::json(bytes, ty);
     }
-    let decoded = text(bytes, ty);
+
     // Invalid UTF-8 is rare, so it is only searched for after an error.
-    match decoded.is_err().then(|| replace_invalid_text(bytes)).flatten() {
+    text(bytes, ty).or_else(|error| match replace_invalid_text(bytes) {
         Some(readable) => text(&readable, ty),
-        None => decoded,
-    }
+        None => Err(error),
+    })
 }
 
 fn text(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {

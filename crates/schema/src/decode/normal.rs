@@ -27,6 +27,7 @@ pub fn set_field(ty: &Struct, map: &mut Map, name: &str, value: Value) {
         }
         return;
     }
+
     if ty.is_open() {
         let index = map.keys().position(|key| key.as_str() > name).unwrap_or(map.len());
         return map.insert_at(index, name.into(), value);
@@ -35,8 +36,9 @@ pub fn set_field(ty: &Struct, map: &mut Map, name: &str, value: Value) {
         map.insert(name, value);
         return;
     };
-    let after = |key: &str| ty.field(key).is_some_and(|(other, _)| other > rank);
-    let index = map.keys().position(|key| after(key)).unwrap_or(map.len());
+
+    let is_later = |key: &str| ty.field(key).is_some_and(|(other, _)| other > rank);
+    let index = map.keys().position(|key| is_later(key)).unwrap_or(map.len());
     map.insert_at(index, field.name.clone(), value);
 }
 
@@ -56,6 +58,7 @@ pub(super) fn assemble_sorted(ty: &Struct, slots: impl ExactSizeIterator<Item = 
 
     let mut map = Map::with_capacity(slots.len() + unset.len().max(SPARE_ENTRIES));
     for (index, value) in slots {
+        // Fields before this one that were not set get their zero value.
         while let [(earlier, zero), later @ ..] = unset
             && *earlier <= index
         {

@@ -1,5 +1,5 @@
 //! JSON patch, JSON merge patch and strategic merge patch: pure functions from a document and a patch to a document.
-//! Server-side apply is in `ownership`.
+//! Server-side apply is in `managed_fields`.
 
 mod draft;
 mod error;

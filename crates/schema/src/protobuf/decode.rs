@@ -72,7 +72,8 @@ impl<'a> View<'a> {
         };
         match members.iter().find(|(name, _)| same_text(name, &field.name)) {
             Some((_, look)) => Some(View::Part(look)),
-            None => others.then_some(View::Part(&FieldMask::PRESENCE)),
+            None if others => Some(View::Part(&FieldMask::PRESENCE)),
+            None => None,
         }
     }
 }
@@ -139,7 +140,8 @@ impl<'t> Reader<'t> {
         message: &'m [u8],
         found: &mut Found<'m>,
     ) -> Result<(), ProtobufError> {
-        let (mut guess, mut sorted) = (0, true);
+        let mut guess = 0;
+        let mut sorted = true;
         for field in Fields::new(message) {
             let (number, read) = field.map_err(|error| ProtobufError::within(name, error))?;
             let Some(at) = layout.find(number, guess) else { continue };
@@ -238,7 +240,8 @@ impl<'t> Reader<'t> {
         let mut entries: Vec<(Str, Value)> = Vec::with_capacity(pieces.len());
         for (_, piece) in pieces {
             let FieldContent::Bytes(entry) = piece else { continue };
-            let (mut key, mut value) = (Str::new(), None);
+            let mut key = Str::new();
+            let mut value = None;
             for (number, read) in fields("Entry", entry)? {
                 match (number, read) {
                     (1, FieldContent::Bytes(bytes)) => key = text(bytes),

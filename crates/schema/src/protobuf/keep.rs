@@ -80,7 +80,10 @@ impl<'t> Shape<'t> {
     fn put_kept(self, before: &[u8], now: &[u8], out: &mut ReverseWriter) {
         let before = pieces(before);
         let unknown = before.iter().rev().filter(|piece| self.layout.find(piece.number, 0).is_none());
-        unknown.for_each(|piece| out.bytes(piece.raw));
+        for piece in unknown {
+            out.bytes(piece.raw);
+        }
+
         let mut earlier = Earlier::of(&before);
         for piece in pieces(now).iter().rev() {
             match self.counterpart(&mut earlier, piece) {
@@ -128,7 +131,9 @@ struct Earlier<'m> {
 impl<'m> Earlier<'m> {
     fn of(pieces: &[Piece<'m>]) -> Earlier<'m> {
         let mut messages: HashMap<u32, Vec<&'m [u8]>> = HashMap::new();
-        pieces.iter().for_each(|piece| messages.entry(piece.number).or_default().push(piece.bytes()));
+        for piece in pieces {
+            messages.entry(piece.number).or_default().push(piece.bytes());
+        }
         Earlier { messages, items: HashMap::new() }
     }
 }

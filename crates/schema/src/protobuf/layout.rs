@@ -30,7 +30,8 @@ impl MessageLayout {
             Some(Entry { number: field.number, content: Content::Field(at) })
         });
         let inlines = part.inlines().iter().map(|inline| {
-            let (name, go_name) = (inline.ty.go_name.to_string(), last_part(&inline.go_name).to_owned());
+            let name = inline.ty.go_name.to_string();
+            let go_name = last_part(&inline.go_name).to_owned();
             let content = Content::Inline { name, go_name, layout: MessageLayout::within(home, &inline.ty) };
             Entry { number: inline.number, content }
         });
@@ -65,7 +66,8 @@ impl MessageLayout {
     /// Field numbers that lead to the field at this index of the struct, through embedded structs.
     fn path_to(&self, position: usize) -> Option<Vec<u32>> {
         self.entries.iter().find_map(|entry| match &entry.content {
-            Content::Field(at) => (*at == position).then(|| vec![entry.number]),
+            Content::Field(at) if *at == position => Some(vec![entry.number]),
+            Content::Field(_) => None,
             Content::Inline { layout, .. } => {
                 let rest = layout.path_to(position)?;
                 Some([&[entry.number][..], &rest].concat())

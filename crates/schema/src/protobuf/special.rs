@@ -97,7 +97,9 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
         (Special::FieldsV1, Value::Map(map)) if let Some(json) = map.as_json() => out.text(1, json),
         (Special::RawExtension | Special::FieldsV1 | Special::Json, value) => out.text(1, &to_json(value)),
         (Special::SchemaOrArray, Value::List(schemas)) => {
-            schemas.iter().rev().for_each(|schema| put_schema(home, 2, schema, out));
+            for schema in schemas.iter().rev() {
+                put_schema(home, 2, schema, out);
+            }
         }
         (Special::SchemaOrBool, Value::Map(_)) => {
             put_schema(home, 2, value, out);
@@ -105,7 +107,9 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
         }
         (Special::SchemaOrBool, value) => out.number(1, u64::from(value.as_bool().unwrap_or_default())),
         (Special::SchemaOrStrings, Value::List(texts)) => {
-            texts.iter().rev().for_each(|text| out.text(2, text.as_str().unwrap_or_default().as_bytes()));
+            for text in texts.iter().rev() {
+                out.text(2, text.as_str().unwrap_or_default().as_bytes());
+            }
         }
         (Special::SchemaOrArray | Special::SchemaOrStrings, Value::Map(_)) => put_schema(home, 1, value, out),
         (Special::SchemaOrArray | Special::SchemaOrStrings, _) => {}

@@ -89,7 +89,9 @@ impl<'a> Changes<'a> {
         if schema.list_type != ListType::Map || list.is_empty() {
             return list == old;
         }
-        let (Some(items), old) = (schema.items.as_deref(), OldItems::new(schema, old)) else { return false };
+
+        let Some(items) = schema.items.as_deref() else { return false };
+        let old = OldItems::new(schema, old);
         list.iter().all(|item| old.get(item).is_some_and(|old| self.is_unchanged(items, item, old)))
     }
 }

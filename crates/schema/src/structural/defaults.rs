@@ -126,10 +126,12 @@ fn with_defaults(schema: &Structural, value: &Value) -> Option<Value> {
     }
     match value {
         Value::Map(map) => {
-            let changed =
-                map.replaced(
-                    |key, value| if is_scalar(value) { None } else { replaced(schema.member(key)?, value) },
-                );
+            let changed = map.replaced(|key, value| {
+                if is_scalar(value) {
+                    return None;
+                }
+                replaced(schema.member(key)?, value)
+            });
             let missing: Vec<(Str, Value)> = schema
                 .defaults
                 .properties

@@ -135,7 +135,9 @@ fn duplicates<'a>(values: impl ExactSizeIterator<Item = Option<&'a Value>>) -> V
     if values.len() < 2 {
         return Vec::new();
     }
-    let (mut seen, mut found) = (HashMap::with_capacity(values.len()), Vec::new());
+
+    let mut seen = HashMap::with_capacity(values.len());
+    let mut found = Vec::new();
     for (index, value) in values.enumerate() {
         let times = seen.entry(value.map(identity)).or_insert(0_u32);
         *times += 1;

@@ -108,8 +108,10 @@ impl Pruner {
                 pruned.map(Value::Map)
             }
             Value::List(list) => {
-                let (items, mut at) = (schema.items.as_deref(), 0);
+                let items = schema.items.as_deref();
                 let is_resource = items.is_some_and(|items| items.embedded_resource);
+
+                let mut at = 0;
                 let pruned = list.replaced(|item| {
                     at += 1;
                     self.at(at - 1, |pruner| pruner.preserved(items, item, is_resource))

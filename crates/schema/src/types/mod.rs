@@ -259,11 +259,10 @@ impl Struct {
         openapi_name: impl Into<Str>,
         atomic: bool,
     ) -> Struct {
-        let (go_name, go_type, openapi_name) = (go_name.into(), go_type.into(), openapi_name.into());
         Struct {
-            go_name,
-            go_type,
-            openapi_name,
+            go_name: go_name.into(),
+            go_type: go_type.into(),
+            openapi_name: openapi_name.into(),
             atomic,
             open: None,
             additional: None,

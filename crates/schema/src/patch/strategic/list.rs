@@ -31,10 +31,12 @@ pub(super) fn merge_list(
         let text = format!("cannot merge lists without merge key for {}", item.kind());
         return Err(PatchError::Directive(text));
     }
+
     let Directives { removed, replace, plain } = Directives::read(&patch, merge_key)?;
     if replace {
         return arrange(plain.clone(), &List::new(), &plain, merge_key);
     }
+
     let original = remaining(original, &removed, merge_key);
     let merged = merge_objects(&original, &plain, merge_key, item)?;
     arrange(merged, &plain, &original, merge_key)

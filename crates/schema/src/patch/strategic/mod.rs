@@ -57,9 +57,12 @@ fn merge_map(mut original: Map, mut patch: Map, schema: Schema<'_>) -> Result<Ma
             _ => Err(bad_directive(directive, &patch)),
         };
     }
+
     retain_keys(&mut original, &mut patch)?;
     order::set_orders(&mut original, &mut patch, schema)?;
-    let (mut removed, mut added): (Vec<Str>, Vec<(Str, Value)>) = (Vec::new(), Vec::new());
+
+    let mut removed: Vec<Str> = Vec::new();
+    let mut added: Vec<(Str, Value)> = Vec::new();
     for (key, change) in patch.take() {
         let (key, deletes) = match field_of(&key, DELETE_PRIMITIVES) {
             Some(field) => (field.ok_or_else(|| malformed("primitive list"))?, true),
@@ -71,10 +74,11 @@ fn merge_map(mut original: Map, mut patch: Map, schema: Schema<'_>) -> Result<Ma
             if !merge_member(place, &key, change, deletes, schema)? {
                 removed.push(key);
             }
-        } else if !deletes {
-            added.extend(to_member(change).map(|change| (key, change)));
+        } else if !deletes && let Some(member) = to_member(change) {
+            added.push((key, member));
         }
     }
+
     original.remove_all(removed.iter().map(Str::as_str));
     original.extend(added);
     Ok(original)
@@ -91,16 +95,18 @@ fn merge_member(
     match (&mut *place, change) {
         (Value::Map(original), Value::Map(patch)) => {
             let field = schema.field(key)?;
-            *original = match field.patch.replace {
-                true => patch,
-                false => merge_map(take(original), patch, Schema::of(&field.ty))?,
+            *original = if field.patch.replace {
+                patch
+            } else {
+                merge_map(take(original), patch, Schema::of(&field.ty))?
             };
         }
         (Value::List(original), Value::List(patch)) => {
             let (item, rules) = schema.list(key)?;
-            *original = match rules.merge || deletes {
-                true => merge_list(take(original), patch, &rules.key, item, deletes)?,
-                false => patch,
+            *original = if rules.merge || deletes {
+                merge_list(take(original), patch, &rules.key, item, deletes)?
+            } else {
+                patch
             };
         }
         // A value of another type cannot contain the items to delete.
@@ -186,7 +192,8 @@ fn malformed(what: &str) -> PatchError {
 }
 
 fn bad_directive(directive: &Value, patch: &Map) -> PatchError {
-    let (directive, patch) = (go_string_text(directive), go_map_text(&Value::Map(patch.clone())));
+    let directive = go_string_text(directive);
+    let patch = go_map_text(&Value::Map(patch.clone()));
     PatchError::Directive(format!("unknown patch type: {directive} in map: {patch}"))
 }
 

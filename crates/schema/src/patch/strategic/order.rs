@@ -24,6 +24,7 @@ pub(super) fn set_orders(original: &mut Map, patch: &mut Map, schema: Schema<'_>
         let changes = patch.get(&name).cloned().map(list).transpose()?;
         let (item, rules) = schema.list(&name)?;
         check(changes.as_ref(), &order, &rules.key)?;
+
         let (merged, known) = match (&before, &changes) {
             (None, None) => continue,
             (Some(before), None) => (before.clone(), before.clone()),
@@ -36,6 +37,7 @@ pub(super) fn set_orders(original: &mut Map, patch: &mut Map, schema: Schema<'_>
             }
             (Some(before), Some(changes)) => (changes.clone(), before.clone()),
         };
+
         has_objects(&before.unwrap_or_default(), &changes.unwrap_or_default())?;
         original.insert(name.clone(), arrange(merged, &order, &known, &rules.key)?);
         patch.remove(&name);
@@ -96,7 +98,9 @@ fn with_vacancies_filled(before: &List, changes: &List, merge_key: &str) -> Resu
                 new.push(item.clone());
             }
         }
-        new.into_iter().take(vacancies).for_each(|item| known.push(item));
+        for item in new.into_iter().take(vacancies) {
+            known.push(item);
+        }
     }
     Ok(known)
 }

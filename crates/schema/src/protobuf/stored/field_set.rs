@@ -3,37 +3,37 @@
 /// Whether this is the canonical JSON of a field set: objects without white space, and names that escape only quotes
 /// and backslashes.
 pub(super) fn is_compact_set(json: &[u8]) -> bool {
-    let (mut rest, mut open) = (json, 0usize);
+    let mut rest = json;
+    let mut depth = 0;
     loop {
-        // A value: an object begins.
-        let Some(inner) = rest.strip_prefix(b"{") else { return false };
-        (rest, open) = (inner, open + 1);
-        let mut is_first = true;
-        // Closes objects until the next name.
-        let names = loop {
-            match (rest, is_first) {
-                ([b'"', name @ ..], true) | ([b',', b'"', name @ ..], false) => break name,
-                ([b'}', after @ ..], _) => (rest, open, is_first) = (after, open - 1, false),
-                _ => return false,
-            }
-            if open == 0 {
-                return rest.is_empty();
-            }
-        };
-        match behind_name(names) {
-            Some([b':', value @ ..]) => rest = value,
-            _ => return false,
+        let Some(members) = rest.strip_prefix(b"{") else { return false };
+        rest = members;
+        depth += 1;
+
+        // An empty object ends at once, and objects around it may end with it.
+        let ended = rest.iter().take_while(|byte| **byte == b'}').count();
+        rest = &rest[ended..];
+        if ended >= depth {
+            return ended == depth && rest.is_empty();
         }
+        if ended > 0 {
+            let Some(next_member) = rest.strip_prefix(b",") else { return false };
+            rest = next_member;
+            depth -= ended;
+        }
+
+        let Some(value) = skip_name(rest) else { return false };
+        rest = value;
     }
 }
 
-/// Rest after the quote that ends a name.
-fn behind_name(name: &[u8]) -> Option<&[u8]> {
-    let mut rest = name;
+/// Rest of a member after its quoted name and the colon.
+fn skip_name(member: &[u8]) -> Option<&[u8]> {
+    let mut rest = member.strip_prefix(b"\"")?;
     loop {
         let special = rest.iter().position(|byte| !PLAIN[usize::from(*byte)])?;
         rest = match &rest[special..] {
-            [b'"', after @ ..] => return Some(after),
+            [b'"', b':', value @ ..] => return Some(value),
             [b'\\', b'"' | b'\\', after @ ..] => after,
             _ => return None,
         };

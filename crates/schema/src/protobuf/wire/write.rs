@@ -81,9 +81,10 @@ impl ReverseWriter {
     pub fn message(&mut self, field: u32, write: impl FnOnce(&mut ReverseWriter)) {
         let before = self.len();
         self.nesting += 1;
-        match self.nesting > NESTING_MAX {
-            true => self.too_deep = true,
-            false => write(self),
+        if self.nesting > NESTING_MAX {
+            self.too_deep = true;
+        } else {
+            write(self);
         }
         self.nesting -= 1;
         self.begin(field, self.len() - before);
@@ -164,7 +165,8 @@ fn tag(field: u32, wire: u8) -> u64 {
 }
 
 fn varint(mut number: u64) -> ([u8; 10], usize) {
-    let (mut digits, mut length) = ([0; 10], 0);
+    let mut digits = [0; 10];
+    let mut length = 0;
     loop {
         let low = number.to_le_bytes()[0] & 0x7f;
         number >>= 7;

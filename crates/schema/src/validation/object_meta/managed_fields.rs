@@ -21,7 +21,9 @@ pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
 
         let text = |key: &str| entry.text_at(&[key]);
         let path = |key: &str| format!("metadata.managedFields[{at}].{key}");
-        let (operation, fields_type) = (text("operation"), text("fieldsType"));
+        let operation = text("operation");
+        let fields_type = text("fieldsType");
+
         if !matches!(operation, "Apply" | "Update") {
             let detail = "must be `Apply` or `Update`";
             errors.push(FieldError::invalid(path("operation"), &Value::from(operation), detail));
