@@ -30,14 +30,15 @@ impl MessageLayout {
             Some(Entry { number: field.number, content: Content::Field(at) })
         });
         let inlines = part.inlines().iter().map(|inline| {
-            let (name, go_name) = (inline.ty.go_name.to_string(), last_part(&inline.go_name).to_owned());
+            let name = inline.ty.go_name.to_string();
+            let go_name = last_part(&inline.go_name).to_owned();
             let content = Content::Inline { name, go_name, layout: MessageLayout::within(home, &inline.ty) };
             Entry { number: inline.number, content }
         });
         let mut entries: Vec<Entry> = fields.chain(inlines).collect();
         entries.sort_by_key(|entry| entry.number);
         let tags = entries.iter().map(|entry| entry.tag(home)).collect();
-        MessageLayout { entries, tags }
+        MessageLayout { entries: entries.into(), tags }
     }
 
     pub(super) fn entries(&self) -> &[Entry] {
@@ -48,10 +49,25 @@ impl MessageLayout {
         &self.tags
     }
 
+    /// Message of the field at `position`, if that is an embedded struct.
+    #[inline]
+    pub(super) fn embedded(&self, position: usize) -> Option<&MessageLayout> {
+        // Few fields are, and reading an entry costs a cache miss.
+        if self.tags[position].index != Tag::EMBEDDED {
+            return None;
+        }
+
+        match &self.entries[position].content {
+            Content::Inline { layout, .. } => Some(layout),
+            Content::Field(_) => None,
+        }
+    }
+
     /// Field numbers that lead to the field at this index of the struct, through embedded structs.
     fn path_to(&self, position: usize) -> Option<Vec<u32>> {
         self.entries.iter().find_map(|entry| match &entry.content {
-            Content::Field(at) => (*at == position).then(|| vec![entry.number]),
+            Content::Field(at) if *at == position => Some(vec![entry.number]),
+            Content::Field(_) => None,
             Content::Inline { layout, .. } => {
                 let rest = layout.path_to(position)?;
                 Some([&[entry.number][..], &rest].concat())
@@ -85,7 +101,7 @@ impl Entry {
     fn tag(&self, home: &Struct) -> Tag {
         let number = self.number;
         let Content::Field(at) = self.content else {
-            return Tag { number, index: u16::MAX, unset: Unset::Other };
+            return Tag { number, index: Tag::EMBEDDED, unset: Unset::Other };
         };
 
         let field = &home.fields()[at];
