@@ -120,18 +120,26 @@ fn foreign_entry(directory: &Path) -> Option<PathBuf> {
 
     let mut replaced = vec![gitignore];
     replaced.extend(USERS.map(|user| directory.join(user.kubeconfig)));
-    if let Some(file) = replaced.into_iter().find(|file| file.exists()) {
+    if let Some(file) = replaced.into_iter().find(|file| has_content(file)) {
         return Some(file);
     }
 
     // A restored or copied storage is welcome.
     for (name, marker) in [(STORAGE_DIRECTORY, MEMBER_FILE), (CLUSTER_DIRECTORY, PLAN_FILE)] {
         let deleted = directory.join(name);
-        if deleted.exists() && !deleted.join(marker).exists() {
+        if has_content(&deleted) && !deleted.join(marker).exists() {
             return Some(deleted);
         }
     }
     None
+}
+
+/// An empty file or directory, such as a new volume that is mounted there, has nothing to lose.
+fn has_content(path: &Path) -> bool {
+    let Ok(entries) = path.read_dir() else {
+        return path.metadata().is_ok_and(|metadata| metadata.len() > 0);
+    };
+    entries.flatten().any(|entry| entry.file_name() != "lost+found")
 }
 
 #[cfg(test)]
@@ -160,6 +168,19 @@ mod tests {
             assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
             std::fs::remove_dir_all(&path).unwrap();
         }
+    }
+
+    #[test]
+    fn empty_files_and_directories_are_accepted() {
+        let path = std::env::temp_dir().join(format!("pintle-prepared-{}", std::process::id()));
+        std::fs::create_dir_all(path.join("storage/lost+found")).unwrap();
+        std::fs::create_dir_all(path.join("cluster")).unwrap();
+        std::fs::write(path.join("kubeconfig"), "").unwrap();
+
+        let locked = DataDir::lock(&path);
+
+        assert!(locked.is_ok(), "{locked:?}");
+        std::fs::remove_dir_all(&path).unwrap();
     }
 
     #[test]
