@@ -54,7 +54,8 @@ impl DownloadError {
 
 /// Any scheme counts, so that the password in a URL that can't be downloaded is hidden, too.
 pub(super) fn is_url(text: &str) -> bool {
-    text.split_once("://").is_some_and(|(scheme, _)| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()))
+    let Some((scheme, _)) = text.split_once("://") else { return false };
+    scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
 }
 
 /// Scheme, host and path of a URL.

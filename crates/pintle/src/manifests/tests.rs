@@ -95,6 +95,7 @@ fn urls_are_named_without_secrets() {
 
     assert_eq!(name("https://me:se,cret@example.com:1/a.yaml?token=se,cret"), "https://example.com:1/a.yaml");
     assert_eq!(name("ftp://me:secret@example.com/a.yaml"), "ftp://example.com/a.yaml");
+    assert_eq!(name("git+https://me:secret@example.com/a"), "git+https://example.com/a");
     assert_eq!(name("http://example.com?secret"), "http://example.com");
     assert_eq!(name("https://me:se/cret@example.com/a.yaml"), "https://...");
     assert_eq!(name("https://[::1]/chart@1/a.yaml"), "https://[::1]/chart@1/a.yaml");
