@@ -45,6 +45,7 @@ x-apiserver: &apiserver
   - --service-account-signing-key-file=/pki/sa.key
   # This cluster has no controller manager.
   - --controllers
+  - --root-ca-file=/pki/ca.crt
   restart: on-failure
   stop_grace_period: 95s
   volumes:

@@ -51,6 +51,7 @@ async fn services_form_a_cluster() {
     machine.ready("127.0.1.4").await;
     machine.ready("127.0.1.5").await;
     machine.publishes_front_proxy("127.0.1.1").await;
+    machine.publishes_authority("127.0.1.1", "default/kube-root-ca.crt", "pki/ca.crt").await;
     let member = format!("https://127.0.1.1:{}", machine.ports().client);
     let members = machine.etcdctl(&member, "member list").await;
     assert_eq!(members.matches(", started, storage-").count(), 3, "{members}");

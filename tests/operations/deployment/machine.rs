@@ -125,16 +125,28 @@ impl Machine {
     /// Waits until the API server has published the CA and the name of the front proxy, which extension API servers
     /// need to accept its requests.
     pub(crate) async fn publishes_front_proxy(&self, storage_host: &str) {
+        let config_map = "kube-system/extension-apiserver-authentication";
+        let stored = self.publishes_authority(storage_host, config_map, "pki/front-proxy-ca.crt").await;
+        assert!(stored.contains("front-proxy-client"), "{stored}");
+    }
+
+    /// Waits until the ConfigMap `NAMESPACE/NAME` has the certificate in `file`, and returns it as stored.
+    pub(crate) async fn publishes_authority(
+        &self,
+        storage_host: &str,
+        config_map: &str,
+        file: &str,
+    ) -> String {
         let url = format!("https://{storage_host}:{}", self.ports.client);
-        let get = "get /registry/configmaps/kube-system/extension-apiserver-authentication";
-        let authority = std::fs::read_to_string(self.path("pki/front-proxy-ca.crt")).unwrap();
+        let get = format!("get /registry/configmaps/{config_map}");
+        let authority = std::fs::read_to_string(self.path(file)).unwrap();
         let line_of_authority = authority.lines().nth(1).unwrap();
 
         let started = Instant::now();
         loop {
-            let stored = self.etcdctl(&url, get).await;
-            if stored.contains(line_of_authority) && stored.contains("front-proxy-client") {
-                return;
+            let stored = self.etcdctl(&url, &get).await;
+            if stored.contains(line_of_authority) {
+                return stored;
             }
             assert!(started.elapsed() < READY_MAX, "{stored}");
             sleep(POLL_INTERVAL).await;
