@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use pintle_storage::suite::free_ports;
 use pintle_transport::{ApiEndpoint, EndpointFlags};
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
-use rustix::process::{Resource, getrlimit, setrlimit};
+use rustix::process::{Pid, Resource, Signal, getrlimit, kill_process, setrlimit};
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
@@ -22,6 +22,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 const START_TIMEOUT: Duration = Duration::from_secs(300);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of lines that are shown of the log of a failed process.
@@ -160,6 +161,14 @@ impl ControlPlane {
         Ok(())
     }
 
+    /// Stops the API server, and then the storage. A process that takes too long is killed.
+    pub(crate) async fn stop(mut self) -> io::Result<()> {
+        while let Some(mut process) = self.processes.pop() {
+            process.stop().await?;
+        }
+        Ok(())
+    }
+
     fn write_files(&self) -> io::Result<()> {
         let ControlPlane { url, admin_token, .. } = self;
         let kubeconfig = format!(
@@ -249,6 +258,19 @@ impl Certificate {
 }
 
 impl Process {
+    async fn stop(&mut self) -> io::Result<()> {
+        // The ID of a process that has ended may belong to another one.
+        if self.child.try_wait()?.is_none() {
+            kill_process(Pid::from_child(&self.child), Signal::TERM)?;
+        }
+
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        while self.child.try_wait()?.is_none() && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     fn end_of_log(&self) -> io::Result<String> {
         let log = fs::read(&self.log)?;
         let log = String::from_utf8_lossy(&log);

@@ -106,6 +106,11 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
     }
     let loaded = resident(&servers, args, "resident-loaded", "memory, after this load").await?;
 
+    // Servers that record a profile write it when they exit.
+    for server in servers {
+        server.stop().await?;
+    }
+
     lines.extend(idle);
     lines.extend(loaded);
     let labels = args.contenders.iter().map(|contender| contender.label.clone()).collect();

@@ -64,6 +64,12 @@ impl Server {
         Ok(Server { plane, endpoint, pool, counter, namespaces: 0, is_filled: false })
     }
 
+    pub(super) async fn stop(self) -> Result<(), Failure> {
+        // The API server would wait for open connections.
+        drop(self.pool);
+        Ok(self.plane.stop().await?)
+    }
+
     /// Resident memory of all processes, in MB.
     pub(super) fn resident(&self) -> Result<f64, Failure> {
         Ok(used(&self.plane.pids())?.unwrap_or_default().resident as f64 / 1e6)
