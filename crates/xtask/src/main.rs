@@ -48,6 +48,8 @@ enum Task {
     Long(long::Args),
     /// Build a release: archive, Debian package and container image
     Package(package::Args),
+    /// Record the profile of a server under load, for `package --profile-data`
+    Profile(package::profile::Args),
     /// Run all checks of CI; does not change the work tree
     Verify(verify::Args),
     /// Generate the gRPC messages and services of the crate wire from proto/
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         Task::Install(args) => install::run(&args),
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
+        Task::Profile(args) => package::profile::record(&args),
         Task::Verify(args) => verify::run(&args),
         Task::Wire { check } => generated::wire(check),
     });

@@ -8,12 +8,14 @@
 //! The same programs, sources, time and maintainer give the same bytes on every machine.
 
 mod archive;
+mod build;
 mod compress;
 mod debian;
 mod file_tree;
 mod image;
 mod libraries;
 mod maintainer;
+pub(crate) mod profile;
 mod release;
 
 use crate::Outcome;
@@ -28,6 +30,9 @@ pub(crate) struct Args {
     /// Server program to package; a release build of this work tree if not set
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// Optimize the server for this profile of `cargo xtask profile`
+    #[arg(long, value_name = "FILE", conflicts_with = "binary")]
+    profile_data: Option<PathBuf>,
     /// Directory with pintle-chaos and pintle-load; that of the server program if not set
     #[arg(long, value_name = "DIR")]
     tools: Option<PathBuf>,

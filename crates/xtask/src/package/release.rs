@@ -1,8 +1,8 @@
 //! The packaged programs, and facts that all packages contain.
 
-use super::{Args, maintainer, read};
+use super::{Args, build, maintainer, read};
 use crate::failure::Failure;
-use crate::program::{self, cargo};
+use crate::program;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -41,15 +41,21 @@ impl Release {
         let maintainer = maintainer::from_environment()?;
         let time = time()?;
 
-        let server = match &args.binary {
-            Some(binary) => binary.clone(),
-            None => build()?,
+        let server = match (&args.binary, &args.profile_data) {
+            (Some(binary), _) => binary.clone(),
+            (None, Some(profile)) => build::optimized_server(profile)?,
+            (None, None) => build::server()?,
+        };
+        let tools = match (&args.tools, &args.binary) {
+            (Some(directory), _) => Some(directory.clone()),
+            (None, None) => Some(build::tools(&TOOLS)?),
+            (None, Some(_)) => None,
         };
 
         let mut programs = vec![Program::read("pintle", &server)?];
         for name in TOOLS {
             let beside_server = server.with_file_name(name);
-            match &args.tools {
+            match &tools {
                 Some(directory) => programs.push(Program::read(name, &directory.join(name))?),
                 None if beside_server.exists() => programs.push(Program::read(name, &beside_server)?),
                 None => {
@@ -81,19 +87,6 @@ impl Program {
     fn read(name: &'static str, path: &Path) -> Result<Program, Failure> {
         Ok(Program { name, path: path.to_owned(), content: read(path)? })
     }
-}
-
-/// Builds the programs with the profile `release`, and returns the path of the server.
-fn build() -> Result<PathBuf, Failure> {
-    program::run(&mut cargo(&["build", "--release", "--locked", "--package", "pintle"]))?;
-
-    // In a build of their own, so that they add no features to the dependencies of the server.
-    let mut tools = cargo(&["build", "--release", "--locked"]);
-    tools.args(["--package", "pintle-chaos", "--package", "pintle-benches"]);
-    program::run(tools.args(TOOLS.iter().flat_map(|name| ["--bin", name])))?;
-
-    // This program is in `target/debug`, or in the directory of another profile.
-    Ok(program::built("pintle")?.with_file_name("../release/pintle"))
 }
 
 /// `SOURCE_DATE_EPOCH` (reproducible-builds.org), or the time of the last commit.

@@ -1,0 +1,99 @@
+//! Release builds of the packaged programs. Each function returns the path of what it has built.
+
+use crate::Outcome;
+use crate::failure::Failure;
+use crate::program::{self, cargo};
+use std::path::{Path, PathBuf, absolute};
+use std::process::Command;
+
+/// Directory of the builds for and with a profile. Elsewhere they would replace the plain build.
+const BUILD_DIRECTORY: &str = "target/profile-guided";
+
+/// Builds the server as `cargo build --release` does.
+///
+/// # Errors
+/// If the build fails.
+pub(super) fn server() -> Result<PathBuf, Failure> {
+    program::run(&mut cargo(&["build", "--release", "--locked", "--package", "pintle"]))?;
+    Ok(release_directory()?.join("pintle"))
+}
+
+/// Builds tools without the server, so that they add no features to its dependencies. Returns their directory.
+///
+/// # Errors
+/// If the build fails.
+pub(super) fn tools(names: &[&str]) -> Result<PathBuf, Failure> {
+    let mut build = cargo(&["build", "--release", "--locked"]);
+    build.args(["--package", "pintle-chaos", "--package", "pintle-benches"]);
+    program::run(build.args(names.iter().flat_map(|name| ["--bin", name])))?;
+
+    release_directory()
+}
+
+fn release_directory() -> Result<PathBuf, Failure> {
+    // This program is in `target/debug`, or in the directory of another profile.
+    program::built("../release")
+}
+
+/// Builds a server that counts its branches, and writes the counts when it exits.
+///
+/// # Errors
+/// If the build fails.
+pub(super) fn instrumented_server() -> Result<PathBuf, Failure> {
+    server_with_flag("-Cprofile-generate")
+}
+
+/// Builds a server that is optimized for a recorded profile.
+///
+/// # Errors
+/// If the file is no profile, or the build fails.
+pub(super) fn optimized_server(profile: &Path) -> Result<PathBuf, Failure> {
+    // rustc only warns about a file that it can't use.
+    let content = super::read(profile)?;
+    if !content.starts_with(b"\xfflprofi\x81") {
+        return Err(Failure::file(profile, "not a profile\nhelp: `cargo xtask profile` records one"));
+    }
+
+    // cargo compiles each crate in another directory.
+    let profile = absolute(profile).map_err(|error| Failure::file(profile, error))?;
+    server_with_flag(&format!("-Cprofile-use={}", profile.display()))
+}
+
+fn server_with_flag(rustc_flag: &str) -> Result<PathBuf, Failure> {
+    check_environment()?;
+    let host = rustc_print("host-tuple")?;
+
+    let mut build = cargo(&["build", "--release", "--locked", "--package", "pintle"]);
+    // With an explicit target, build scripts and macros don't get the flag.
+    build.args(["--target", &host, "--target-dir", BUILD_DIRECTORY]);
+    build.args(["--config", &format!("build.rustflags=[{rustc_flag:?}]")]);
+    program::run(&mut build)?;
+
+    let server = Path::new(BUILD_DIRECTORY).join(host).join("release/pintle");
+    absolute(&server).map_err(|error| Failure::file(&server, error))
+}
+
+/// These variables would replace the flag of [`server_with_flag`] without a warning.
+fn check_environment() -> Outcome {
+    for variable in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS"] {
+        if std::env::var_os(variable).is_some() {
+            return Err(Failure::Found(format!(
+                "{variable} would turn off the profile\nhelp: unset it; CARGO_BUILD_RUSTFLAGS adds flags"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Output of `rustc --print WHAT`.
+///
+/// # Errors
+/// If rustc fails.
+pub(super) fn rustc_print(what: &str) -> Result<String, Failure> {
+    let mut rustc = Command::new("rustc");
+    let output = program::output(rustc.args(["--print", what]))?;
+    if !output.status.success() {
+        return Err(program::failure(&rustc, String::from_utf8_lossy(&output.stderr)));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+}
