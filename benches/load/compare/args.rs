@@ -44,7 +44,7 @@ pub(crate) struct CompareArgs {
     /// background work is subtracted
     #[arg(long)]
     pub(super) instructions: bool,
-    /// Fail if the last server needs 15 % more instructions than this file lists
+    /// Fail if the last server needs a quarter more instructions than this file lists
     #[arg(long, value_name = "FILE", requires = "instructions")]
     pub(super) baseline: Option<PathBuf>,
     /// Write a chart of the ratios between the first and the last server

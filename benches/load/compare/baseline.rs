@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Runs differ by a few percent, and so do processors and the settings of the compiler.
-const TOLERANCE: f64 = 1.15;
+/// On a slower machine, more ticks of timers fall on each request. Processors and settings of the compiler differ, too.
+const TOLERANCE: f64 = 1.25;
 
 /// Instructions by the name of a row.
 #[derive(Debug)]
@@ -68,12 +68,12 @@ mod tests {
     }
 
     #[test]
-    fn rows_may_exceed_their_baseline_by_15_percent() {
-        assert_eq!(check("# comment\nget-pod 27\nlist-json 500\nevents 1\n"), Ok(()));
+    fn rows_may_exceed_their_baseline_by_a_quarter() {
+        assert_eq!(check("# comment\nget-pod 24\nlist-json 500\nevents 1\n"), Ok(()));
 
-        let error = check("get-pod 26\nlist-json 500\n").unwrap_err();
+        let error = check("get-pod 23\nlist-json 500\n").unwrap_err();
         assert!(
-            error.starts_with("get-pod: 30 instructions, not 26\nevents: 0 instructions, and no baseline")
+            error.starts_with("get-pod: 30 instructions, not 23\nevents: 0 instructions, and no baseline")
         );
         assert!(check("get-pod many").unwrap_err().contains("expected a row and a number"));
     }

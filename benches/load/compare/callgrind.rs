@@ -1,19 +1,23 @@
-//! Counts the instructions that requests cost an API server in user mode, without its background work.
+//! Counts the instructions that requests cost an API server in user mode.
 //!
-//! Timers that fire many times a second, such as those of Raft and of the memory monitor, cost the same in each second.
-//! Their rate is measured on the idle server, and subtracted. Rarer work, such as the renewal of the server's Lease,
-//! falls into only some laps, so the cheapest lap counts.
+//! The main task of openraft is left out: in a debug build it checks its invariants on each tick of its timer, which
+//! would be most of the count. Rare work, such as the renewal of the server's Lease, falls into only some laps, so the
+//! cheapest lap counts.
 
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use std::fs;
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes.
-pub(super) const WRAPPER: &str =
-    "valgrind --quiet --tool=callgrind --instr-atstart=no --fair-sched=try --callgrind-out-file=callgrind";
+/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes. The task of openraft
+/// has a name for each of rustc's two manglings.
+pub(super) const WRAPPER: &str = "valgrind --quiet --tool=callgrind --callgrind-out-file=callgrind \
+    --instr-atstart=no --fair-sched=try \
+    --toggle-collect=openraft::core::raft_core::RaftCore<*>::main::{{closure}} \
+    --toggle-collect=<openraft::core::raft_core::RaftCore<*>>::main::{closure#0} \
+    --collect-atstart=yes";
 
 const LAPS: usize = 4;
 /// Long enough that one tick of a timer more or less does not matter.
@@ -23,31 +27,13 @@ const LAP_TIME: Duration = Duration::from_secs(2);
 pub(super) struct Callgrind {
     /// Callgrind numbers its dumps from 1.
     dumps: usize,
-    last_dump: Instant,
-    /// Instructions per second of the idle server.
-    idle_rate: f64,
-}
-
-/// What happened between two dumps.
-#[derive(Clone, Copy, Debug)]
-struct Lap {
-    instructions: f64,
-    seconds: f64,
 }
 
 impl Callgrind {
-    /// Starts counting. The server must be idle.
+    /// Starts counting.
     pub(super) async fn start(plane: &ControlPlane) -> Result<Callgrind, Failure> {
         command(plane, &["instrumentation", "on"]).await?;
-        let mut callgrind = Callgrind { dumps: 0, last_dump: Instant::now(), idle_rate: f64::INFINITY };
-        callgrind.lap(plane).await?;
-
-        for _ in 0..LAPS {
-            sleep(LAP_TIME).await;
-            let lap = callgrind.lap(plane).await?;
-            callgrind.idle_rate = callgrind.idle_rate.min(lap.instructions / lap.seconds);
-        }
-        Ok(callgrind)
+        Ok(Callgrind { dumps: 0 })
     }
 
     /// Returns the instructions of one batch. The laps follow each other without a pause, so each one takes over as
@@ -61,23 +47,22 @@ impl Callgrind {
 
         let mut cheapest = f64::INFINITY;
         for _ in 0..LAPS {
+            let end = Instant::now() + LAP_TIME;
             let mut batches = 0;
-            while batches == 0 || self.last_dump.elapsed() < LAP_TIME {
+            while batches == 0 || Instant::now() < end {
                 batch().await?;
                 batches += 1;
             }
 
-            let lap = self.lap(plane).await?;
-            let background = self.idle_rate * lap.seconds;
-            cheapest = cheapest.min((lap.instructions - background) / f64::from(batches));
+            let instructions = self.lap(plane).await?;
+            cheapest = cheapest.min(instructions / f64::from(batches));
         }
         Ok(cheapest)
     }
 
-    async fn lap(&mut self, plane: &ControlPlane) -> Result<Lap, Failure> {
+    /// Returns the instructions since the last call.
+    async fn lap(&mut self, plane: &ControlPlane) -> Result<f64, Failure> {
         command(plane, &["dump"]).await?;
-        let seconds = self.last_dump.elapsed().as_secs_f64();
-        self.last_dump = Instant::now();
         self.dumps += 1;
 
         let path = plane.path(&format!("callgrind.{}", self.dumps));
@@ -85,7 +70,7 @@ impl Callgrind {
         fs::remove_file(&path)?;
 
         match dump.lines().rev().find_map(|line| line.strip_prefix("totals:")?.trim().parse().ok()) {
-            Some(instructions) => Ok(Lap { instructions, seconds }),
+            Some(instructions) => Ok(instructions),
             None => Err(Failure::File { path, why: "no line with totals".to_owned() }),
         }
     }
