@@ -126,6 +126,21 @@ async fn request_without_a_response_has_all_events() {
     );
 }
 
+#[tokio::test]
+async fn blocking_log_keeps_more_events_than_the_buffer_size_of_batch_mode() {
+    let log = Log::start("burst", "{level: Metadata}");
+
+    // The task that writes the events can't run before all watches have ended.
+    for _ in 0..500 {
+        let watch = log.audit.open(&mut received("/api/v1/pods?watch=true"), Some(&bob())).unwrap();
+        drop(watch);
+    }
+
+    let events = log.events().await;
+    let completed = events.iter().filter(|event| event.text_at(&["stage"]) == "ResponseComplete");
+    assert_eq!(completed.count(), 500);
+}
+
 #[test]
 fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
     let recorded = |depth: usize| {

@@ -224,7 +224,12 @@ impl Backend {
         target: Target,
         tasks: &TaskTracker,
     ) -> Backend {
-        let queue = Arc::new(Queue::new(delivery.buffer_size.max(1), QUEUE_BYTES, limits.events));
+        // As upstream, blocking modes have no buffer size: all watches of a cluster can end at the same time.
+        let max_events = match delivery.mode {
+            AuditMode::Batch => delivery.buffer_size.max(1),
+            AuditMode::Blocking | AuditMode::BlockingStrict => usize::MAX,
+        };
+        let queue = Arc::new(Queue::new(max_events, QUEUE_BYTES, limits.events));
         let lost = Arc::new(LostEvents::new(name));
 
         let batches = Batches {

@@ -49,7 +49,7 @@ pub struct AuditWebhookConfig {
 pub struct AuditDelivery {
     /// Whether requests wait for the backend.
     pub mode: AuditMode,
-    /// Maximum number of queued events.
+    /// Maximum number of queued events in batch mode.
     pub buffer_size: usize,
     /// Maximum number of events in a batch.
     pub max_batch_size: usize,

@@ -304,7 +304,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ("audit-webhook-initial-backoff", "Wait before the first retry of a failed request to the audit webhook"),
     ("audit-log-mode", "How events reach the audit log: batch, blocking or blocking-strict"),
     ("audit-log-version", "API version of the events for the audit log: audit.k8s.io/v1"),
-    ("audit-log-batch-buffer-size", "Maximum number of queued events for the audit log; more are dropped"),
+    (
+        "audit-log-batch-buffer-size",
+        "Number of queued events at which the audit log in batch mode drops more",
+    ),
     ("audit-log-batch-max-size", "Maximum number of events in a batch for the audit log"),
     ("audit-log-batch-max-wait", "Maximum wait before a batch that is not full is sent to the audit log"),
     ("audit-log-batch-throttle-enable", "Limit the rate of batches for the audit log"),
@@ -320,7 +323,7 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ("audit-webhook-version", "API version of the events for the audit webhook: audit.k8s.io/v1"),
     (
         "audit-webhook-batch-buffer-size",
-        "Maximum number of queued events for the audit webhook; more are dropped",
+        "Number of queued events at which the audit webhook in batch mode drops more",
     ),
     ("audit-webhook-batch-max-size", "Maximum number of events in a batch for the audit webhook"),
     (
