@@ -139,7 +139,12 @@ fn has_content(path: &Path) -> bool {
     let Ok(entries) = path.read_dir() else {
         return path.metadata().is_ok_and(|metadata| metadata.len() > 0);
     };
-    entries.flatten().any(|entry| entry.file_name() != "lost+found")
+    entries.flatten().any(|entry| entry.file_name() != "lost+found" || has_visible_entries(&entry.path()))
+}
+
+/// A user who can't list a directory can't delete its files either.
+fn has_visible_entries(directory: &Path) -> bool {
+    directory.read_dir().is_ok_and(|mut entries| entries.next().is_some())
 }
 
 #[cfg(test)]
@@ -153,6 +158,7 @@ mod tests {
             (".gitignore", true),
             ("kubeconfig", true),
             ("storage/main.go", true),
+            ("storage/lost+found/#123", true),
             ("cluster/up.sh", true),
             ("storage/member.json", false),
             ("notes.txt", false),
