@@ -60,8 +60,8 @@ pub(super) fn optimized_server(profile: &Path) -> Result<PathBuf, Failure> {
 }
 
 fn server_with_flag(rustc_flag: &str) -> Result<PathBuf, Failure> {
-    check_environment()?;
     let host = rustc_print("host-tuple")?;
+    check_environment(&host)?;
 
     let mut build = cargo(&["build", "--release", "--locked", "--package", "pintle"]);
     // With an explicit target, build scripts and macros don't get the flag.
@@ -74,8 +74,9 @@ fn server_with_flag(rustc_flag: &str) -> Result<PathBuf, Failure> {
 }
 
 /// These variables would replace the flag of [`server_with_flag`] without a warning.
-fn check_environment() -> Outcome {
-    for variable in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS"] {
+fn check_environment(host: &str) -> Outcome {
+    let of_target = format!("CARGO_TARGET_{}_RUSTFLAGS", host.to_uppercase().replace('-', "_"));
+    for variable in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", &of_target] {
         if std::env::var_os(variable).is_some() {
             return Err(Failure::Found(format!(
                 "{variable} would turn off the profile\nhelp: unset it; CARGO_BUILD_RUSTFLAGS adds flags"
