@@ -5,8 +5,8 @@
 //!                   +-> queue > batches -+-> log file
 //!                                        +-> webhook
 //! ```
-//! Queues are bounded in events and bytes. A slow or dead backend delays a request by a bounded time, and
-//! loses events, which are counted.
+//! Queues are bounded in bytes, and in batch mode also in events. A slow or dead backend delays a request by a
+//! bounded time, and loses events, which are counted.
 
 mod batches;
 mod log_file;
