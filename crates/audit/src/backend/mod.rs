@@ -226,7 +226,7 @@ impl Backend {
     ) -> Backend {
         // As upstream, blocking modes have no buffer size: all watches of a cluster can end at the same time.
         let max_events = match delivery.mode {
-            AuditMode::Batch => delivery.buffer_size.max(1),
+            AuditMode::Batch => delivery.buffer_size,
             AuditMode::Blocking | AuditMode::BlockingStrict => usize::MAX,
         };
         let queue = Arc::new(Queue::new(max_events, QUEUE_BYTES, limits.events));
