@@ -141,6 +141,30 @@ async fn blocking_log_keeps_more_events_than_the_buffer_size_of_batch_mode() {
     assert_eq!(completed.count(), 500);
 }
 
+#[tokio::test]
+async fn blocking_log_keeps_a_burst_that_is_larger_than_its_queue() {
+    const WATCHES: usize = 600;
+
+    let log = Log::start("large-burst", "{level: Metadata, omitStages: [RequestReceived]}");
+    // Two such events for each watch are 72 MB.
+    let target = format!("/api/v1/pods?watch=true&padding={}", "x".repeat(60_000));
+    let begin = async || {
+        let mut watch = log.audit.open(&mut received(&target), Some(&bob())).unwrap();
+        assert!(watch.request_received().await);
+        watch
+    };
+
+    let mut watches = Vec::new();
+    for _ in 0..WATCHES {
+        watches.push(begin().await);
+    }
+    drop(watches);
+    // This one finds the queue full.
+    drop(begin().await);
+
+    assert_eq!(log.events().await.len(), 2 * (WATCHES + 1));
+}
+
 #[test]
 fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
     let recorded = |depth: usize| {

@@ -5,8 +5,8 @@
 //!                   +-> queue > batches -+-> log file
 //!                                        +-> webhook
 //! ```
-//! Queues are bounded in bytes, and in batch mode also in events. A slow or dead backend delays a request by a
-//! bounded time, and loses events, which are counted.
+//! Queues are bounded in bytes, and in batch mode also in events. In the blocking modes, a request reserves room
+//! before it begins. A dead backend delays a request by a bounded time, and loses events, which are counted.
 
 mod batches;
 mod log_file;
@@ -23,13 +23,14 @@ pub(super) use receipt::Receipts;
 use super::AuditCounts;
 use batches::{BatchLimits, Batches, Target};
 use bytes::Bytes;
+use futures_util::future::join;
 use log_file::LogFile;
 use lost_events::LostEvents;
 use pintle_config::{
     AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, EgressSelector, Sources,
 };
 use pintle_transport::KubeconfigError;
-use queue::Queue;
+use queue::{Queue, Room};
 use receipt::Receipt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,7 +50,7 @@ const BATCH_BYTES: usize = 10 * 1024 * 1024;
 const LOG_WAIT: Duration = Duration::from_millis(50);
 /// Maximum duration of storing the remaining events on shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum time on shutdown in which no backend finishes a batch.
+/// Time without a finished batch, after which nothing waits for a backend anymore.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All backends.
@@ -61,6 +62,13 @@ pub(super) struct Backends {
     /// Threads that encode large events.
     encoders: TaskTracker,
     events: AtomicU64,
+}
+
+/// Room for the events of one request.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Reservation {
+    log: Room,
+    webhook: Room,
 }
 
 /// Backend that can't start.
@@ -108,15 +116,21 @@ impl Backends {
         Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
+    /// Waits until the blocking backends have room for the events of a new request.
+    pub(super) async fn reserve(&self) -> Reservation {
+        let (log, webhook) = join(reserve(self.log.as_ref()), reserve(self.webhook.as_ref())).await;
+        Reservation { log, webhook }
+    }
+
     /// Passes events of one request to all backends, in order.
-    pub(super) fn store(&self, events: &[Bytes]) -> Receipts {
+    pub(super) fn store(&self, events: &[Bytes], reservation: Reservation) -> Receipts {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
 
-        let store = |backend: &Option<Backend>| match backend {
-            Some(backend) => backend.store(events),
+        let store = |backend: &Option<Backend>, room| match backend {
+            Some(backend) => backend.store(events, room),
             None => Receipt::Done,
         };
-        Receipts { log: store(&self.log), webhook: store(&self.webhook) }
+        Receipts { log: store(&self.log, reservation.log), webhook: store(&self.webhook, reservation.webhook) }
     }
 
     /// Whether a request must not begin before its first event is stored.
@@ -245,17 +259,17 @@ impl Backend {
         Backend { mode: delivery.mode, max_event_size, direct: None, queue, lost }
     }
 
-    fn store(&self, events: &[Bytes]) -> Receipt {
+    fn store(&self, events: &[Bytes], room: Room) -> Receipt {
         let limit = self.max_event_size.unwrap_or(usize::MAX);
         if events.iter().all(|event| event.len() <= limit) {
-            return self.store_as_they_are(events);
+            return self.store_as_they_are(events, room);
         }
 
         let truncate = |event: &Bytes| {
             if event.len() <= limit { Some(event.clone()) } else { truncate::without_objects(event, limit) }
         };
         let truncated: Vec<Bytes> = events.iter().filter_map(truncate).collect();
-        let receipt = self.store_as_they_are(&truncated);
+        let receipt = self.store_as_they_are(&truncated, room);
 
         match events.len() - truncated.len() {
             0 => receipt,
@@ -263,7 +277,7 @@ impl Backend {
         }
     }
 
-    fn store_as_they_are(&self, events: &[Bytes]) -> Receipt {
+    fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt {
         // Events that are queued, because the disk was slow, come first.
         if let Some(log) = &self.direct
             && self.queue.is_idle()
@@ -278,7 +292,7 @@ impl Backend {
         let mut last = Receipt::Done;
         for event in events {
             let (stored, receipt) = Receipt::new(self.mode, &self.queue);
-            let is_queued = self.queue.push(self.fit(event), stored);
+            let is_queued = self.queue.push(self.fit(event), room, stored);
             last = if is_queued { receipt } else { self.lose(1, "the queue is full") };
         }
         last
@@ -287,7 +301,11 @@ impl Backend {
     /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue
     /// with a few large objects, and the next requests would leave no trace.
     fn fit(&self, event: &Bytes) -> Bytes {
-        if event.len() <= SMALL_EVENT || self.queue.has_spare_room(event.len()) {
+        if event.len() <= SMALL_EVENT {
+            // Its buffer has spare capacity, which the queue would not count.
+            return Bytes::copy_from_slice(event);
+        }
+        if self.queue.has_spare_room(event.len()) {
             return event.clone();
         }
 
@@ -298,6 +316,19 @@ impl Backend {
         self.lost.add(events, reason);
         if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
     }
+}
+
+async fn reserve(backend: Option<&Backend>) -> Room {
+    let Some(backend) = backend else { return Room::Limited };
+    if backend.mode == AuditMode::Batch {
+        return Room::Limited;
+    }
+    if !backend.queue.is_full() {
+        return Room::Reserved;
+    }
+
+    // Boxed, so that requests that don't wait don't reserve memory for the timer.
+    Box::pin(backend.queue.reserve()).await
 }
 
 /// Whether other requests can continue while one waits for a slow disk.
@@ -322,7 +353,7 @@ mod tests {
             Bytes::from(format!(r#"{{"auditID":"a","requestObject":"{}"}}"#, "x".repeat(3 * SMALL_EVENT)));
 
         for _ in 0..5 {
-            drop(backend.store(std::slice::from_ref(&large)));
+            drop(backend.store(std::slice::from_ref(&large), Room::Limited));
         }
         assert_eq!(backend.lost.count(), 0);
 
