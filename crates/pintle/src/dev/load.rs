@@ -1,15 +1,15 @@
 //! `--load`: applies manifests to a server that has just started, as `kubectl apply --server-side` does.
 
 use crate::api_client::{ApiClient, ApiError};
-use crate::manifests::{Manifest, Phase};
-use crate::terminal::{printable, printable_json};
+use crate::manifests::{self, Manifest, Phase};
+use crate::terminal::printable;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, WARNING};
 use http::request::Builder;
 use http::{HeaderValue, Request, Response, StatusCode};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_meta::value::{parse, to_json};
+use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Value, names};
 use pintle_transport::EndpointError;
 use std::collections::HashMap;
@@ -225,9 +225,7 @@ fn body(object: &Value) -> Bytes {
         object.remove_meta(key);
     }
 
-    // The server reads an apply as YAML. That rejects control characters without an escape, and takes U+0085 for
-    // a line break.
-    printable_json(&String::from_utf8_lossy(&to_json(&object))).into()
+    manifests::request_body(&object)
 }
 
 /// The text of `299 - "text"`.

@@ -13,6 +13,9 @@ mod sources;
 
 pub(crate) use error::ManifestError;
 
+use crate::terminal::printable_json;
+use bytes::Bytes;
+use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
 use std::path::PathBuf;
 
@@ -101,6 +104,13 @@ pub(crate) fn read_for_create(arguments: &[PathBuf]) -> Result<Vec<Manifest>, Ma
 /// As for [`read`].
 pub(crate) fn of_text(name: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
     documents::objects(name, text.as_bytes())
+}
+
+/// JSON of an object for a create or an apply.
+pub(crate) fn request_body(object: &Value) -> Bytes {
+    // The server reads an apply as YAML. That rejects control characters without an escape, and takes U+0085 for
+    // a line break.
+    printable_json(&String::from_utf8_lossy(&to_json(object))).into()
 }
 
 #[cfg(test)]

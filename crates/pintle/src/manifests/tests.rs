@@ -24,6 +24,13 @@ fn error(text: &str) -> String {
 }
 
 #[test]
+fn request_body_is_the_same_object_in_yaml() {
+    let object = Value::from([("text", "a\u{7f}b\u{85}c".into())]);
+    let read = pintle_schema::yaml::first_document(&request_body(&object)).unwrap();
+    assert_eq!(read.parsed.value, object);
+}
+
+#[test]
 fn documents_and_lists_are_read_in_the_encodings_of_all_systems() {
     let text = "# nothing\r\n---\r\napiVersion: v1\r\nkind: A\r\nmetadata: {name: a}\r\n--- # next\r\n\
         kind: List\r\nitems: [{apiVersion: v1, kind: B, metadata: {name: b}}]\r\n---\r\n";

@@ -8,7 +8,6 @@ use http::Request;
 use http::header::CONTENT_TYPE;
 use http::request::Builder;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_meta::value::to_json;
 use pintle_meta::{Object, names};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
@@ -80,7 +79,7 @@ fn write(
 
     let name = if object.name().is_empty() { object.generate_name() } else { object.name() };
     let subject = format!("{} {name:?}", object.kind());
-    Ok(PlannedRequest { subject, request: build(request, args, to_json(object).into())? })
+    Ok(PlannedRequest { subject, request: build(request, args, manifests::request_body(object))? })
 }
 
 /// A get, or a list of one object.
