@@ -29,6 +29,8 @@ const VALUE_BYTES: usize = 128;
 const SMALL_OBJECT: usize = 4 * 1024;
 /// Bytes of an encoded small object for each of its values.
 const SMALL_OBJECT_BYTES_PER_VALUE: usize = 8;
+/// Bytes whose values are counted together. Their number fits in a `u8`.
+const COUNTED_AT_ONCE: usize = 128;
 /// Length up to which a response is neither streamed nor compressed, in bytes.
 const SMALL_RESPONSE: usize = 128 * 1024;
 /// Bytes of the buffers of a list, and of a stream from another server.
@@ -159,9 +161,17 @@ fn decoded_size(encoded: &[u8]) -> usize {
     let values = if encoded.len() <= SMALL_OBJECT {
         encoded.len() / SMALL_OBJECT_BYTES_PER_VALUE
     } else {
-        encoded.iter().filter(|byte| matches!(byte, ..b' ' | b',' | b':' | b'[' | b'{')).count()
+        encoded.chunks(COUNTED_AT_ONCE).map(count_value_starts).sum()
     };
     COPIES * encoded.len() + VALUE_BYTES * values
+}
+
+fn count_value_starts(chunk: &[u8]) -> usize {
+    // Without branches, so that the compiler uses vector instructions.
+    let is_start =
+        |byte: u8| (byte < b' ') | (byte == b',') | (byte == b':') | (byte == b'[') | (byte == b'{');
+    let count: u8 = chunk.iter().map(|byte| u8::from(is_start(*byte))).sum();
+    count.into()
 }
 
 /// Like [`decoded_size`], for an object that is decoded.

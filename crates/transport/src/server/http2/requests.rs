@@ -101,8 +101,10 @@ impl<H: Handler> Requests<H> {
             }
         };
 
+        // Boxed, because tokio copies the future of a task several times.
+        let handler = Box::pin(handle(Arc::clone(&self.server), request, Arc::clone(&memory)));
         #[expect(clippy::disallowed_methods, reason = "the handle stops the task")]
-        let task = tokio::spawn(handle(Arc::clone(&self.server), request, Arc::clone(&memory)));
+        let task = tokio::spawn(handler);
         Ok(Exchange::handled(AbortOnDropHandle::new(task), writer, memory, waker, self.tracker.token()))
     }
 

@@ -2,13 +2,8 @@
 
 use bytes::Bytes;
 
-/// Response body with one document.
-pub(super) fn with_line_end(document: &[u8]) -> Bytes {
-    let mut body = Vec::with_capacity(document.len() + 1);
-    body.extend_from_slice(document);
-    body.push(b'\n');
-    Bytes::from(body)
-}
+/// End of a response body with one document.
+pub(super) const LINE_END: &[u8] = b"\n";
 
 /// Encodes a watch event.
 pub(super) fn event(kind: &str, object: &[u8]) -> Bytes {

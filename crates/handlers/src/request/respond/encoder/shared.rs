@@ -28,6 +28,14 @@ impl SharedForm {
         }
     }
 
+    /// Response body with an object in this form.
+    fn body(self, object: Bytes) -> Bytes {
+        match self {
+            SharedForm::Json => [&object, json::LINE_END].concat().into(),
+            SharedForm::Protobuf => object,
+        }
+    }
+
     /// A watch event about an object in this form.
     pub(super) fn event(self, kind: &str, object: &[u8]) -> Bytes {
         match self {
@@ -91,21 +99,21 @@ impl ResponseEncoder {
         if form == SharedForm::Protobuf {
             return self.encoded(form, entry, revision);
         }
-        if let Some(cached) = self.cached(form, entry, revision) {
-            return Ok(json::with_line_end(&cached));
+        if let Some(body) = self.cached_body(form, entry, revision) {
+            return Ok(body);
         }
 
         let Some(mut body) = self.stored(entry, revision).and_then(|stored| stored.to_json()) else {
-            return Ok(json::with_line_end(&self.decoded_and_encoded(form, entry, revision)?));
+            return Ok(form.body(self.decoded_and_encoded(form, entry, revision)?));
         };
+        body.extend_from_slice(json::LINE_END);
+
         // An object that is read once is mostly about to be updated.
         if entry.note_request()
             && let Some(key) = self.key_of_printed(entry)
         {
             self.server.cache.encodings().offer(key, &[body.as_slice()]);
         }
-
-        body.push(b'\n');
         Ok(Bytes::from(body))
     }
 
@@ -129,15 +137,16 @@ impl ResponseEncoder {
         self.stored(entry, entry.mod_revision())?.put_json(TypeMeta::Omitted, out)?;
 
         if let Some(key) = self.key_of_printed(entry) {
-            let object: [&[u8]; 6] = [
+            let body: [&[u8]; 7] = [
                 b"{\"kind\":\"",
                 self.endpoint.version().kind.kind.as_bytes(),
                 b"\",\"apiVersion\":\"",
                 self.group_version.as_bytes(),
                 b"\",",
                 &out[start + "{".len()..],
+                json::LINE_END,
             ];
-            self.server.cache.encodings().offer(key, &object);
+            self.server.cache.encodings().offer(key, &body);
         }
         Some(())
     }
@@ -178,12 +187,21 @@ impl ResponseEncoder {
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
         if !can_be_copied && let Some(key) = self.key(form, entry, revision) {
-            self.server.cache.encodings().put(key, made.clone());
+            self.server.cache.encodings().put(key, form.body(made.clone()));
         }
         Ok(made)
     }
 
     fn cached(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
+        let mut object = self.cached_body(form, entry, revision)?;
+        if form == SharedForm::Json {
+            object.truncate(object.len() - json::LINE_END.len());
+        }
+        Some(object)
+    }
+
+    /// The cache has whole response bodies, so that a get copies nothing.
+    fn cached_body(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
         self.server.cache.encodings().get(&self.key(form, entry, revision)?)
     }
 
