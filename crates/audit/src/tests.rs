@@ -72,6 +72,7 @@ fn received(target: &str) -> Received {
         client: ClientConnection {
             address: ([127, 0, 0, 1], 1).into(),
             certificate: Arc::default(),
+            last_token: None,
             cpu: Default::default(),
             draining: Default::default(),
             goaway: Default::default(),

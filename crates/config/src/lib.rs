@@ -16,8 +16,8 @@ mod watch_termination;
 
 pub use api_enablement::{RuntimeConfig, RuntimeConfigKeyError};
 pub use identity::{
-    ANONYMOUS, AUTHENTICATED, ClientCertificate, MASTERS, NODE_PREFIX, NODES, UNAUTHENTICATED, User,
-    unescaped_extra_key, user_info,
+    ANONYMOUS, AUTHENTICATED, ClientCertificate, LastToken, MASTERS, NODE_PREFIX, NODES, TokenHash,
+    UNAUTHENTICATED, User, unescaped_extra_key, user_info,
 };
 pub use metrics::dynamic_admission::{
     ConditionMetrics, WebhookMetrics, mutating_policy_checked, validating_policy_checked, webhook_type,

@@ -130,7 +130,10 @@ impl Backends {
             Some(backend) => backend.store(events, room),
             None => Receipt::Done,
         };
-        Receipts { log: store(&self.log, reservation.log), webhook: store(&self.webhook, reservation.webhook) }
+        Receipts {
+            log: store(&self.log, reservation.log),
+            webhook: store(&self.webhook, reservation.webhook),
+        }
     }
 
     /// Whether a request must not begin before its first event is stored.

@@ -233,7 +233,7 @@ async fn user_of_bearer_token(
     warnings: &Warnings,
 ) -> Result<Option<Arc<User>>, Rejected> {
     let Some(token) = bearer::token(&received.head.headers, warnings) else { return Ok(None) };
-    let found = authentication.tokens.authenticate(&token).await?;
+    let found = authentication.tokens.authenticate_header(&token, received).await?;
     Ok(Some(accept_token(&found, received, warnings)))
 }
 

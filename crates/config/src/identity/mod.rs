@@ -1,10 +1,12 @@
 //! Users, and the client certificates that name them.
 
 mod client_certificate;
+mod last_token;
 pub(crate) mod service_account;
 mod user_info;
 
 pub use client_certificate::ClientCertificate;
+pub use last_token::{LastToken, TokenHash};
 pub use user_info::user_info;
 
 /// Group of all authenticated users.

@@ -6,7 +6,7 @@ use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TooLarge};
 use super::{Incoming, Response, ServeOptions, http1, http2, response};
 use http::{HeaderValue, header};
 use http_body::Body;
-use pintle_config::{ClientCertificate, UnsentChanges};
+use pintle_config::{ClientCertificate, LastToken, UnsentChanges};
 use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,6 +27,8 @@ pub struct ClientConnection {
     pub address: SocketAddr,
     /// Certificate that the client sent in the handshake. It is verified by authentication, not here.
     pub certificate: Arc<ClientCertificate>,
+    /// `None` for HTTP/1.1, where a header would keep the whole read buffer in memory.
+    pub last_token: Option<Arc<LastToken>>,
     /// Pays for requests until they have a flow.
     pub cpu: pintle_flowcontrol::cpu::CpuAccount,
     /// Cancelled when watches and other long-running requests of this connection have to end, so that the client
@@ -82,6 +84,7 @@ pub async fn serve_connection(
     let client = ClientConnection {
         address,
         certificate,
+        last_token: if h2 { Some(Arc::default()) } else { None },
         cpu: Default::default(),
         draining: drain.streams(),
         goaway: drain.goaway(),

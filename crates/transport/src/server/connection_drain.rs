@@ -115,6 +115,7 @@ mod tests {
         let client = ClientConnection {
             address: ([192, 0, 2, 1], 1).into(),
             certificate: Arc::default(),
+            last_token: None,
             cpu: Default::default(),
             draining: drain.streams(),
             goaway: drain.goaway(),

@@ -45,15 +45,13 @@ impl Default for TokenCache {
 }
 
 impl TokenCache {
-    /// User of a token for `audiences`: a cached one, or the outcome of `lookup`. If another request already
+    pub(super) fn key(&self, token: &str, audiences: &[String]) -> CacheKey {
+        self.secret.key(token, audiences)
+    }
+
+    /// User of the token with this key: a cached one, or the outcome of `lookup`. If another request already
     /// waits for the same lookup, its outcome is used, even if that request ends earlier.
-    pub(super) async fn get_or(
-        &self,
-        token: &str,
-        audiences: &[String],
-        lookup: impl FnOnce() -> Lookup,
-    ) -> Outcome {
-        let key = self.secret.key(token, audiences);
+    pub(super) async fn get_or(&self, key: CacheKey, lookup: impl FnOnce() -> Lookup) -> Outcome {
         // Unlike in kube-apiserver, a token does not outlive its service account or pod.
         if let Some(user) = self.users.peek(&key)
             && user.objects.iter().all(ObjectInUse::exists)
@@ -115,7 +113,7 @@ mod tests {
                 let outcome = if is_valid { Ok(Arc::default()) } else { Err(TokenError::unknown()) };
                 std::future::ready(outcome).boxed()
             };
-            cache.get_or(if is_valid { "valid" } else { "invalid" }, &[], lookup).await.is_ok()
+            cache.get_or(cache.key(if is_valid { "valid" } else { "invalid" }, &[]), lookup).await.is_ok()
         };
 
         assert!(find(true).await);
@@ -139,7 +137,7 @@ mod tests {
         let release = Arc::new(Notify::new());
         let lookups = AtomicUsize::new(0);
         let find = || {
-            cache.get_or("a", &[], || {
+            cache.get_or(cache.key("a", &[]), || {
                 lookups.fetch_add(1, Ordering::SeqCst);
                 let release = Arc::clone(&release);
                 async move {
@@ -175,7 +173,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lookup_has_a_time_limit() {
         let cache = TokenCache::default();
-        let outcome = cache.get_or("a", &[], || std::future::pending().boxed()).await;
+        let outcome = cache.get_or(cache.key("a", &[]), || std::future::pending().boxed()).await;
         assert_eq!(outcome, Err(TokenError("context deadline exceeded".to_owned())));
     }
 
@@ -184,7 +182,7 @@ mod tests {
         let cache = TokenCache::default();
         for number in 0..=TOKENS_MAX {
             let lookup = || std::future::ready(Ok(Arc::default())).boxed();
-            assert!(cache.get_or(&number.to_string(), &[], lookup).await.is_ok());
+            assert!(cache.get_or(cache.key(&number.to_string(), &[]), lookup).await.is_ok());
         }
 
         assert_eq!(format!("{:?}", cache.users), format!("TtlCache({TOKENS_MAX} entries)"));

@@ -9,12 +9,13 @@ mod cache_key;
 pub use audience_agnostic::AudienceAgnostic;
 pub(super) use cache_key::{CacheKey, CacheSecret};
 
-use cache::TokenCache;
+use cache::{Outcome, TokenCache};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use http::header::AUTHORIZATION;
 use pintle_config::User;
 use pintle_meta::field::go_quote;
-use pintle_resources::ObjectInUse;
+use pintle_resources::{ObjectInUse, Received};
 use std::collections::HashSet;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -115,6 +116,23 @@ impl Tokens {
     /// # Errors
     /// [`TokenError`] if no authenticator accepts the token.
     pub async fn review(&self, token: &str, audiences: &[String]) -> Result<Arc<TokenUser>, TokenError> {
+        self.user_of(self.cache.key(token, audiences), token, audiences).await
+    }
+
+    /// [`authenticate`](Self::authenticate) for the token in the `Authorization` header of a request.
+    pub(super) async fn authenticate_header(&self, token: &str, received: &Received) -> Outcome {
+        let compute_key = || self.cache.key(token, &self.audiences);
+        let key = match &received.client.last_token {
+            Some(last) if let Some(header) = received.head.headers.get(AUTHORIZATION) => {
+                last.hash(header, compute_key)
+            }
+            _ => compute_key(),
+        };
+
+        self.user_of(key, token, &self.audiences).await
+    }
+
+    async fn user_of(&self, key: CacheKey, token: &str, audiences: &[String]) -> Outcome {
         let lookup = || {
             let authenticators = Arc::clone(&self.authenticators);
             let token = token.to_owned();
@@ -122,7 +140,7 @@ impl Tokens {
             async move { find(&authenticators, &token, &audiences).await }.boxed()
         };
 
-        self.cache.get_or(token, audiences, lookup).await
+        self.cache.get_or(key, lookup).await
     }
 }
 

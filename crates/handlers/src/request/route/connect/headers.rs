@@ -104,6 +104,7 @@ mod tests {
         let client = ClientConnection {
             address: ([10, 0, 0, 7], 1).into(),
             certificate: Arc::default(),
+            last_token: None,
             cpu: Default::default(),
             draining: tokio_util::sync::CancellationToken::new(),
             goaway: tokio_util::sync::CancellationToken::new(),
