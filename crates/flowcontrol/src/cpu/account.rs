@@ -3,8 +3,8 @@
 
 use super::{LONG_POLL, nanos};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 /// Most CPU time that a flow can save by being idle. It runs for this long before it has to wait.
@@ -33,6 +33,8 @@ struct Counters {
     long_excess: AtomicU64,
     /// Key of the flow in the queue; 0 if none of its requests waits. Only the queue writes it.
     queue_key: AtomicU64,
+    /// Whether enough short requests for a cohort have waited recently. Only the queue writes it.
+    is_crowded: AtomicBool,
 }
 
 /// Virtual time that `cost` is for a flow with `shares`.
@@ -91,6 +93,14 @@ impl CpuAccount {
             before.saturating_sub(nanos(cost))
         };
         self.0.long_excess.store(excess, Relaxed);
+    }
+
+    pub(super) fn is_crowded(&self) -> bool {
+        self.0.is_crowded.load(Relaxed)
+    }
+
+    pub(super) fn set_crowded(&self, is_crowded: bool) {
+        self.0.is_crowded.store(is_crowded, Relaxed);
     }
 
     pub(super) fn queue_key(&self) -> u64 {

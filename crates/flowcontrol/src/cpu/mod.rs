@@ -11,6 +11,7 @@
 //!
 //! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each.
 //! - Code that computes for milliseconds without an `await` first awaits [`expect_long_polls`].
+//! - A write awaits [`yield_to_cohort`] between its stages.
 //! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
 //!
 //! Long polls run as blocking work: writes of 64 KiB or more, and the requests of a flow that spends most of
@@ -21,6 +22,7 @@
 
 mod account;
 mod body;
+mod cohort;
 mod load;
 mod queue;
 mod request;
@@ -33,6 +35,7 @@ mod turn;
 
 pub use account::CpuAccount;
 pub use body::BodyCpu;
+pub use cohort::yield_to_cohort;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
 pub use slice::{check_slice, count_sent, expect_long_polls, spawn_blocking, yield_while_busy};

@@ -65,6 +65,7 @@ impl CpuScheduler {
             turns: Turns::default(),
             lane: Lane::Short,
             interrupted: None,
+            cohort_time: None,
             has_run_in_flow: false,
         };
         poll_fn(move |context| run.poll(work.as_mut(), context))
@@ -81,6 +82,8 @@ struct Run<'a> {
     lane: Lane,
     /// End of a slice that tokio's budget has interrupted.
     interrupted: Option<Instant>,
+    /// What is left of a slice in which the request has yielded to its cohort.
+    cohort_time: Option<Duration>,
     /// Whether the request has had a turn of its flow.
     has_run_in_flow: bool,
 }
@@ -91,6 +94,13 @@ struct Start {
     /// End of the slice.
     end: Instant,
     is_on_allowance: bool,
+    has_cohort: bool,
+}
+
+impl Start {
+    fn inline(end: Instant) -> Start {
+        Start { turn: Turn::Inline, end, is_on_allowance: false, has_cohort: false }
+    }
 }
 
 impl Run<'_> {
@@ -99,11 +109,19 @@ impl Run<'_> {
         loop {
             let start = ready!(self.poll_start(now, context));
             let expects_long_polls = self.lane == Lane::Long || !self.scheduler.supports_blocking();
-            let poll = || work.as_mut().poll(context);
+            let poll = || {
+                if start.has_cohort {
+                    slice::join_cohort();
+                }
+                work.as_mut().poll(context)
+            };
             let polled = start.turn.run(|| slice::run(now, start.end, expects_long_polls, poll));
 
             self.charge(&polled, &start);
             self.choose_lane(&polled, &start, expects_long_polls);
+            if polled.has_yielded_to_cohort && self.lane == Lane::Short {
+                self.cohort_time = (start.end - now).checked_sub(polled.cost + POLL_OVERHEAD);
+            }
             if polled.result.is_ready() || !polled.needs_turn {
                 return polled.result;
             }
@@ -117,17 +135,24 @@ impl Run<'_> {
         if let Some(end) = self.interrupted.take()
             && now < end
         {
-            return Poll::Ready(Start { turn: Turn::Inline, end, is_on_allowance: false });
+            return Poll::Ready(Start::inline(end));
+        }
+        if let Some(time) = self.cohort_time.take() {
+            return Poll::Ready(Start { has_cohort: true, ..Start::inline(now + time) });
         }
 
         let payer = Payer::flow_or(self.account, self.usage);
         let end = now + SLICE;
         if self.may_use_allowance(payer.account) {
-            return Poll::Ready(Start { turn: Turn::Inline, end, is_on_allowance: true });
+            return Poll::Ready(Start { is_on_allowance: true, ..Start::inline(end) });
         }
 
+        let has_waited = self.turns.is_waiting();
         let turn = ready!(self.turns.poll_next(self.scheduler, payer, self.lane, now, context));
-        Poll::Ready(Start { turn, end, is_on_allowance: false })
+
+        let is_short = self.lane == Lane::Short && matches!(turn, Turn::Inline);
+        let has_cohort = has_waited && is_short && payer.account.is_crowded();
+        Poll::Ready(Start { turn, end, is_on_allowance: false, has_cohort })
     }
 
     /// After its wait for storage, a short request has little left to do: the queue would cost about as much.

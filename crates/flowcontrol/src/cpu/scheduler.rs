@@ -7,7 +7,7 @@
 use super::account::CpuAccount;
 use super::load::Load;
 use super::queue::{Batch, FairQueue, PoolThreads};
-use super::{SLICE, nanos};
+use super::{SLICE, cohort, nanos};
 use parking_lot::Mutex;
 use std::array;
 use std::sync::Arc;
@@ -176,6 +176,12 @@ impl CpuScheduler {
             // these have woken. The second yield lets them run, with all tasks that they wake in turn.
             yield_now().await;
             yield_now().await;
+
+            // The next stage of a cohort takes the place of a batch.
+            let has_unfinished_cohort = cohort::begin_round();
+            if has_unfinished_cohort {
+                continue;
+            }
 
             let (batch, is_last) = self.update(|state| {
                 let batch = state.next_batch(reserved);

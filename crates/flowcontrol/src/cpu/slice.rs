@@ -28,6 +28,8 @@ struct Slice {
     items: u32,
     has_more: bool,
     needs_turn: bool,
+    has_cohort: bool,
+    has_yielded_to_cohort: bool,
     expects_long_polls: bool,
     blocking_time: Duration,
 }
@@ -47,6 +49,8 @@ pub(super) struct Polled<T> {
     pub(super) has_more: bool,
     /// Whether the work has stopped to wait for a turn of its flow. Nothing else wakes it.
     pub(super) needs_turn: bool,
+    /// Whether the work has stopped between two stages, and has woken itself.
+    pub(super) has_yielded_to_cohort: bool,
     pub(super) expects_long_polls: bool,
 }
 
@@ -73,6 +77,8 @@ pub(super) fn run<T>(
         items: 0,
         has_more: false,
         needs_turn: false,
+        has_cohort: false,
+        has_yielded_to_cohort: false,
         expects_long_polls,
         blocking_time: Duration::ZERO,
     };
@@ -92,6 +98,7 @@ pub(super) fn run<T>(
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         needs_turn: slice.needs_turn,
+        has_yielded_to_cohort: slice.has_yielded_to_cohort,
         expects_long_polls: slice.expects_long_polls,
     }
 }
@@ -157,6 +164,20 @@ pub(super) async fn end_turn() {
         Poll::Pending
     })
     .await;
+}
+
+/// Lets the current poll yield to a cohort.
+pub(super) fn join_cohort() {
+    update(|slice| slice.has_cohort = true);
+}
+
+/// Records the end of a stage. Returns whether the poll has to yield to a cohort.
+pub(super) fn end_stage() -> bool {
+    let has_to_yield = update(|slice| {
+        slice.has_yielded_to_cohort = slice.has_cohort;
+        slice.has_cohort
+    });
+    has_to_yield == Some(true)
 }
 
 /// Announces that the rest of the request has long polls. Returns when it may block its thread.

@@ -114,6 +114,64 @@ async fn other_tasks_and_those_that_they_wake_go_before_a_flood() {
     assert_eq!(order.lock()[..2], ["storage", "flood"]);
 }
 
+/// Order in which concurrent requests of a heavy flow run their two stages.
+async fn order_of_stages(requests: usize) -> String {
+    let (cpu, flood) = flooded().await;
+    let order = Arc::new(Mutex::new(String::new()));
+
+    let mut tasks = JoinSet::new();
+    for _ in 0..requests {
+        let order = Arc::clone(&order);
+        tasks.spawn(request(&cpu, &usage_of(&flood), async move {
+            order.lock().push('1');
+            yield_to_cohort().await;
+            order.lock().push('2');
+        }));
+    }
+    tasks.join_all().await;
+
+    order.lock().clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_have_waited_together_run_each_stage_in_a_row() {
+    assert_eq!(order_of_stages(2).await, "1212");
+    assert_eq!(order_of_stages(4).await, "11112222");
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_that_has_not_waited_has_no_cohort() {
+    let (cpu, _flood) = flooded().await;
+    let light = flow("light");
+    light.cpu.set_crowded(true);
+
+    assert!(poll_once(pin!(request(&cpu, &usage_of(&light), yield_to_cohort()))).is_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn yields_to_a_cohort_do_not_extend_the_slice() {
+    let (cpu, flood) = flooded().await;
+    let mut tasks = JoinSet::new();
+    for _ in 0..4 {
+        tasks.spawn(request(&cpu, &usage_of(&flood), async {
+            let mut yields = 0;
+            while yields < 1000 {
+                let mut next_stage = pin!(yield_to_cohort());
+                let polled = poll_fn(|context| Poll::Ready(next_stage.as_mut().poll(context))).await;
+                if polled.is_ready() {
+                    break;
+                }
+                yields += 1;
+                yield_now().await;
+            }
+            yields
+        }));
+    }
+
+    // Each poll is charged with a hundredth of a slice.
+    assert_eq!(tasks.join_all().await, [101; 4]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn requests_that_go_on_after_a_wait_skip_the_queue_for_one_slice() {
     const REQUESTS: usize = 300;

@@ -11,6 +11,8 @@ use std::time::Duration;
 
 /// Most turns in a batch. This limits the harm if they cost much more than the polls before them.
 const BATCH_MAX: usize = 16;
+/// Waiting short requests of one flow, from which they run as a cohort.
+const COHORT_MIN: usize = 3;
 
 /// Kind of work. The lanes of a flow take turns, so that its lists don't delay its own small requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,6 +87,8 @@ struct WaitingFlow<W> {
     /// Virtual time when the flow was last sorted, with the expected cost of the turns that it got then.
     position: u64,
     last_lane: Lane,
+    /// Whether [`COHORT_MIN`] short requests have waited at once.
+    was_crowded: bool,
     /// Waiters of each [`Lane`].
     lanes: [BTreeMap<Ticket, W>; 4],
 }
@@ -131,12 +135,24 @@ impl<W> FairQueue<W> {
             let position = account.virtual_time();
             self.order.insert((position, key));
             let account = account.clone();
-            WaitingFlow { account, shares, position, last_lane: Lane::Long, lanes: Default::default() }
+            WaitingFlow {
+                account,
+                shares,
+                position,
+                last_lane: Lane::Long,
+                was_crowded: false,
+                lanes: Default::default(),
+            }
         });
         flow.shares = shares;
         if flow.lanes[ticket.lane as usize].insert(ticket, waiter).is_none() {
             self.is_last_alone = self.len == 0;
             self.len += 1;
+        }
+
+        if flow.lanes[Lane::Short as usize].len() == COHORT_MIN {
+            flow.was_crowded = true;
+            account.set_crowded(true);
         }
     }
 
@@ -202,6 +218,7 @@ impl<W> FairQueue<W> {
 
         if flow.lanes.iter().all(BTreeMap::is_empty) {
             flow.account.set_queue_key(0);
+            flow.account.set_crowded(flow.was_crowded);
             self.order.remove(&(flow.position, key));
             self.flows.remove(&key);
         }

@@ -19,6 +19,7 @@ use super::options::WriteOptions;
 use super::validating_admission::{self, Admitted};
 use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, trace, validate};
 use pintle_auth::Attributes;
+use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
 use pintle_resources::check_object_name;
 use pintle_schema::object_meta;
@@ -195,6 +196,8 @@ pub(super) async fn retry<T, F>(
 where
     F: Future<Output = Result<CommitOutcome<T>, Status>>,
 {
+    yield_to_cohort().await;
+
     // A dry run has no transaction that would find a cached object outdated.
     let mut live = if is_dry_run { live::get_stored(ctx, name).await? } else { live::get(ctx, name).await? };
 
@@ -278,6 +281,8 @@ async fn commit_create(
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
+    yield_to_cohort().await;
+
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
 
@@ -306,6 +311,8 @@ async fn commit_update(
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::update(ctx, mutated, live));
+    yield_to_cohort().await;
+
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;

@@ -17,6 +17,7 @@ use super::{quota, trace};
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
 use pintle_config::storage_status;
+use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status};
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
@@ -126,6 +127,9 @@ async fn put(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
+    // Before the reservation of quota, for which other writes wait.
+    yield_to_cohort().await;
+
     let charge = stored.charge.take();
     let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
     let outcome = match &charge {

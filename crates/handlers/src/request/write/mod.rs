@@ -49,6 +49,7 @@ use live::LiveObject;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_config::User;
+use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
 use pintle_resources::{
     AuditAnnotations, AuditContext, ConversionTable, Query, RequestInfo, ResourceEndpoint, Stages, Tracer,
@@ -162,6 +163,7 @@ impl WriteContext {
     async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
         let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
         workload::expect(body.len()).await;
+        yield_to_cohort().await;
         Ok(body)
     }
 
