@@ -265,7 +265,11 @@ impl Process {
         }
 
         let deadline = Instant::now() + STOP_TIMEOUT;
-        while self.child.try_wait()?.is_none() && Instant::now() < deadline {
+        while self.child.try_wait()?.is_none() {
+            if Instant::now() >= deadline {
+                eprintln!("warning: killing {}, which has not stopped; it writes no profile", self.name);
+                break;
+            }
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
