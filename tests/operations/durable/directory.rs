@@ -80,6 +80,23 @@ async fn etcd_socket_serves_health_probes() {
     owner.stop().await;
 }
 
+#[cfg(unix)]
+#[tokio::test]
+async fn embedded_storage_is_the_whole_cluster_for_ctl() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let owner = Apiserver::start(&[&format!("--embedded-storage={}", data.display())]);
+    owner.until("/readyz", 200).await;
+
+    let mut command = tokio::process::Command::new(pintle());
+    command.args(["ctl", "--endpoints"]).arg(format!("unix://{}", data.join("etcd.sock").display()));
+    command.args(["defrag", "--cluster"]);
+    let output = program::run(command, "", Duration::from_secs(60)).await;
+
+    assert_eq!(output.code, Some(0), "{output:?}");
+    owner.stop().await;
+}
+
 /// A second voting member that the node can't reach would cost it the quorum for ever.
 #[cfg(unix)]
 #[tokio::test]

@@ -88,9 +88,13 @@ impl Cluster {
         let urls = members.iter().flat_map(|member| &member.client_ur_ls);
         let secure = self.tls.is_some();
         let addresses: Vec<Endpoint> = urls.map(|url| address(url, secure)).collect::<Result<_, _>>()?;
+        // Embedded storage does not publish its Unix socket.
+        if addresses.is_empty() && members.len() == 1 {
+            return Ok(self.addresses.clone());
+        }
         if addresses.is_empty() {
             return Err(failed(
-                "no member has published its client URLs\nhelp: list the members in --endpoints",
+                "no member has published its client URLs\nhelp: list the members in --endpoints, without --cluster",
             ));
         }
         Ok(addresses)
