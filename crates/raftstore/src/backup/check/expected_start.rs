@@ -66,7 +66,7 @@ impl FoundState {
         let why = match (self.state_is_damaged, self.state) {
             (true, _) => "the state database is damaged: it is set aside, and a new one is",
             (false, Some(_)) => "the state database is outdated: a new one is",
-            (false, None) => "there is no state database: a new one is",
+            (false, None) => "the state database is missing or incomplete: a new one is",
         };
         ExpectedStart::Starts(match snapshot {
             Some((name, index)) => {
@@ -143,7 +143,7 @@ mod tests {
         let young = FoundState { log: Some((0, 3)), ..FoundState::default() };
         assert_eq!(
             starts(&young),
-            "there is no state database: a new one is built from the beginning with log entries 0 to 3"
+            "the state database is missing or incomplete: a new one is built from the beginning with log entries 0 to 3"
         );
     }
 
