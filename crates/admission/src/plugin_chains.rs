@@ -3,7 +3,7 @@
 use super::AdmissionConfigError;
 use super::configuration_file::ConfigurationFile;
 use super::measured_plugin::MeasuredPlugin;
-use super::plugin_registry::Audience;
+use super::plugin_registry::ChainKey;
 use super::watched_resources::WatchedResources;
 use super::{
     AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry, PluginPhases,
@@ -51,9 +51,9 @@ impl PluginChains {
             }
         }
 
-        let chain = |audience: Audience<'_>| {
+        let chain = |key: ChainKey<'_>| {
             let mut chain = Chain::default();
-            for (entry, phases) in started.iter().filter(|(entry, _)| entry.is_for(audience)) {
+            for (entry, phases) in started.iter().filter(|(entry, _)| entry.is_for(key)) {
                 if let Some(plugin) = &phases.mutating {
                     chain.mutating.push(MeasuredPlugin::new(entry.name, Admit, Arc::clone(plugin)));
                 }
@@ -66,9 +66,9 @@ impl PluginChains {
 
         let named = started.iter().flat_map(|(entry, _)| entry.named());
         Ok(PluginChains {
-            named: named.map(|resource| (resource.clone(), chain(Audience::Named(&resource)))).collect(),
-            other_namespaced: chain(Audience::OtherNamespaced),
-            other_cluster_scoped: chain(Audience::OtherClusterScoped),
+            named: named.map(|resource| (resource.clone(), chain(ChainKey::Named(&resource)))).collect(),
+            other_namespaced: chain(ChainKey::OtherNamespaced),
+            other_cluster_scoped: chain(ChainKey::OtherClusterScoped),
             watched: WatchedResources::new(cache),
             authorization: Arc::clone(authorization),
         })

@@ -34,7 +34,7 @@ pub struct PluginEntry {
 
 /// Resources that share a chain of plugins.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Audience<'a> {
+pub(super) enum ChainKey<'a> {
     /// A resource that a plugin names.
     Named(&'a GroupResource),
     OtherNamespaced,
@@ -88,47 +88,50 @@ pub static PLUGINS: [PluginEntry; 41] = [
     off("AlwaysAdmit"),
     // It writes, so the stage `mutating_admission` runs it.
     off("NamespaceAutoProvision"),
-    on("NamespaceLifecycle").is(PluginScope::InNamespacesAnd(&[("", "namespaces")]), |_| {
+    on("NamespaceLifecycle").handles(PluginScope::InNamespacesAnd(&[("", "namespaces")]), |_| {
         Ok(PluginPhases::mutating(NamespaceLifecycle))
     }),
     off("NamespaceExists")
-        .is(PluginScope::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
-    off("LimitPodHardAntiAffinityTopology")
-        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))),
-    on("LimitRanger").is(PluginScope::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
-    on("ServiceAccount").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
+        .handles(PluginScope::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
+    off("LimitPodHardAntiAffinityTopology").handles(PluginScope::Only(&[PODS]), |_| {
+        Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))
+    }),
+    on("LimitRanger").handles(PluginScope::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
+    on("ServiceAccount")
+        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
     off("NodeRestriction")
-        .is(PluginScope::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
-    on("TaintNodesByCondition").is(PluginScope::Only(&[("", "nodes")]), |_| {
+        .handles(PluginScope::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
+    on("TaintNodesByCondition").handles(PluginScope::Only(&[("", "nodes")]), |_| {
         Ok(PluginPhases::mutating(TaintNodesByCondition::new()))
     }),
-    off("AlwaysPullImages").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
-    off("ImagePolicyWebhook").is(PluginScope::Only(&[PODS]), |settings| {
+    off("AlwaysPullImages").handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
+    off("ImagePolicyWebhook").handles(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::validating(ImagePolicyWebhook::new(settings)?))
     }),
-    on("PodSecurity").is(PluginScope::Only(&POD_SOURCES), |settings| {
+    on("PodSecurity").handles(PluginScope::Only(&POD_SOURCES), |settings| {
         Ok(PluginPhases::validating(PodSecurity::new(settings)?))
     }),
-    off("PodNodeSelector")
-        .is(PluginScope::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
+    off("PodNodeSelector").handles(PluginScope::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::both(PodNodeSelector::new(settings)?))
+    }),
     on("Priority")
-        .is(PluginScope::Only(&[PODS, POD_GROUPS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
+        .handles(PluginScope::Only(&[PODS, POD_GROUPS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
             Ok(PluginPhases::both(Priority))
         }),
-    on("DefaultTolerationSeconds").is(PluginScope::Only(&[PODS]), |settings| {
+    on("DefaultTolerationSeconds").handles(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::mutating(DefaultTolerationSeconds::new(settings.flags)))
     }),
-    off("PodTolerationRestriction").is(PluginScope::Only(&[PODS]), |settings| {
+    off("PodTolerationRestriction").handles(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::both(PodTolerationRestriction::new(settings)?))
     }),
-    off("EventRateLimit").is(PluginScope::Only(&[("", "events")]), |settings| {
+    off("EventRateLimit").handles(PluginScope::Only(&[("", "events")]), |settings| {
         Ok(PluginPhases::validating(EventRateLimit::new(settings)?))
     }),
     off("ExtendedResourceToleration")
-        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
+        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
     on("DefaultStorageClass")
-        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
-    on("StorageObjectInUseProtection").is(
+        .handles(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
+    on("StorageObjectInUseProtection").handles(
         PluginScope::Only(&[
             ("", "persistentvolumes"),
             CLAIMS,
@@ -137,45 +140,48 @@ pub static PLUGINS: [PluginEntry; 41] = [
         |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
     on("PodGroupProtection")
-        .is(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::mutating(PodGroupProtection))),
+        .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::mutating(PodGroupProtection))),
     off("OwnerReferencesPermissionEnforcement")
-        .is(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
+        .handles(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
     on("PersistentVolumeClaimResize")
-        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
-    on("RuntimeClass").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
-    on("CertificateApproval").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+        .handles(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
+    on("RuntimeClass").handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
+    on("CertificateApproval").handles(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
         Ok(PluginPhases::validating(CertificateApproval))
     }),
-    on("CertificateSigning")
-        .is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateSigning))),
+    on("CertificateSigning").handles(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+        Ok(PluginPhases::validating(CertificateSigning))
+    }),
     on("ClusterTrustBundleAttest")
-        .is(PluginScope::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
+        .handles(PluginScope::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
             Ok(PluginPhases::validating(ClusterTrustBundleAttest))
         }),
-    on("CertificateSubjectRestriction").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+    on("CertificateSubjectRestriction").handles(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
         Ok(PluginPhases::validating(CertificateSubjectRestriction))
     }),
-    on("DefaultIngressClass").is(PluginScope::Only(&[("networking.k8s.io", "ingresses")]), |_| {
+    on("DefaultIngressClass").handles(PluginScope::Only(&[("networking.k8s.io", "ingresses")]), |_| {
         Ok(PluginPhases::mutating(DefaultIngressClass))
     }),
-    off("DenyServiceExternalIPs")
-        .is(PluginScope::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
-    on("PodTopologyLabels").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
+    off("DenyServiceExternalIPs").handles(PluginScope::Only(&[("", "services")]), |_| {
+        Ok(PluginPhases::validating(DenyServiceExternalIps))
+    }),
+    on("PodTopologyLabels")
+        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
     on("PodGroupWorkloadExists")
-        .is(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
+        .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
     on("NodeDeclaredFeatureValidator")
-        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
+        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
     on("JobValidation")
-        .is(PluginScope::Only(&[("batch", "jobs")]), |_| Ok(PluginPhases::validating(JobValidation))),
+        .handles(PluginScope::Only(&[("batch", "jobs")]), |_| Ok(PluginPhases::validating(JobValidation))),
     on("PodResizeValidator")
-        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
+        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
     // These five run after the chains: see `dynamic/` and `quota.rs`.
     on("MutatingAdmissionPolicy"),
     on("MutatingAdmissionWebhook"),
     on("ValidatingAdmissionPolicy"),
     on("ValidatingAdmissionWebhook"),
     on("ResourceQuota"),
-    off("AlwaysDeny").is(PluginScope::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
+    off("AlwaysDeny").handles(PluginScope::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
 ];
 
 const fn on(name: &'static str) -> PluginEntry {
@@ -187,7 +193,7 @@ const fn off(name: &'static str) -> PluginEntry {
 }
 
 impl PluginEntry {
-    const fn is(self, scope: PluginScope, start: Start) -> PluginEntry {
+    const fn handles(self, scope: PluginScope, start: Start) -> PluginEntry {
         PluginEntry { scope, start: Some(start), ..self }
     }
 
@@ -210,11 +216,12 @@ impl PluginEntry {
     }
 
     /// Whether the plugin belongs to the chain of these resources.
-    pub(super) fn is_for(&self, audience: Audience<'_>) -> bool {
-        match (self.scope, audience) {
+    pub(super) fn is_for(&self, key: ChainKey<'_>) -> bool {
+        // A named resource may be namespaced, so `InNamespacesAnd` includes all of them.
+        match (self.scope, key) {
             (PluginScope::All, _)
-            | (PluginScope::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => true,
-            (PluginScope::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
+            | (PluginScope::InNamespacesAnd(_), ChainKey::Named(_) | ChainKey::OtherNamespaced) => true,
+            (PluginScope::Only(_), ChainKey::Named(resource)) => self.named().any(|named| named == *resource),
             _ => false,
         }
     }

@@ -22,10 +22,9 @@ impl QuotaCharge {
         self.change.evaluator.only_counts()
     }
 
-    /// Waits until the earlier creates of this resource in the namespace have dropped their turns. In
-    /// parallel, all but one would have to count again. Other resources of the namespace don't wait for
-    /// these.
-    pub async fn wait_for_turn(&self) -> impl Send + use<> {
+    /// Serializes the creates of this resource in the namespace, until the guard is dropped. In parallel, all
+    /// but one would have to count again.
+    pub async fn lock_creates(&self) -> impl Send + use<> {
         // No namespace has a slash in its name.
         let queue = format!("{}/{}", self.namespace, self.resource);
         self.quotas.queue(&queue.into()).lock_owned().await
@@ -49,8 +48,8 @@ impl CountLimits<'_> {
     /// # Errors
     /// 403, as if the status of the quotas had this usage.
     pub fn check(&self, stored: u64) -> Result<(), Status> {
-        let QuotaCharge { quotas, change, .. } = self.charge;
-        let schema = &quotas.cached.resource().versions[0].schema;
+        let QuotaCharge { quotas: plugin, change, .. } = self.charge;
+        let schema = &plugin.cached.resource().versions[0].schema;
         let stored = i64::try_from(stored).unwrap_or(i64::MAX);
 
         let mut recounted = self.quotas.clone();

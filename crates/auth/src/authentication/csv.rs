@@ -28,9 +28,10 @@ impl Records {
         for (index, byte) in bytes.iter().enumerate() {
             // The last line may lack its `\n`.
             let ends_line = matches!(bytes.get(index + 1), Some(b'\n') | None);
-            if *byte != b'\r' || !ends_line {
-                text.push(*byte);
+            if *byte == b'\r' && ends_line {
+                continue;
             }
+            text.push(*byte);
         }
 
         Records { text, position: 0 }
@@ -77,6 +78,7 @@ impl Records {
         loop {
             let rest = &self.text[self.position..];
             let Some(length) = rest.iter().position(|byte| *byte == b'"') else {
+                // For an unclosed quote, Go reports the column after the last byte.
                 let last = self.error(self.text.len() - 1, QUOTE);
                 return Err(ParseError { column: last.column + 1, ..last });
             };

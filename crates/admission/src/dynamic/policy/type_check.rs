@@ -22,7 +22,7 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
     let params = ParamKind::read(&spec["paramKind"])
         .map(|kind| served.of_kind(&kind).as_ref().map_or(Type::Dyn, type_of));
 
-    let compiler = |endpoint: &ResourceEndpoint| {
+    let compiler_of_kind = |endpoint: &ResourceEndpoint| {
         let mut compiler = Compiler::typed(type_of(endpoint), params.clone()).with_variables();
         for variable in spec.items_at(&["variables"]) {
             // As in kube-apiserver, a variable with errors is not reported, and has a dynamic type.
@@ -30,7 +30,7 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
         }
         (endpoint.version().kind.clone(), compiler)
     };
-    let compilers: Vec<_> = matched(spec, served).values().map(compiler).collect();
+    let compilers: Vec<_> = matched(spec, served).values().map(compiler_of_kind).collect();
 
     let mut warnings = Vec::new();
     for (at, validation) in spec.items_at(&["validations"]).iter().enumerate() {
@@ -59,9 +59,9 @@ fn matched<'a>(spec: &'a Value, served: &'a ServedResources) -> BTreeMap<[&'a st
     let mut found = BTreeMap::new();
     for rule in spec.items_at(&["matchConstraints", "resourceRules"]) {
         let of_rule = named_by_rule(rule, served);
-        let is_last = of_rule.len() >= KINDS_MAX;
+        let has_reached_limit = of_rule.len() >= KINDS_MAX;
         found.extend(of_rule.into_iter().take(KINDS_MAX));
-        if is_last {
+        if has_reached_limit {
             break;
         }
     }
@@ -69,15 +69,15 @@ fn matched<'a>(spec: &'a Value, served: &'a ServedResources) -> BTreeMap<[&'a st
 }
 
 fn named_by_rule<'a>(rule: &Value, served: &'a ServedResources) -> BTreeMap<[&'a str; 3], ResourceEndpoint> {
-    let names = |field: &str, name: &str| rule.texts_at(&[field]).any(|listed| listed == name);
+    let rule_lists = |field: &str, name: &str| rule.texts_at(&[field]).any(|listed| listed == name);
 
     let mut found = BTreeMap::new();
-    for group in served.groups().filter(|group| names("apiGroups", &group.name)) {
-        for version in group.versions.iter().filter(|version| names("apiVersions", &version.version)) {
-            for (resource, at) in &version.resources {
-                if names("resources", &resource.names.plural) {
+    for group in served.groups().filter(|group| rule_lists("apiGroups", &group.name)) {
+        for version in group.versions.iter().filter(|version| rule_lists("apiVersions", &version.version)) {
+            for (resource, version_index) in &version.resources {
+                if rule_lists("resources", &resource.names.plural) {
                     let key = [group.name.as_str(), version.version.as_str(), resource.names.kind.as_str()];
-                    found.insert(key, ResourceEndpoint::new(Arc::clone(resource), *at));
+                    found.insert(key, ResourceEndpoint::new(Arc::clone(resource), *version_index));
                 }
             }
         }

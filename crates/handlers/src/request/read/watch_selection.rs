@@ -15,7 +15,7 @@ pub(super) fn scope(
     namespace: &str,
 ) -> WatchScope {
     let mut scope = selection.scope(namespace);
-    // Then the initial events of a Node are one key, and not a search through all Nodes.
+    // With the empty namespace, the cache looks up one key instead of scanning all objects.
     if !endpoint.is_namespaced() && scope.name.is_some() {
         scope.namespace = Some(Str::new());
     }
@@ -51,19 +51,23 @@ fn is_in_scope(requirement: &FieldRequirement, scope: &WatchScope, endpoint: &Re
     let value = match requirement.field.as_str() {
         "metadata.name" => scope.name.as_ref(),
         "metadata.namespace" => scope.namespace.as_ref(),
-        label => indexed_value(label, scope, endpoint),
+        field_name => indexed_value(field_name, scope, endpoint),
     };
     value == Some(&requirement.value)
 }
 
-/// The value that `scope` requires of the field with this label.
-fn indexed_value<'a>(label: &str, scope: &'a WatchScope, endpoint: &ResourceEndpoint) -> Option<&'a Str> {
+/// The value that `scope` requires of a field.
+fn indexed_value<'a>(
+    field_name: &str,
+    scope: &'a WatchScope,
+    endpoint: &ResourceEndpoint,
+) -> Option<&'a Str> {
     // A change of the CRD may remove the index before the watch begins.
     if endpoint.resource.is_custom() {
         return None;
     }
 
     let (path, value) = scope.field.as_ref()?;
-    let selectable = endpoint.version().selectable_fields.iter().find(|field| field.label == label)?;
+    let selectable = endpoint.version().selectable_fields.iter().find(|field| field.label == field_name)?;
     if selectable.field == *path { Some(value) } else { None }
 }

@@ -16,8 +16,8 @@ pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
 
     object_meta::wipe_system(&mut object);
     metadata::set_namespace(&ctx, &mut object)?;
-    metadata::dedup_owner_references(&ctx, &mut object, "");
-    let object = tracked(&ctx, object).await?;
+    metadata::dedup_owner_references(&ctx, &mut object, metadata::Source::Client);
+    let object = with_managed_fields(&ctx, object).await?;
 
     // Admission keeps this name, even if a webhook changes that of the object.
     ctx.name = object.name().into();
@@ -28,8 +28,8 @@ pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
     ctx.respond_with_live(201, created)
 }
 
-/// The object with its managed fields. One from a backup has managers already, which may use other versions.
-async fn tracked(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
+/// A restored object may already have managers of other API versions.
+async fn with_managed_fields(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
     let track = || {
         let mut object = object.clone();
         field_manager::track_create(ctx, &mut object);

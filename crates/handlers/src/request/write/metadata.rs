@@ -38,8 +38,20 @@ pub(super) fn set_namespace(ctx: &WriteContext, object: &mut Value) -> Result<()
     Err(Status::bad_request(text))
 }
 
-/// Removes duplicate owner references, with a warning that ends in `when`.
-pub(super) fn dedup_owner_references(ctx: &WriteContext, object: &mut Value, when: &str) {
+/// Who has last changed an object.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Source {
+    Client,
+    Admission,
+}
+
+/// Removes duplicate owner references, with a warning.
+pub(super) fn dedup_owner_references(ctx: &WriteContext, object: &mut Value, source: Source) {
+    let when = match source {
+        Source::Client => "",
+        Source::Admission => " after mutating admission happens",
+    };
+
     let removed = object_meta::dedup_owner_references(object);
     if !removed.is_empty() {
         ctx.warnings.add(format!(

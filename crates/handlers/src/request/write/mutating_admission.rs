@@ -78,6 +78,6 @@ async fn mutate(
 
     // The user is only authorized for the namespace of the URL, and a webhook may have set another.
     metadata::set_namespace(ctx, &mut document)?;
-    metadata::dedup_owner_references(ctx, &mut document, " after mutating admission happens");
+    metadata::dedup_owner_references(ctx, &mut document, metadata::Source::Admission);
     Ok(Mutated { document, _proof: () })
 }

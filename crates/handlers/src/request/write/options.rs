@@ -2,7 +2,7 @@
 //! order.
 
 use pintle_admission::{Attributes, OperationOptions};
-use pintle_meta::{FieldError, List, Status, Value};
+use pintle_meta::{FieldError, List, Map, Status, Value};
 use pintle_resources::Query;
 use pintle_schema::validation::object_meta::field_manager_errors;
 
@@ -85,15 +85,25 @@ impl OperationOptions for super::WriteContext {
         let given = |name: &'static str| {
             (name, self.query.first(name).filter(|text| !text.is_empty()).map(Value::from))
         };
-        document(kind.name(), [dry_run_member(attributes), given("fieldManager"), given("fieldValidation")])
+        options_document(
+            kind.name(),
+            [dry_run_member(attributes), given("fieldManager"), given("fieldValidation")],
+        )
     }
 }
 
 /// Options of this kind with those of `members` that have a value.
-pub(super) fn document<const N: usize>(kind: &str, members: [(&str, Option<Value>); N]) -> Value {
-    let head = [("kind", Some(kind.into())), ("apiVersion", Some("meta.k8s.io/v1".into()))];
-    let members = head.into_iter().chain(members);
-    Value::Map(members.filter_map(|(name, value)| Some((name.into(), value?))).collect())
+pub(super) fn options_document<const N: usize>(kind: &str, members: [(&str, Option<Value>); N]) -> Value {
+    let mut options = Map::new();
+    options.insert("kind", kind);
+    options.insert("apiVersion", "meta.k8s.io/v1");
+
+    for (name, value) in members {
+        if let Some(value) = value {
+            options.insert(name, value);
+        }
+    }
+    Value::Map(options)
 }
 
 /// The member `dryRun` of all options.

@@ -9,8 +9,8 @@ use pintle_admission::{EncodedQuota, QuotaReservation, StoredQuota};
 use pintle_meta::{Status, Value};
 use pintle_storage::{Compare, Op, Txn};
 
-/// Most quotas in one list of operations. etcd allows 128 operations on the path to a nested transaction, so
-/// about as many groups as this fit into one request.
+/// Maximum number of quotas in one list of operations. etcd allows 128 operations on the path to a nested
+/// transaction, so about as many groups as this fit into one request.
 const GROUP_SIZE: usize = 64;
 
 /// Admits and encodes the quotas of [`QuotaReservation::charged`], in their order.
@@ -47,12 +47,13 @@ async fn encode_one(ctx: &WriteContext, before: &StoredQuota, quota: &Value) -> 
         is_served_as_stored: false,
     };
 
+    let is_dry_run = false;
     let mut object = quota.clone();
     field_manager::track_update(ctx, &mut object, &live.object);
-    let mutated = mutating_admission::update(ctx, object, live, false).await?;
+    let mutated = mutating_admission::update(ctx, object, live, is_dry_run).await?;
     let prepared = prepare::update(ctx, mutated, live);
     let valid = validate::update(ctx, prepared, live).await?;
-    let admitted = validating_admission::update(ctx, valid, live, false).await?;
+    let admitted = validating_admission::update(ctx, valid, live, is_dry_run).await?;
 
     let object = admitted.object.clone();
     let stored = commit::to_stored(ctx, admitted, Some(live)).await?;
@@ -63,13 +64,13 @@ async fn encode_one(ctx: &WriteContext, before: &StoredQuota, quota: &Value) -> 
 pub(super) fn add_writes(txn: &mut Txn, reservation: &QuotaReservation<'_>, quotas: &[EncodedQuota]) {
     txn.compares.push(reservation.condition());
     let mut writes = reservation.charged().zip(quotas).map(|((before, _), quota)| {
-        let exists = Compare::unchanged(before.key.clone(), before.revision);
-        (exists, Op::put(before.key.clone(), quota.bytes.clone()))
+        let unchanged = Compare::unchanged(before.key.clone(), before.revision);
+        (unchanged, Op::put(before.key.clone(), quota.bytes.clone()))
     });
 
     if quotas.len() <= GROUP_SIZE {
-        for (exists, put) in writes {
-            txn.compares.push(exists);
+        for (unchanged, put) in writes {
+            txn.compares.push(unchanged);
             txn.success.push(put);
         }
         return;
@@ -78,7 +79,7 @@ pub(super) fn add_writes(txn: &mut Txn, reservation: &QuotaReservation<'_>, quot
     // Too many for the lists of one transaction. Nested ones are as atomic, and skip a quota that is gone.
     for _ in 0..quotas.len().div_ceil(GROUP_SIZE) {
         let group = writes.by_ref().take(GROUP_SIZE);
-        let success = group.map(|(exists, put)| Op::Txn(Txn::new().when(exists).then(put))).collect();
+        let success = group.map(|(unchanged, put)| Op::Txn(Txn::new().when(unchanged).then(put))).collect();
         txn.success.push(Op::Txn(Txn { success, ..Txn::new() }));
     }
 }

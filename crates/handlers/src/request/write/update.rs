@@ -19,7 +19,7 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
 
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::check_name_in_url(&ctx, &object)?;
-    metadata::dedup_owner_references(&ctx, &mut object, "");
+    metadata::dedup_owner_references(&ctx, &mut object, metadata::Source::Client);
 
     let updated = attempt::update(&ctx, &Replacement(object), &options).await?;
     ctx.respond_with_live(updated.code(), updated.written)

@@ -115,7 +115,7 @@ pub(super) async fn carry_out(
         object_meta::wipe_system(&mut document);
     }
     metadata::set_namespace(&ctx, &mut document)?;
-    metadata::dedup_owner_references(&ctx, &mut document, "");
+    metadata::dedup_owner_references(&ctx, &mut document, metadata::Source::Client);
 
     // Admission sees the endpoint of the request: plugins for pods ignore the `bindings` resource.
     let name = if is_collection { document.name().into() } else { ctx.name.clone() };

@@ -13,8 +13,9 @@ use pintle_config::Gate;
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings, check_object_name};
+use pintle_schema::decode::{set_field, zero};
+use pintle_schema::defaults;
 use pintle_schema::object_meta::set_meta;
-use pintle_schema::{decode as schema, defaults};
 use pintle_transport::{Incoming, Response};
 use std::sync::Arc;
 
@@ -63,8 +64,8 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     ctx.record(|audit| audit.record_object(&document));
 
     metadata::set_namespace(ctx, &mut document)?;
-    metadata::dedup_owner_references(ctx, &mut document, "");
-    field_manager::track_update(ctx, &mut document, &schema::zero(kind_schema));
+    metadata::dedup_owner_references(ctx, &mut document, metadata::Source::Client);
+    field_manager::track_update(ctx, &mut document, &zero(kind_schema));
     Ok((document, options))
 }
 
@@ -76,7 +77,7 @@ async fn issue(
     options: &WriteOptions,
 ) -> Result<(Value, String), Status> {
     check_names(ctx, &document)?;
-    let account = stored(ctx, "serviceaccounts", &ctx.name).await?;
+    let account = get_from_storage(ctx, "serviceaccounts", &ctx.name).await?;
     check_uid(ctx, &document, &account)?;
 
     let now = ctx.server.sources.unix_seconds();
@@ -176,13 +177,13 @@ fn complete(ctx: &WriteContext, issuer: &TokenIssuer, account: &Value, now: i64,
         *audiences = issuer.audiences().iter().map(|audience| Value::from(audience.as_str())).collect();
     }
 
-    let empty = schema::zero(schema).get("status").cloned().unwrap_or_default();
+    let empty = zero(schema).get("status").cloned().unwrap_or_default();
     set(ctx, document, "status", empty);
 }
 
 fn set(ctx: &WriteContext, document: &mut Value, field: &str, value: Value) {
     if let Some(map) = document.as_map_mut() {
-        schema::set_field(ctx.endpoint.document_schema(), map, field, value);
+        set_field(ctx.endpoint.document_schema(), map, field, value);
     }
 }
 
@@ -201,7 +202,7 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
 
     let bound = match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Pod") => {
-            let pod = stored(ctx, "pods", name).await?;
+            let pod = get_from_storage(ctx, "pods", name).await?;
             if pod.text_at(&["spec", "serviceAccountName"]) != ctx.name.as_str() {
                 let account = pintle_meta::field::go_quote(&ctx.name);
                 return Err(Status::bad_request(format!(
@@ -212,8 +213,8 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
             let node = node_of(ctx, &pod).await?;
             Bound::Pod { pod, node }
         }
-        ("", "Node") => Bound::Node(stored(ctx, "nodes", name).await?),
-        ("", "Secret") => Bound::Secret(stored(ctx, "secrets", name).await?),
+        ("", "Node") => Bound::Node(get_from_storage(ctx, "nodes", name).await?),
+        ("", "Secret") => Bound::Secret(get_from_storage(ctx, "secrets", name).await?),
         _ => return Err(Status::bad_request(format!("cannot bind token to object of type {kind}"))),
     };
 
@@ -236,17 +237,17 @@ async fn node_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Statu
     }
 
     let nodes = ctx.server.served().preferred("", "nodes").ok_or_else(Status::no_such_path)?;
-    let named = Value::from([("metadata", Value::from([("name", name.into())]))]);
-    if let Ok(Some(node)) = loopback::get_cached(&ctx.server, &nodes, &named).await {
+    let name_only = Value::from([("metadata", Value::from([("name", name.into())]))]);
+    if let Ok(Some(node)) = loopback::get_cached(&ctx.server, &nodes, &name_only).await {
         return Ok(Some(node));
     }
 
-    let node = loopback::get_stored(&ctx.server, &nodes, &named).await?;
-    Ok(Some(node.unwrap_or(named)))
+    let node = loopback::get_stored(&ctx.server, &nodes, &name_only).await?;
+    Ok(Some(node.unwrap_or(name_only)))
 }
 
 /// Object of the request's namespace, read from storage.
-async fn stored(ctx: &WriteContext, plural: &str, name: &str) -> Result<Value, Status> {
+async fn get_from_storage(ctx: &WriteContext, plural: &str, name: &str) -> Result<Value, Status> {
     if name.is_empty() {
         return Err(Status::bad_request("Name parameter required."));
     }

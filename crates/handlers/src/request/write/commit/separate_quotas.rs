@@ -23,7 +23,7 @@ pub(super) async fn store(
         return put.store(None).await;
     }
 
-    let _turn = if charge.only_counts() { Some(charge.wait_for_turn().await) } else { None };
+    let _lock = if charge.only_counts() { Some(charge.lock_creates().await) } else { None };
 
     // Most writes that will fail are noticed here, before they cost anything: the name is taken, the object
     // has changed, or its cluster is down.

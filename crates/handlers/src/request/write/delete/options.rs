@@ -4,7 +4,7 @@ use super::corrupt;
 use crate::request::write::WriteContext;
 use crate::request::write::decode::{BodyFormat, body_format};
 use crate::request::write::metadata::Preconditions;
-use crate::request::write::options::{document, dry_run_error, dry_run_member};
+use crate::request::write::options::{dry_run_error, dry_run_member, options_document};
 use pintle_admission::{Attributes, OperationOptions};
 use pintle_meta::{FieldError, GroupVersion, Map, Object, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, TypeMeta};
@@ -54,7 +54,7 @@ impl OperationOptions for DeleteOptions {
             ("propagationPolicy", self.propagation.map(|policy| format!("{policy:?}").into())),
             dry_run_member(attributes),
         ];
-        document("DeleteOptions", members)
+        options_document("DeleteOptions", members)
     }
 }
 

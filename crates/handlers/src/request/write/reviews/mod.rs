@@ -86,7 +86,7 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
 
     object_meta::wipe_system(&mut document);
     metadata::set_namespace(&ctx, &mut document)?;
-    metadata::dedup_owner_references(&ctx, &mut document, "");
+    metadata::dedup_owner_references(&ctx, &mut document, metadata::Source::Client);
     field_manager::track_create(&ctx, &mut document);
 
     let ctx = WriteContext { name: document.name().into(), ..ctx };
