@@ -6,7 +6,7 @@
 //! The last event is emitted when the record is dropped: by the response body that it moved into, by the task
 //! of an upgraded connection, or with the request if the client disconnects before there is a response.
 
-use super::backend::{Backends, Receipts, Reservation};
+use super::backend::{Backends, Receipts};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::RecordedBody;
@@ -26,7 +26,6 @@ const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 #[derive(Debug)]
 pub struct AuditRecord {
     backends: Arc<Backends>,
-    reservation: Reservation,
     pub(super) sources: Sources,
     detail: AuditDetail,
     is_long_running: bool,
@@ -57,7 +56,6 @@ impl AuditRecord {
 
         AuditRecord {
             backends,
-            reservation: Reservation::default(),
             sources,
             detail,
             is_long_running: request.info.is_long_running(),
@@ -80,7 +78,6 @@ impl AuditRecord {
     /// Emits the first event, before the request does anything. Returns whether the request may continue:
     /// with the mode `blocking-strict`, the event must be stored. If not, the record has no further events.
     pub async fn request_received(&mut self) -> bool {
-        self.reservation = self.backends.reserve().await;
         if self.detail.omitted.has(Stage::RequestReceived) {
             return true;
         }
@@ -91,7 +88,7 @@ impl AuditRecord {
             return true;
         }
 
-        let is_stored = self.backends.store(&[event], self.reservation).wait().await;
+        let is_stored = self.backends.store(&[event]).wait().await;
         self.is_finished = !is_stored;
         is_stored
     }
@@ -129,8 +126,6 @@ impl AuditRecord {
     /// Upstream: filters.WithFailedAuthenticationAudit, filters.withFailedRequestAudit
     pub async fn rejected(mut self: Box<Self>, response: &mut Response) {
         self.record_response(response);
-        self.reservation = self.backends.reserve().await;
-
         self.is_finished = true;
         self.emit(Stage::ResponseStarted).await;
     }
@@ -189,7 +184,7 @@ impl AuditRecord {
         let later = stages.iter().filter_map(|stage| self.event(*stage));
         let events: Vec<Bytes> = received.into_iter().chain(later).collect();
 
-        self.backends.store(&events, self.reservation)
+        self.backends.store(&events)
     }
 
     fn event(&self, stage: Stage) -> Option<Bytes> {

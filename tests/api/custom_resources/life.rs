@@ -39,7 +39,8 @@ async fn resource_is_served_as_soon_as_its_crd_exists() {
     // The objects of a deleted CRD are gone, and no others.
     cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
     cluster.server.until(&format!("{CRDS}/foos.example.com"), 404).await;
-    assert_eq!(cluster.status("GET", &format!("{OBJECTS}/foos"), "").await, 404);
+    // As in kube-apiserver, the route goes when an informer has seen the deletion.
+    cluster.server.until(&format!("{OBJECTS}/foos"), 404).await;
     assert_eq!(cluster.names(&format!("{OBJECTS}/foosbars")).await, ["foosbars"]);
     cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, "")).await;
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());

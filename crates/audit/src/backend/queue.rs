@@ -1,6 +1,5 @@
 //! Queue of events that wait for a backend, bounded in events and bytes.
 
-use super::STALL_TIMEOUT;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -8,10 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
-use tokio::time::{Instant, timeout, timeout_at};
-
-/// Maximum time for which a request waits for room.
-const ROOM_TIMEOUT: Duration = Duration::from_secs(30);
+use tokio::time::{Instant, timeout};
 
 /// Queue of one backend. Only one task reads it.
 #[derive(Debug)]
@@ -22,8 +18,6 @@ pub(super) struct Queue {
     full_batch: usize,
     state: Mutex<State>,
     changed: Notify,
-    /// Notified when a batch is stored or lost.
-    freed: Notify,
     /// Whether a request has waited in vain since the last stored batch.
     is_late: AtomicBool,
 }
@@ -35,20 +29,7 @@ struct State {
     /// Events and bytes, including those in batches that are being stored.
     events: usize,
     bytes: usize,
-    /// When the last batch was stored, or an event arrived in the idle queue.
-    last_progress: Option<Instant>,
     is_closed: bool,
-}
-
-/// Which room the events of a request have in a queue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Room {
-    /// What the limits leave.
-    #[default]
-    Limited,
-    /// All that they need: a request that ends can't wait. No new request gets this while the queue is full, so
-    /// the excess is bounded by the requests that were open then.
-    Reserved,
 }
 
 #[derive(Debug)]
@@ -74,51 +55,22 @@ impl Queue {
             full_batch,
             state: Mutex::default(),
             changed: Notify::new(),
-            freed: Notify::new(),
             is_late: AtomicBool::new(false),
         }
     }
 
-    /// Whether new requests have to wait.
-    pub(super) fn is_full(&self) -> bool {
-        self.state.lock().bytes >= self.max_bytes
-    }
-
-    /// Reserves room for the events of a new request. Waits while the queue is full, unless its backend has
-    /// stalled.
-    pub(super) async fn reserve(&self) -> Room {
-        let deadline = Instant::now() + ROOM_TIMEOUT;
-        loop {
-            // Before the check, so that no notification after it is lost.
-            let freed = self.freed.notified();
-            if !self.is_full() {
-                return Room::Reserved;
-            }
-
-            let last_progress = self.state.lock().last_progress.expect("a full queue has got an event");
-            let until = deadline.min(last_progress + STALL_TIMEOUT);
-            if timeout_at(until, freed).await.is_err() {
-                return Room::Limited;
-            }
-        }
-    }
-
     /// Adds an event. Returns false if there is no room for it.
-    pub(super) fn push(&self, event: Bytes, room: Room, stored: Option<oneshot::Sender<()>>) -> bool {
+    pub(super) fn push(&self, event: Bytes, stored: Option<oneshot::Sender<()>>) -> bool {
         let mut state = self.state.lock();
-        let fits = state.events < self.max_events && state.bytes + event.len() <= self.max_bytes;
-        if state.is_closed || (room == Room::Limited && !fits) {
+        let has_room = state.events < self.max_events && state.bytes + event.len() <= self.max_bytes;
+        if state.is_closed || !has_room {
             return false;
         }
 
-        let now = Instant::now();
-        if state.events == 0 {
-            state.last_progress = Some(now);
-        }
         state.events += 1;
         state.bytes += event.len();
         state.waiting_bytes += event.len();
-        state.waiting.push_back(QueuedEvent { event, queued: now, stored });
+        state.waiting.push_back(QueuedEvent { event, queued: Instant::now(), stored });
 
         // The reader waits for the first event, and then for a batch.
         if state.waiting.len() == 1 || self.has_batch(&state) {
@@ -222,7 +174,6 @@ impl Batch {
     /// Confirms that the events are stored.
     pub(super) fn stored(mut self) {
         self.queue.is_late.store(false, Ordering::Relaxed);
-        self.queue.state.lock().last_progress = Some(Instant::now());
 
         for stored in self.events.iter_mut().filter_map(|queued| queued.stored.take()) {
             // This fails if the request waits no longer.
@@ -238,9 +189,6 @@ impl Drop for Batch {
         let mut state = self.queue.state.lock();
         state.events -= self.events.len();
         state.bytes -= bytes;
-        drop(state);
-
-        self.queue.freed.notify_waiters();
     }
 }
 
@@ -251,51 +199,7 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     fn push(queue: &Queue, text: &'static str) -> bool {
-        queue.push(Bytes::from_static(text.as_bytes()), Room::Limited, None)
-    }
-
-    /// A queue for one event, which has `events` of them.
-    fn overfull(events: usize) -> Arc<Queue> {
-        let queue = Arc::new(Queue::new(usize::MAX, 1, 1));
-        for _ in 0..events {
-            assert!(queue.push(Bytes::from_static(b"a"), Room::Reserved, None));
-        }
-        queue
-    }
-
-    /// Result and duration of a reservation, while the backend stores one event per second.
-    async fn reserve_behind(events: usize) -> (Room, Duration) {
-        let queue = overfull(events);
-        let backend = async {
-            while let Some(batch) = queue.next_batch(1, Duration::ZERO).await {
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                batch.stored();
-            }
-        };
-
-        let begun = Instant::now();
-        tokio::select! {
-            room = queue.reserve() => (room, begun.elapsed()),
-            () = backend => unreachable!("the queue is not closed"),
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn new_request_waits_for_a_backend_that_makes_progress() {
-        assert_eq!(reserve_behind(20).await, (Room::Reserved, Duration::from_secs(20)));
-        assert_eq!(reserve_behind(100).await, (Room::Limited, ROOM_TIMEOUT));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn stalled_backend_delays_requests_once_and_gets_no_more_events() {
-        let queue = overfull(2);
-        let begun = Instant::now();
-
-        for _ in 0..3 {
-            assert_eq!(queue.reserve().await, Room::Limited);
-        }
-        assert_eq!(begun.elapsed(), STALL_TIMEOUT);
-        assert!(!push(&queue, "a"));
+        queue.push(Bytes::from_static(text.as_bytes()), None)
     }
 
     #[tokio::test(start_paused = true)]
@@ -377,7 +281,7 @@ mod tests {
         let queue = Arc::new(Queue::new(3, 10, 1));
         for is_stored in [true, false] {
             let (sender, receiver) = oneshot::channel();
-            assert!(queue.push(Bytes::from_static(b"a"), Room::Limited, Some(sender)));
+            assert!(queue.push(Bytes::from_static(b"a"), Some(sender)));
 
             let batch = queue.next_batch(100, MINUTE).await.unwrap();
             if is_stored {
