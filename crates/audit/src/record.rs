@@ -6,7 +6,7 @@
 //! The last event is emitted when the record is dropped: by the response body that it moved into, by the task
 //! of an upgraded connection, or with the request if the client disconnects before there is a response.
 
-use super::backend::{Backends, Receipts};
+use super::backend::{Backends, Receipts, Reservation};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::RecordedBody;
@@ -26,6 +26,7 @@ const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 #[derive(Debug)]
 pub struct AuditRecord {
     backends: Arc<Backends>,
+    reservation: Reservation,
     pub(super) sources: Sources,
     detail: AuditDetail,
     is_long_running: bool,
@@ -55,6 +56,7 @@ impl AuditRecord {
         let context = Arc::new(AuditContext::new(records_objects, detail.omits_managed_fields));
 
         AuditRecord {
+            reservation: backends.reserve(),
             backends,
             sources,
             detail,
@@ -88,7 +90,7 @@ impl AuditRecord {
             return true;
         }
 
-        let is_stored = self.backends.store(&[event]).wait().await;
+        let is_stored = self.backends.store(&[event], self.reservation).wait().await;
         self.is_finished = !is_stored;
         is_stored
     }
@@ -184,7 +186,7 @@ impl AuditRecord {
         let later = stages.iter().filter_map(|stage| self.event(*stage));
         let events: Vec<Bytes> = received.into_iter().chain(later).collect();
 
-        self.backends.store(&events)
+        self.backends.store(&events, self.reservation)
     }
 
     fn event(&self, stage: Stage) -> Option<Bytes> {

@@ -6,7 +6,8 @@
 //!                                        +-> webhook
 //! ```
 //! Queues are bounded in bytes, and in batch mode also in events. In the blocking modes, a request reserves room
-//! before it begins. A dead backend delays a request by a bounded time, and loses events, which are counted.
+//! when it begins. A slow or dead backend delays a request by a bounded time, and loses events, which are
+//! counted.
 
 mod batches;
 mod log_file;
@@ -23,7 +24,6 @@ pub(super) use receipt::Receipts;
 use super::AuditCounts;
 use batches::{BatchLimits, Batches, Target};
 use bytes::Bytes;
-use futures_util::future::join;
 use log_file::LogFile;
 use lost_events::LostEvents;
 use pintle_config::{
@@ -40,7 +40,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 use webhook::Webhook;
 
-/// Maximum size of the queued events of a backend, in bytes.
+/// Size at which the queue of a backend is full, in bytes.
 const QUEUE_BYTES: usize = 64 * 1024 * 1024;
 /// Size up to which an event keeps its objects when the queue is nearly full, in bytes.
 const SMALL_EVENT: usize = 4 * 1024;
@@ -50,7 +50,7 @@ const BATCH_BYTES: usize = 10 * 1024 * 1024;
 const LOG_WAIT: Duration = Duration::from_millis(50);
 /// Maximum duration of storing the remaining events on shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time without a finished batch, after which nothing waits for a backend anymore.
+/// Maximum time on shutdown in which no backend finishes a batch.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All backends.
@@ -65,7 +65,7 @@ pub(super) struct Backends {
 }
 
 /// Room for the events of one request.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Reservation {
     log: Room,
     webhook: Room,
@@ -116,10 +116,14 @@ impl Backends {
         Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
-    /// Waits until the blocking backends have room for the events of a new request.
-    pub(super) async fn reserve(&self) -> Reservation {
-        let (log, webhook) = join(reserve(self.log.as_ref()), reserve(self.webhook.as_ref())).await;
-        Reservation { log, webhook }
+    /// Reserves room for the events of a new request. It never waits: a slow backend would delay health checks,
+    /// and requests would pile up before flow control.
+    pub(super) fn reserve(&self) -> Reservation {
+        let reserve = |backend: &Option<Backend>| match backend {
+            Some(backend) if backend.mode != AuditMode::Batch => backend.queue.reserve(),
+            _ => Room::Limited,
+        };
+        Reservation { log: reserve(&self.log), webhook: reserve(&self.webhook) }
     }
 
     /// Passes events of one request to all backends, in order.
@@ -319,19 +323,6 @@ impl Backend {
         self.lost.add(events, reason);
         if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
     }
-}
-
-async fn reserve(backend: Option<&Backend>) -> Room {
-    let Some(backend) = backend else { return Room::Limited };
-    if backend.mode == AuditMode::Batch {
-        return Room::Limited;
-    }
-    if !backend.queue.is_full() {
-        return Room::Reserved;
-    }
-
-    // Boxed, so that requests that don't wait don't reserve memory for the timer.
-    Box::pin(backend.queue.reserve()).await
 }
 
 /// Whether other requests can continue while one waits for a slow disk.

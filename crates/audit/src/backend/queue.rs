@@ -29,12 +29,25 @@ struct State {
     /// Events and bytes, including those in batches that are being stored.
     events: usize,
     bytes: usize,
+    /// The part of `bytes` in events with [`Room::Limited`].
+    limited_bytes: usize,
     is_closed: bool,
+}
+
+/// Which room the events of a request have in a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    /// They share the limit in bytes with other events of this kind.
+    Limited,
+    /// All that they need, because a request that ends can't wait. No new request gets this while the queue is
+    /// full, so the excess is bounded by the requests that were open then.
+    Reserved,
 }
 
 #[derive(Debug)]
 struct QueuedEvent {
     event: Bytes,
+    room: Room,
     queued: Instant,
     /// Confirms the event to a request that waits for it.
     stored: Option<oneshot::Sender<()>>,
@@ -59,18 +72,27 @@ impl Queue {
         }
     }
 
+    /// Room for the events of a request that begins now.
+    pub(super) fn reserve(&self) -> Room {
+        if self.state.lock().bytes < self.max_bytes { Room::Reserved } else { Room::Limited }
+    }
+
     /// Adds an event. Returns false if there is no room for it.
-    pub(super) fn push(&self, event: Bytes, stored: Option<oneshot::Sender<()>>) -> bool {
+    pub(super) fn push(&self, event: Bytes, room: Room, stored: Option<oneshot::Sender<()>>) -> bool {
+        let queued = QueuedEvent { event, room, queued: Instant::now(), stored };
+
         let mut state = self.state.lock();
-        let has_room = state.events < self.max_events && state.bytes + event.len() <= self.max_bytes;
+        let limited_bytes = state.limited_bytes + queued.limited_bytes();
+        let has_room = state.events < self.max_events && limited_bytes <= self.max_bytes;
         if state.is_closed || !has_room {
             return false;
         }
 
         state.events += 1;
-        state.bytes += event.len();
-        state.waiting_bytes += event.len();
-        state.waiting.push_back(QueuedEvent { event, queued: Instant::now(), stored });
+        state.bytes += queued.event.len();
+        state.limited_bytes = limited_bytes;
+        state.waiting_bytes += queued.event.len();
+        state.waiting.push_back(queued);
 
         // The reader waits for the first event, and then for a batch.
         if state.waiting.len() == 1 || self.has_batch(&state) {
@@ -161,6 +183,15 @@ impl Queue {
     }
 }
 
+impl QueuedEvent {
+    fn limited_bytes(&self) -> usize {
+        match self.room {
+            Room::Limited => self.event.len(),
+            Room::Reserved => 0,
+        }
+    }
+}
+
 impl Batch {
     pub(super) fn len(&self) -> usize {
         self.events.len()
@@ -185,10 +216,12 @@ impl Batch {
 impl Drop for Batch {
     fn drop(&mut self) {
         let bytes: usize = self.events.iter().map(|queued| queued.event.len()).sum();
+        let limited_bytes: usize = self.events.iter().map(QueuedEvent::limited_bytes).sum();
 
         let mut state = self.queue.state.lock();
         state.events -= self.events.len();
         state.bytes -= bytes;
+        state.limited_bytes -= limited_bytes;
     }
 }
 
@@ -199,7 +232,24 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     fn push(queue: &Queue, text: &'static str) -> bool {
-        queue.push(Bytes::from_static(text.as_bytes()), None)
+        queue.push(Bytes::from_static(text.as_bytes()), Room::Limited, None)
+    }
+
+    #[tokio::test]
+    async fn full_queue_limits_only_the_requests_that_begin_then() {
+        let queue = Arc::new(Queue::new(usize::MAX, 5, 100));
+        let open = queue.reserve();
+        let end_open_request = || queue.push(Bytes::from_static(b"12345"), open, None);
+        assert!(end_open_request());
+
+        assert_eq!(queue.reserve(), Room::Limited);
+        assert!(push(&queue, "12345"));
+        assert!(!push(&queue, "1"));
+        assert!(end_open_request());
+
+        queue.next_batch(100, MINUTE).await.unwrap().stored();
+        assert_eq!(queue.reserve(), Room::Reserved);
+        assert!(push(&queue, "12345"));
     }
 
     #[tokio::test(start_paused = true)]
@@ -281,7 +331,7 @@ mod tests {
         let queue = Arc::new(Queue::new(3, 10, 1));
         for is_stored in [true, false] {
             let (sender, receiver) = oneshot::channel();
-            assert!(queue.push(Bytes::from_static(b"a"), Some(sender)));
+            assert!(queue.push(Bytes::from_static(b"a"), Room::Limited, Some(sender)));
 
             let batch = queue.next_batch(100, MINUTE).await.unwrap();
             if is_stored {

@@ -122,7 +122,7 @@ mod tests {
         assert_eq!(begun.elapsed(), BLOCKING_MAX);
 
         // Requests wait again when the backend works again.
-        assert!(queue.push(bytes::Bytes::from_static(b"a"), Default::default(), None));
+        assert!(queue.push(bytes::Bytes::from_static(b"a"), queue.reserve(), None));
         queue.next_batch(9, Duration::ZERO).await.unwrap().stored();
         assert!(matches!(Receipt::new(AuditMode::Blocking, &queue).1, Receipt::Blocking(..)));
     }
