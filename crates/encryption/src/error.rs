@@ -32,8 +32,8 @@ pub(crate) enum Cause {
     )]
     Plain,
     #[error(
-        "{0} is not the key of that name that encrypted it, or the value is damaged; restore the earlier \
-         secret of the key"
+        "{0} is not the key of that name that encrypted it, or the value is damaged or was moved to another \
+         storage key; restore the earlier secret of the key"
     )]
     WrongKey(KeyName),
     #[error("{0} failed: {1}")]
