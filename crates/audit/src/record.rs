@@ -91,13 +91,21 @@ impl AuditRecord {
         }
 
         let is_stored = self.backends.store(&[event], self.reservation).wait().await;
-        self.is_finished = !is_stored;
+        if is_stored {
+            self.reservation = self.backends.confirm(self.reservation);
+        } else {
+            self.is_finished = true;
+        }
         is_stored
     }
 
     /// Records a response and emits the events that are due. A response that is still being sent keeps the
     /// record.
     pub async fn responded(mut self: Box<Self>, mut response: Response) -> Response {
+        if self.is_finished {
+            return response;
+        }
+
         self.record_response(&mut response);
         if self.is_long_running {
             self.emit(Stage::ResponseStarted).await;

@@ -16,6 +16,10 @@ struct Log {
 
 impl Log {
     fn start(name: &str, rules: &str) -> Log {
+        Log::start_in_mode(name, rules, AuditMode::Blocking)
+    }
+
+    fn start_in_mode(name: &str, rules: &str, mode: AuditMode) -> Log {
         let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
 
@@ -24,7 +28,7 @@ impl Log {
         std::fs::write(&policy_file, policy).unwrap();
 
         let delivery = AuditDelivery {
-            mode: AuditMode::Blocking,
+            mode,
             buffer_size: 100,
             max_batch_size: 1,
             max_batch_wait: Duration::ZERO,
@@ -164,6 +168,19 @@ async fn blocking_log_keeps_a_burst_that_is_larger_than_its_queue() {
     drop(begin().await);
 
     assert_eq!(log.events().await.len(), 2 * (WATCHES + 1));
+}
+
+#[tokio::test]
+async fn request_that_strict_mode_rejects_has_no_second_event() {
+    let log = Log::start_in_mode("strict", "{level: Metadata}", AuditMode::BlockingStrict);
+    log.audit.shutdown().await;
+    std::fs::remove_dir_all(&log.directory).unwrap();
+
+    let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+    assert!(!record.request_received().await);
+    record.responded(response::text(500, "")).await;
+
+    assert_eq!(log.audit.counts().events, 1);
 }
 
 #[test]

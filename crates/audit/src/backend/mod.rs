@@ -126,6 +126,18 @@ impl Backends {
         Reservation { log: reserve(&self.log), webhook: reserve(&self.webhook) }
     }
 
+    /// Reserves room in the strict backends, which have stored the first event of a request.
+    pub(super) fn confirm(&self, reservation: Reservation) -> Reservation {
+        let confirm = |backend: &Option<Backend>, room| match backend {
+            Some(backend) if backend.mode == AuditMode::BlockingStrict => Room::Reserved,
+            _ => room,
+        };
+        Reservation {
+            log: confirm(&self.log, reservation.log),
+            webhook: confirm(&self.webhook, reservation.webhook),
+        }
+    }
+
     /// Passes events of one request to all backends, in order.
     pub(super) fn store(&self, events: &[Bytes], reservation: Reservation) -> Receipts {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);

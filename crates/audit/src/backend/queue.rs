@@ -29,8 +29,10 @@ struct State {
     /// Events and bytes, including those in batches that are being stored.
     events: usize,
     bytes: usize,
-    /// The part of `bytes` in events with [`Room::Limited`].
+    /// The part of `bytes` in events without reserved room.
     limited_bytes: usize,
+    /// Rises with each finished batch after which the queue is not full.
+    epoch: u64,
     is_closed: bool,
 }
 
@@ -42,12 +44,15 @@ pub(super) enum Room {
     /// All that they need, because a request that ends can't wait. No new request gets this while the queue is
     /// full, so the excess is bounded by the requests that were open then.
     Reserved,
+    /// The queue was full in this epoch. The room is limited until the next one, and then reserved.
+    Deferred(u64),
 }
 
 #[derive(Debug)]
 struct QueuedEvent {
     event: Bytes,
-    room: Room,
+    /// Its size if its room is limited, otherwise 0.
+    limited_bytes: usize,
     queued: Instant,
     /// Confirms the event to a request that waits for it.
     stored: Option<oneshot::Sender<()>>,
@@ -74,25 +79,27 @@ impl Queue {
 
     /// Room for the events of a request that begins now.
     pub(super) fn reserve(&self) -> Room {
-        if self.state.lock().bytes < self.max_bytes { Room::Reserved } else { Room::Limited }
+        let state = self.state.lock();
+        if state.bytes < self.max_bytes { Room::Reserved } else { Room::Deferred(state.epoch) }
     }
 
     /// Adds an event. Returns false if there is no room for it.
     pub(super) fn push(&self, event: Bytes, room: Room, stored: Option<oneshot::Sender<()>>) -> bool {
-        let queued = QueuedEvent { event, room, queued: Instant::now(), stored };
-
         let mut state = self.state.lock();
-        let limited_bytes = state.limited_bytes + queued.limited_bytes();
-        let has_room = state.events < self.max_events && limited_bytes <= self.max_bytes;
+        let is_limited = room == Room::Limited || room == Room::Deferred(state.epoch);
+        let limited_bytes = if is_limited { event.len() } else { 0 };
+
+        let has_room =
+            state.events < self.max_events && state.limited_bytes + limited_bytes <= self.max_bytes;
         if state.is_closed || !has_room {
             return false;
         }
 
         state.events += 1;
-        state.bytes += queued.event.len();
-        state.limited_bytes = limited_bytes;
-        state.waiting_bytes += queued.event.len();
-        state.waiting.push_back(queued);
+        state.bytes += event.len();
+        state.limited_bytes += limited_bytes;
+        state.waiting_bytes += event.len();
+        state.waiting.push_back(QueuedEvent { event, limited_bytes, queued: Instant::now(), stored });
 
         // The reader waits for the first event, and then for a batch.
         if state.waiting.len() == 1 || self.has_batch(&state) {
@@ -183,15 +190,6 @@ impl Queue {
     }
 }
 
-impl QueuedEvent {
-    fn limited_bytes(&self) -> usize {
-        match self.room {
-            Room::Limited => self.event.len(),
-            Room::Reserved => 0,
-        }
-    }
-}
-
 impl Batch {
     pub(super) fn len(&self) -> usize {
         self.events.len()
@@ -216,12 +214,15 @@ impl Batch {
 impl Drop for Batch {
     fn drop(&mut self) {
         let bytes: usize = self.events.iter().map(|queued| queued.event.len()).sum();
-        let limited_bytes: usize = self.events.iter().map(QueuedEvent::limited_bytes).sum();
+        let limited_bytes: usize = self.events.iter().map(|queued| queued.limited_bytes).sum();
 
         let mut state = self.queue.state.lock();
         state.events -= self.events.len();
         state.bytes -= bytes;
         state.limited_bytes -= limited_bytes;
+        if state.bytes < self.queue.max_bytes {
+            state.epoch += 1;
+        }
     }
 }
 
@@ -238,18 +239,19 @@ mod tests {
     #[tokio::test]
     async fn full_queue_limits_only_the_requests_that_begin_then() {
         let queue = Arc::new(Queue::new(usize::MAX, 5, 100));
-        let open = queue.reserve();
-        let end_open_request = || queue.push(Bytes::from_static(b"12345"), open, None);
-        assert!(end_open_request());
+        let fill = |room| queue.push(Bytes::from_static(b"12345"), room, None);
+        let early = queue.reserve();
+        assert!(fill(early));
 
-        assert_eq!(queue.reserve(), Room::Limited);
-        assert!(push(&queue, "12345"));
-        assert!(!push(&queue, "1"));
-        assert!(end_open_request());
+        let late = queue.reserve();
+        assert!(fill(late));
+        assert!(!fill(late));
+        assert!(fill(early));
 
         queue.next_batch(100, MINUTE).await.unwrap().stored();
-        assert_eq!(queue.reserve(), Room::Reserved);
-        assert!(push(&queue, "12345"));
+        for _ in 0..3 {
+            assert!(fill(late), "the queue has had room since");
+        }
     }
 
     #[tokio::test(start_paused = true)]
