@@ -110,7 +110,10 @@ pub(crate) fn of_text(name: &str, text: &str) -> Result<Vec<Manifest>, ManifestE
 pub(crate) fn request_body(object: &Value) -> Bytes {
     // The server reads an apply as YAML. That rejects control characters without an escape, and takes U+0085 for
     // a line break.
-    printable_json(&String::from_utf8_lossy(&to_json(object))).into()
+    let json = printable_json(&String::from_utf8_lossy(&to_json(object)));
+
+    // It also rejects these two.
+    json.replace('\u{fffe}', r"\ufffe").replace('\u{ffff}', r"\uffff").into()
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ fn error(text: &str) -> String {
 
 #[test]
 fn request_body_is_the_same_object_in_yaml() {
-    let object = Value::from([("text", "a\u{7f}b\u{85}c".into())]);
+    let object = Value::from([("text", "a\u{7f}b\u{85}c\u{fffe}\u{ffff}".into())]);
     let read = pintle_schema::yaml::first_document(&request_body(&object)).unwrap();
     assert_eq!(read.parsed.value, object);
 }
