@@ -12,7 +12,6 @@ use pintle_config::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
 use pintle_resources::ObjectRef;
-use pintle_schema::Lookup;
 use pintle_storage::Revision;
 use std::sync::{Arc, OnceLock};
 
@@ -122,7 +121,7 @@ impl Binding {
 
     /// Position of the first subject that names the user, or one of the user's groups.
     fn first_subject(&self, user: &User) -> Option<usize> {
-        let groups = Lookup::of(user.groups.iter().map(String::as_str));
+        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
         self.subjects.iter().position(|subject| subject.applies_to(&user.name, &groups))
     }
 
@@ -163,10 +162,10 @@ impl Subject {
     }
 
     /// Upstream: validation.appliesToUser
-    fn applies_to(&self, user: &str, groups: &Lookup<&str>) -> bool {
+    fn applies_to(&self, user: &str, groups: &HashSet<&str>) -> bool {
         match self {
             Subject::User(user_name) | Subject::ServiceAccount { user_name, .. } => user_name == user,
-            Subject::Group(name) => groups.has(name.as_str()),
+            Subject::Group(name) => groups.contains(name.as_str()),
         }
     }
 
@@ -234,15 +233,16 @@ impl Index {
         let scopes = std::iter::once("").chain(namespace).filter_map(|scope| self.scopes.get(scope));
 
         // A user can have a group many times.
-        let mut seen_lists = Lookup::new();
+        let mut seen_lists = HashSet::default();
         let lists = scopes
             .flat_map(|scope| scope.lists_of(user))
-            .filter(move |list| seen_lists.add(Arc::as_ptr(list)));
+            .filter(move |list| seen_lists.insert(Arc::as_ptr(list)));
 
         // A binding can name many of the user's groups.
-        let mut seen_bindings = Lookup::new();
-        let bindings =
-            lists.flat_map(|list| list.iter()).filter(move |binding| seen_bindings.add(Arc::as_ptr(binding)));
+        let mut seen_bindings = HashSet::default();
+        let bindings = lists
+            .flat_map(|list| list.iter())
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)));
 
         bindings.map(|binding| BoundRole {
             binding,
@@ -268,7 +268,7 @@ impl Index {
     pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
-        let mut seen_roles = Lookup::new();
+        let mut seen_roles = HashSet::default();
 
         for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
             let Some(role) = role else {
@@ -276,7 +276,7 @@ impl Index {
                 continue;
             };
 
-            let is_new = seen_roles.add(Arc::as_ptr(role));
+            let is_new = seen_roles.insert(Arc::as_ptr(role));
             if is_new && role.allows(&requested) {
                 return Evaluation::allow([ALLOWED, binding.description(attributes.user)].concat());
             }
