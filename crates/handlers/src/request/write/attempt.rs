@@ -155,6 +155,7 @@ async fn mutate_existing(
 ) -> Result<Mutated, Status> {
     let document = field_manager::with_conversions(ctx, || info.updated(ctx, live, options)).await?;
     trace::requested_update(ctx, live, &document);
+    yield_to_cohort().await;
 
     let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
     escalation::check(ctx, &mutated.document, Some(live)).await?;
@@ -176,6 +177,8 @@ async fn mutate_new(
     }
 
     let object = field_manager::with_conversions(ctx, || info.created(ctx, options)).await?;
+    yield_to_cohort().await;
+
     let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
     metadata::check_name_in_url(ctx, &mutated.document)?;
     escalation::check(ctx, &mutated.document, None).await?;
@@ -285,6 +288,7 @@ async fn commit_create(
 
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
+    yield_to_cohort().await;
 
     if matches!(base, Base::CreateOnUpdate) {
         Box::pin(authorize_create(ctx)).await?;
@@ -315,6 +319,8 @@ async fn commit_update(
 
     let step = trace::begin_validation(ctx);
     let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
+    yield_to_cohort().await;
+
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
 
     if finishes_deletion(ctx, &admitted.object, live) {

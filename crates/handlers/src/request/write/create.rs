@@ -3,6 +3,7 @@
 use super::commit::CommitOptions;
 use super::options::{OptionsKind, WriteOptions};
 use super::{WriteContext, attempt, decode, field_manager, metadata, mutating_admission};
+use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
@@ -18,6 +19,7 @@ pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::dedup_owner_references(&ctx, &mut object, metadata::Source::Client);
     let object = with_managed_fields(&ctx, object).await?;
+    yield_to_cohort().await;
 
     // Admission keeps this name, even if a webhook changes that of the object.
     ctx.name = object.name().into();

@@ -5,7 +5,6 @@ use super::live::LiveObject;
 use super::{WriteContext, metadata, scale};
 use crate::request::receive::reserve_for_document;
 use pintle_admission::Operation;
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, Status, Value};
 
 /// Object, or document of a subresource, after mutating admission. Only this stage makes one.
@@ -71,8 +70,6 @@ async fn mutate(
     mut document: Value,
     is_dry_run: bool,
 ) -> Result<Mutated, Status> {
-    yield_to_cohort().await;
-
     let request = ctx.admission_request(operation, is_dry_run);
     ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut document)).await?;
 

@@ -5,7 +5,6 @@ use super::WriteContext;
 use super::live::LiveObject;
 use super::validate::Valid;
 use pintle_admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
-use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Status, Value};
 
 /// Object that may be stored. Only this stage makes one.
@@ -85,8 +84,6 @@ async fn validate(
     valid: Valid,
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
-    yield_to_cohort().await;
-
     let document = ctx.endpoint.document_of(valid.object.clone());
     let charge = run(ctx, &ctx.admission_request(operation, is_dry_run), &document).await?;
     Ok(Admitted { object: valid.object, charge, _proof: () })
