@@ -27,9 +27,19 @@ struct WatchStream {
 
 impl WatchStream {
     async fn open(members: &Members) -> WatchStream {
+        WatchStream::open_with(members, Vec::new()).await
+    }
+
+    /// The `first` requests arrive together, because tonic sends all messages that are ready in one frame.
+    async fn open_with(members: &Members, first: Vec<RequestUnion>) -> WatchStream {
         let url = members.client_urls().remove(0);
         let channel = Endpoint::from_shared(url).unwrap().connect().await.unwrap();
+
         let (requests, queue) = mpsc::channel(64);
+        for request in first {
+            requests.try_send(WatchRequest { request_union: Some(request) }).unwrap();
+        }
+
         let queue = stream::unfold(queue, |mut queue| async move { Some((queue.recv().await?, queue)) });
         let mut client = WatchClient::new(channel).max_decoding_message_size(64 << 20);
         let responses = client.watch(queue).await.unwrap().into_inner();
@@ -104,11 +114,15 @@ async fn progress_covers_watches_created_while_the_request_is_pending() {
     for _ in 0..8 {
         last = put(node, "short/a", 256 << 10).await;
     }
-    let mut watch = WatchStream::open(&members).await;
+
     // The first watch has some history to read, so the request stays pending. The second one has more.
-    watch.create(1, "short/", last - 7).await;
-    watch.request_progress().await;
-    watch.create(2, "long/", 1).await;
+    let requests = vec![
+        RequestUnion::CreateRequest(WatchCreateRequest { start_revision: last - 7, ..create(1, "short/") }),
+        RequestUnion::ProgressRequest(WatchProgressRequest {}),
+        RequestUnion::CreateRequest(WatchCreateRequest { start_revision: 1, ..create(2, "long/") }),
+    ];
+    let mut watch = WatchStream::open_with(&members, requests).await;
+
     let mut seen = Vec::new();
     let progress = loop {
         let response = watch.next().await.unwrap();
