@@ -11,9 +11,8 @@ use crate::pool::Pool;
 use crate::progress::bar;
 use crate::requests::ensure;
 use crate::watchers::{Tally, WatchTarget, open, read, read_slowly};
-use futures_util::StreamExt;
-use futures_util::future::try_join_all;
-use futures_util::stream;
+use futures_util::stream::{self, FuturesUnordered};
+use futures_util::{StreamExt, TryStreamExt};
 use hyper::body::Incoming;
 use pintle_meta::Object;
 use pintle_transport::ApiEndpoint;
@@ -25,8 +24,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// Number of watches that are opened in parallel.
 const OPENING: usize = 64;
-/// Number of clients that write, each to its own objects.
-const WRITERS: usize = 4;
+/// Number of connections that the writes share.
+const WRITE_CONNECTIONS: usize = 4;
 /// Timeout for the next delivery after the last write.
 const DRAIN: Duration = Duration::from_secs(20);
 /// Time for memory usage to become stable.
@@ -58,6 +57,11 @@ pub(crate) async fn run(args: &Fanout, endpoint: &ApiEndpoint, pids: &[u32]) -> 
 impl Fanout {
     pub(crate) fn writes(&self) -> u64 {
         (self.rate * self.seconds) as u64
+    }
+
+    /// Writes per second that were delivered. On a slow server, it is below the configured rate.
+    pub(crate) fn reached_rate(&self, measured: &Measured) -> f64 {
+        self.writes() as f64 / measured.seconds.max(self.seconds)
     }
 }
 
@@ -98,7 +102,7 @@ impl Watchers {
 
         Ok(Watchers {
             sent: objects.iter().map(|_| AtomicU64::new(0)).collect(),
-            writers: Pool::open(endpoint, WRITERS.min(objects.len())).await?,
+            writers: Pool::open(endpoint, WRITE_CONNECTIONS.min(objects.len())).await?,
             objects,
             meter,
             tally,
@@ -111,10 +115,9 @@ impl Watchers {
 
     /// Changes the objects, and measures the delivery of their events. Counts and latencies include earlier calls.
     pub(crate) async fn deliver(&self, args: &Fanout, pids: &[u32]) -> Result<Measured, Failure> {
-        let Watchers { objects, sent, writers, meter, tally, .. } = self;
-        let writes = Meter::new();
+        let Watchers { sent, meter, tally, .. } = self;
         let work = async {
-            write_all(args, writers, objects, sent, meter, &writes).await?;
+            self.write_all(args).await?;
             drain(meter, tally, expected(args, sent)).await;
             Ok(())
         };
@@ -134,10 +137,53 @@ impl Watchers {
         }
 
         let written: u64 = sent.iter().map(count).sum();
+        let rate = args.reached_rate(&measured);
         measured.facts.push(("writes", format!("{written}")));
+        measured.facts.push(("writes per second", format!("{rate:.1}")));
         measured.facts.push(("expected deliveries", format!("{expected}")));
         measured.facts.push(("blocked and slow watchers", format!("{} and {}", args.stuck, args.slow)));
         Ok(measured)
+    }
+
+    /// Updates the objects in turn, at the configured rate. A write waits only for the previous one of its
+    /// object: with a few clients, the latency of the server would limit the rate.
+    async fn write_all(&self, args: &Fanout) -> Result<(), Failure> {
+        let bar = &bar(args.writes(), "changes");
+        let begun = Instant::now();
+
+        let write_object = |index: usize| async move {
+            for number in (index as u64..args.writes()).step_by(self.objects.len()) {
+                sleep_until(begun + Duration::from_secs_f64(number as f64 / args.rate)).await;
+                self.update(index, args.encoding).await?;
+                bar.inc(1);
+            }
+            Ok::<_, Failure>(())
+        };
+        let writers: FuturesUnordered<_> = (0..self.objects.len()).map(write_object).collect();
+        writers.try_collect::<()>().await?;
+
+        bar.finish_and_clear();
+        Ok(())
+    }
+
+    async fn update(&self, index: usize, encoding: Encoding) -> Result<(), Failure> {
+        let object = &self.objects[index];
+        let change = self.sent[index].load(Ordering::Relaxed) + 1;
+        let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+        let stamp = Stamp { object: small(index as u64), change: small(change), sent: self.meter.now() };
+
+        let options = RequestOptions {
+            method: "PUT",
+            path: &object.path(),
+            accept: encoding.media_type(),
+            content_type: encoding.media_type(),
+            body: encoding.encode(&object.document(&stamp.text()))?,
+            ..RequestOptions::default()
+        };
+        self.writers.client(index).must(&options).await?;
+
+        self.sent[index].store(change, Ordering::Relaxed);
+        Ok(())
     }
 }
 
@@ -217,66 +263,6 @@ async fn open_all(
     }
     bar.finish_and_clear();
     Ok(bodies)
-}
-
-/// Updates the objects in turn, at the configured rate.
-async fn write_all(
-    args: &Fanout,
-    pool: &Pool,
-    objects: &[TestObject],
-    sent: &[AtomicU64],
-    meter: &Meter,
-    writes: &Meter,
-) -> Result<(), Failure> {
-    let writers = WRITERS.min(objects.len());
-    let total = args.writes();
-    let (bar, begun) = (bar(total, "changes"), Instant::now());
-    let each = (0..writers).map(|writer| {
-        let (mut client, bar) = (pool.client(writer), &bar);
-        async move {
-            let own: Vec<usize> = (writer..objects.len()).step_by(writers).collect();
-            for (turn, number) in (writer as u64..total).step_by(writers).enumerate() {
-                sleep_until(begun + Duration::from_secs_f64(number as f64 / args.rate)).await;
-                let index = own[turn % own.len()];
-                change(&mut client, args.encoding, &objects[index], index, &sent[index], meter, writes)
-                    .await?;
-                bar.inc(1);
-            }
-            Ok::<_, Failure>(())
-        }
-    });
-    try_join_all(each).await?;
-    bar.finish_and_clear();
-    Ok(())
-}
-
-async fn change(
-    client: &mut Client,
-    encoding: Encoding,
-    object: &TestObject,
-    index: usize,
-    sent: &AtomicU64,
-    meter: &Meter,
-    writes: &Meter,
-) -> Result<(), Failure> {
-    let change = sent.load(Ordering::Relaxed) + 1;
-    let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-    let stamp = Stamp { object: small(index as u64), change: small(change), sent: meter.now() };
-    let (media_type, body) = (encoding.media_type(), encoding.encode(&object.document(&stamp.text()))?);
-    let path = object.path();
-    let options = RequestOptions {
-        method: "PUT",
-        path: &path,
-        accept: media_type,
-        content_type: media_type,
-        body,
-        ..RequestOptions::default()
-    };
-    let sent_at = Instant::now();
-    let response = client.must(&options).await?;
-    writes.took(sent_at.elapsed(), response.len());
-    sent.store(change, Ordering::Relaxed);
-    Ok(())
 }
 
 /// Number of expected deliveries.

@@ -60,9 +60,10 @@ pub(crate) async fn read(
     let mut seen = LastChanges::of(objects);
     while let Some(Ok(frame)) = body.frame().await {
         let Ok(data) = frame.into_data() else { continue };
+        let now = meter.now();
         frames.push(&data, |event| {
             let Some(stamp) = Stamp::find(event) else { return };
-            meter.took(Duration::from_nanos(meter.now().saturating_sub(stamp.sent)), event.len());
+            meter.took(Duration::from_nanos(now.saturating_sub(stamp.sent)), event.len());
             seen.note(stamp, &tally);
         });
     }

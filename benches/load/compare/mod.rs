@@ -43,6 +43,8 @@ struct Delivery {
     event_size: usize,
     /// In milliseconds.
     p99_delay: f64,
+    /// Per second.
+    write_rate: f64,
 }
 
 pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Failure> {
@@ -162,6 +164,7 @@ async fn measure_row(row: Row, servers: &mut [Server], args: &CompareArgs) -> Re
         && !args.instructions
     {
         line.delays = medians.iter().filter_map(|sample| Some(sample.delivery?.p99_delay)).collect();
+        line.write_rates = medians.iter().filter_map(|sample| Some(sample.delivery?.write_rate)).collect();
         line.bare_tls =
             Some(bare_tls::measure(load, delivery.event_size, &servers[0].plane.certificate).await?);
     }
@@ -175,8 +178,12 @@ async fn measure_once(load: &Load, server: &mut Server, args: &CompareArgs) -> R
         }
         Load::Events(fanout) => {
             let (cost, measured) = server.measure_events(fanout).await?;
-            let event_size = (measured.bytes / measured.count()) as usize;
-            Ok(Sample { cost, delivery: Some(Delivery { event_size, p99_delay: measured.latency(0.99) }) })
+            let delivery = Delivery {
+                event_size: (measured.bytes / measured.count()) as usize,
+                p99_delay: measured.latency(0.99),
+                write_rate: fanout.reached_rate(&measured),
+            };
+            Ok(Sample { cost, delivery: Some(delivery) })
         }
     }
 }

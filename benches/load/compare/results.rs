@@ -29,11 +29,13 @@ pub(super) struct Line {
     pub(super) bare_tls: Option<f64>,
     /// For events: the 99th percentile of their delay on each server, in milliseconds.
     pub(super) delays: Vec<f64>,
+    /// For events: the writes per second that each server has reached.
+    pub(super) write_rates: Vec<f64>,
 }
 
 impl Line {
     pub(super) fn new(name: String, title: &'static str, unit: &'static str, values: Vec<f64>) -> Line {
-        Line { name, title, unit, values, bare_tls: None, delays: Vec::new() }
+        Line { name, title, unit, values, bare_tls: None, delays: Vec::new(), write_rates: Vec::new() }
     }
 
     /// How many times more the first server needs than this one. `None` if a cost was too small to measure.
@@ -61,14 +63,14 @@ impl Results {
         let mut table = align(&rows);
         for line in &self.lines {
             if let Some(bare_tls) = line.bare_tls {
-                let delays: Vec<String> = line.delays.iter().map(|delay| number(*delay)).collect();
                 // Writing to a `String` never fails.
                 let _ = write!(
                     table,
-                    "\n{}: bare TLS takes {} µs; p99 of the delay is {} ms",
+                    "\n{}: bare TLS takes {} µs; p99 of the delay is {} ms at {} writes a second",
                     line.title,
                     number(bare_tls),
-                    delays.join(" / ")
+                    numbers(&line.delays),
+                    numbers(&line.write_rates)
                 );
             }
         }
@@ -111,6 +113,7 @@ impl Results {
                 ("values", floats(&line.values)),
                 ("bareTls", line.bare_tls.map_or(Value::Null, Value::Float)),
                 ("p99DelayMilliseconds", floats(&line.delays)),
+                ("writesPerSecond", floats(&line.write_rates)),
             ])
         };
 
@@ -142,6 +145,11 @@ fn align(rows: &[Vec<String>]) -> String {
         table.push('\n');
     }
     table
+}
+
+fn numbers(values: &[f64]) -> String {
+    let numbers: Vec<String> = values.iter().copied().map(number).collect();
+    numbers.join(" / ")
 }
 
 pub(super) fn number(value: f64) -> String {
@@ -176,5 +184,17 @@ pub(super) mod tests {
         assert_eq!(lines[1], format!("get    µs   900  30.0  30.00  {}", "█".repeat(30)));
         assert_eq!(lines[2], format!("list   µs  1000   100  10.00  {}", "█".repeat(10)));
         assert_eq!(lines[3], "event  µs   5.0   0.0      -");
+    }
+
+    #[test]
+    fn delays_come_with_the_rates_that_were_reached() {
+        let mut results = example();
+        let events = &mut results.lines[2];
+        events.bare_tls = Some(0.5);
+        events.delays = vec![400.0, 20.0];
+        events.write_rates = vec![61.0, 998.0];
+
+        let table = results.table();
+        assert!(table.contains("p99 of the delay is 400 / 20.0 ms at 61.0 / 998 writes a second"), "{table}");
     }
 }
