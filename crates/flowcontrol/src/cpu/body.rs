@@ -83,17 +83,24 @@ impl CpuScheduler {
 
 impl BodyCpu {
     /// Whether a long-running body may send a frame that another body has made, such as the event of a watch,
-    /// without [`poll_frame`](Self::poll_frame). After a wake-up it may for about a slice.
+    /// without [`poll_frame`](Self::poll_frame). After a wake-up and after each turn it may for about a slice.
+    /// If a watch that is behind paid more for an event, a busy server would never catch up.
     #[inline]
     pub fn may_send_shared(&self) -> bool {
-        matches!(self.phase, Phase::Idle | Phase::Woken { .. })
+        !matches!(self.phase, Phase::NeedsTurn)
     }
 
     /// Records such a frame. Its cost is estimated, because reading the clock would take as long as the work.
     #[inline]
     pub fn sent_shared(&mut self, bytes: usize) {
         self.usage.add_cpu_time(SHARED_FRAME_TIME);
-        self.shared_cost += sending_cost(bytes as u64);
+
+        let cost = sending_cost(bytes as u64);
+        if let Phase::InTurn { .. } = self.phase {
+            self.charge(SHARED_FRAME_TIME + cost, Instant::now);
+        }
+
+        self.shared_cost += cost;
         if self.shared_cost >= SLICE {
             self.shared_cost = Duration::ZERO;
             self.phase = Phase::NeedsTurn;
@@ -121,7 +128,7 @@ impl BodyCpu {
 
         if let Phase::InTurn { .. } = self.phase {
             let bytes = if let Poll::Ready(frame) = &polled.result { length(frame) } else { 0 };
-            self.charge(polled.cost + sending_cost(bytes as u64), polled.ended);
+            self.charge(polled.cost + sending_cost(bytes as u64), || polled.ended);
         }
         let is_behind = polled.has_more || polled.items >= SKIPPED_MAX;
         if self.is_long_running && polled.result.is_pending() && !is_behind {
@@ -147,11 +154,12 @@ impl BodyCpu {
         Poll::Ready(end)
     }
 
-    fn charge(&mut self, cost: Duration, now: Instant) {
+    /// `now` is called only if a charge is due.
+    fn charge(&mut self, cost: Duration, now: impl FnOnce() -> Instant) {
         self.uncharged += cost;
         if self.uncharged >= CHARGE_MIN {
             let Payer { account, shares, .. } = Payer::flow(&self.flow, &self.usage);
-            self.scheduler.charge(account, shares, std::mem::take(&mut self.uncharged), now);
+            self.scheduler.charge(account, shares, std::mem::take(&mut self.uncharged), now());
         }
     }
 }

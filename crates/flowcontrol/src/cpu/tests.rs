@@ -396,6 +396,20 @@ async fn watch_sends_shared_frames_without_a_turn_for_a_slice() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn watch_that_is_behind_sends_shared_frames_in_its_turn_and_pays_for_them() {
+    let (cpu, _flood) = flooded().await;
+    let flow = flow("watcher");
+    let mut watch = cpu.body(&flow, &usage_of(&flow), true);
+    assert!(gets_polled(&mut watch, true));
+
+    assert!(watch.may_send_shared());
+    watch.sent_shared(50_000_000);
+
+    assert!(!watch.may_send_shared());
+    assert!(!gets_polled(&mut watch, true), "its flow has to wait for the next turn");
+}
+
+#[tokio::test(start_paused = true)]
 async fn watch_is_behind_if_its_selector_skips_many_changes() {
     for (skipped, needs_turn) in [(2, false), (32, true)] {
         let cpu = CpuScheduler::for_current_runtime();

@@ -1,5 +1,6 @@
 //! Response body of a watch. One change wakes thousands of watches, and most of them find its event encoded.
-//! They send it without a CPU turn and without reading a clock; all other work is scheduled and measured.
+//! They send it without reading a clock, and need a CPU turn only when they are behind. All other work is
+//! scheduled and measured.
 
 use super::watch_events::WatchEvents;
 use bytes::Bytes;

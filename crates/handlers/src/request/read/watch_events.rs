@@ -110,7 +110,10 @@ impl WatchEvents {
 
         match self.watcher.poll_encoded(format, cx) {
             Poll::Ready(Some(event)) => {
-                self.streak += 1;
+                // The connection and the CPU turns limit shared events. They count only to reach an interrupt.
+                if self.watcher.has_interrupt() {
+                    self.streak += 1;
+                }
                 self.is_first = false;
                 self.metrics.event(event.revision, Some(event.received), event.bytes.len());
                 Poll::Ready(Some(event.bytes))
