@@ -19,7 +19,7 @@ mod source_ips;
 #[cfg(test)]
 mod tests;
 
-pub use backend::{BackendError, LogFileError};
+pub use backend::{BackendError, LogFileError, NotStored};
 pub use policy::PolicyError;
 pub use record::AuditRecord;
 pub use request::AuditedRequest;

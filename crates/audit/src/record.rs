@@ -6,7 +6,7 @@
 //! The last event is emitted when the record is dropped: by the response body that it moved into, by the task
 //! of an upgraded connection, or with the request if the client disconnects before there is a response.
 
-use super::backend::{Backends, Receipts, Reservation};
+use super::backend::{Backends, NotStored, Receipts, Reservation};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::RecordedBody;
@@ -18,6 +18,7 @@ use pintle_meta::{Reason, Status};
 use pintle_resources::{AuditAnnotations, AuditContext};
 use pintle_transport::{Body, Response, UpgradedConnection};
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Beginning of a Status.
 const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
@@ -27,6 +28,7 @@ const STATUS_PREFIX: &[u8] = b"{\"kind\":\"Status\"";
 pub struct AuditRecord {
     backends: Arc<Backends>,
     reservation: Reservation,
+    deadline: Option<Instant>,
     pub(super) sources: Sources,
     detail: AuditDetail,
     is_long_running: bool,
@@ -57,6 +59,7 @@ impl AuditRecord {
 
         AuditRecord {
             reservation: backends.reserve(),
+            deadline: request.deadline,
             backends,
             sources,
             detail,
@@ -77,26 +80,28 @@ impl AuditRecord {
         Arc::clone(&self.context)
     }
 
-    /// Emits the first event, before the request does anything. Returns whether the request may continue:
-    /// with the mode `blocking-strict`, the event must be stored. If not, the record has no further events.
-    pub async fn request_received(&mut self) -> bool {
+    /// Emits the first event, before the request does anything.
+    ///
+    /// # Errors
+    /// If the request must not continue. After [`NotStored::Failed`], the record has no further events.
+    pub async fn request_received(&mut self) -> Result<(), NotStored> {
         if self.detail.omitted.has(Stage::RequestReceived) {
-            return true;
+            return Ok(());
         }
 
         let event = event::encode(self, Stage::RequestReceived);
         if self.is_read && !self.backends.are_strict() {
             self.received = Some(event);
-            return true;
+            return Ok(());
         }
 
-        let is_stored = self.backends.store(&[event], self.reservation).wait().await;
-        if is_stored {
-            self.reservation = self.backends.confirm(self.reservation);
-        } else {
-            self.is_finished = true;
+        let stored = self.backends.store(&[event], self.reservation).wait(self.deadline).await;
+        match stored {
+            Ok(()) => self.reservation = self.backends.confirm(self.reservation),
+            Err(NotStored::Failed) => self.is_finished = true,
+            Err(NotStored::DeadlineExceeded) => {}
         }
-        is_stored
+        stored
     }
 
     /// Records a response and emits the events that are due. A response that is still being sent keeps the
@@ -185,7 +190,8 @@ impl AuditRecord {
 
     /// Emits an event, and waits for the backends as their modes ask.
     async fn emit(&mut self, stage: Stage) {
-        self.store(&[stage]).wait().await;
+        // Only the first event can stop a request. The backends count and log those that they lose.
+        let _ = self.store(&[stage]).wait(self.deadline).await;
     }
 
     /// Stores the events of these stages, after the first event if that is not stored yet.

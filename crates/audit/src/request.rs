@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Request of a client, or of a built-in controller.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub struct AuditedRequest<'a> {
     pub peer: IpAddr,
     /// When it arrived: wall clock time since the Unix epoch.
     pub arrived: Duration,
+    /// End of all its waits for backends.
+    pub deadline: Option<Instant>,
     /// Shared with the stages of the request, which add to them.
     pub annotations: &'a Arc<AuditAnnotations>,
 }
@@ -35,6 +38,7 @@ impl<'a> From<&'a Received> for AuditedRequest<'a> {
             headers: &request.head.headers,
             peer: request.client.address.ip(),
             arrived: request.arrived,
+            deadline: request.deadline,
             annotations: &request.annotations,
         }
     }

@@ -105,7 +105,7 @@ async fn panic_has_an_event_of_its_own() {
     let log = Log::start("panic", "{level: Metadata}");
     let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
 
-    assert!(record.request_received().await);
+    record.request_received().await.unwrap();
     record.panicked("on purpose").await;
 
     let events = log.events().await;
@@ -155,7 +155,7 @@ async fn blocking_log_keeps_a_burst_that_is_larger_than_its_queue() {
     let target = format!("/api/v1/pods?watch=true&padding={}", "x".repeat(60_000));
     let begin = async || {
         let mut watch = log.audit.open(&mut received(&target), Some(&bob())).unwrap();
-        assert!(watch.request_received().await);
+        watch.request_received().await.unwrap();
         watch
     };
 
@@ -177,7 +177,7 @@ async fn request_that_strict_mode_rejects_has_no_second_event() {
     std::fs::remove_dir_all(&log.directory).unwrap();
 
     let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
-    assert!(!record.request_received().await);
+    assert_eq!(record.request_received().await, Err(crate::NotStored::Failed));
     record.responded(response::text(500, "")).await;
 
     assert_eq!(log.audit.counts().events, 1);

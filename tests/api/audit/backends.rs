@@ -74,6 +74,20 @@ async fn only_strict_mode_rejects_requests_that_can_not_be_audited() {
 }
 
 #[tokio::test]
+async fn write_whose_deadline_passes_while_it_waits_for_a_backend_is_not_stored() {
+    for mode in ["blocking", "blocking-strict"] {
+        let hook = WebhookServer::start(Planned::Never).await;
+        let mode = format!("--audit-webhook-mode={mode}");
+        let rules = "- {level: Metadata, verbs: [create], resources: [{resources: [configmaps]}]}";
+        let server = start(&hook, rules, &[&mode]).await;
+
+        let reply = server.post(&format!("{MAPS}?timeout=100ms"), r#"{"metadata":{"name":"a"}}"#).await;
+        assert_eq!(reply.status, 504, "{mode}: {}", reply.text());
+        assert_eq!(server.get(&format!("{MAPS}/a")).await.status, 404, "{mode}");
+    }
+}
+
+#[tokio::test]
 async fn log_is_written_in_batches_and_in_the_legacy_format() {
     let flags = ["--audit-log-mode=batch", "--audit-log-format=legacy"];
     let audited = Audited::start("- {level: Metadata, verbs: [list]}", &flags).await;

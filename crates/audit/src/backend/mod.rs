@@ -19,6 +19,7 @@ mod truncate;
 mod webhook;
 
 pub use log_file::LogFileError;
+pub use receipt::NotStored;
 pub(super) use receipt::Receipts;
 
 use super::AuditCounts;

@@ -6,7 +6,7 @@ use pintle_config::AuditMode;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// Maximum time for which a request waits for a backend in the mode `blocking`. Its event stays queued.
 const BLOCKING_MAX: Duration = Duration::from_secs(1);
@@ -31,6 +31,17 @@ pub(crate) enum Receipt {
 pub(crate) struct Receipts {
     pub(super) log: Receipt,
     pub(super) webhook: Receipt,
+}
+
+/// Reason why a request must not continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotStored {
+    /// A backend in the mode `blocking-strict` has not stored the event.
+    #[error("failed to store audit event")]
+    Failed,
+    /// The deadline of the request has passed. The event stays queued.
+    #[error("audit event was not stored before the deadline of the request")]
+    DeadlineExceeded,
 }
 
 impl Receipt {
@@ -65,22 +76,30 @@ impl Receipt {
 }
 
 impl Receipts {
-    /// Waits as the modes of the backends ask. Returns whether the request may continue.
-    pub(crate) async fn wait(self) -> bool {
+    /// Waits as the modes of the backends ask, until the `deadline` of the request.
+    pub(crate) async fn wait(self, deadline: Option<Instant>) -> Result<(), NotStored> {
         if matches!(self, Receipts { log: Receipt::Done, webhook: Receipt::Done }) {
-            return true;
+            return Ok(());
         }
 
         // Boxed, so that requests that don't wait don't reserve memory for the timers.
-        let (log, webhook) = Box::pin(join(self.log.wait(), self.webhook.wait())).await;
-        log && webhook
+        Box::pin(self.wait_for_both(deadline)).await
+    }
+
+    async fn wait_for_both(self, deadline: Option<Instant>) -> Result<(), NotStored> {
+        let both = join(self.log.wait(), self.webhook.wait());
+        let (log, webhook) = match deadline {
+            Some(deadline) => timeout_at(deadline, both).await.map_err(|_| NotStored::DeadlineExceeded)?,
+            None => both.await,
+        };
+
+        if log && webhook { Ok(()) } else { Err(NotStored::Failed) }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
     async fn only_strict_mode_stops_requests() {

@@ -35,6 +35,7 @@ use http::HeaderValue;
 use http::header::CONTENT_LENGTH;
 use login::{PendingLogin, authenticate};
 use open_request::OpenRequest;
+use pintle_audit::NotStored;
 use pintle_auth::{Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_meta::Status;
@@ -133,8 +134,8 @@ async fn respond_to(
             open.authenticated(&authenticated.user);
             open.record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
 
-            if let Some(response) = audit_failure(&mut open).await {
-                Outcome::Completed(Ok(response))
+            if let Some(outcome) = audit_failure(&mut open).await {
+                outcome
             } else {
                 let work = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&open.warnings)));
                 let work = pin!(open.usage.scope(work));
@@ -173,16 +174,19 @@ fn early_response(server: &Server, received: &Received) -> Option<Response> {
     None
 }
 
-/// Emits the first audit event. Returns the response if the request must not go on without it.
-async fn audit_failure(open: &mut OpenRequest) -> Option<Response> {
-    let is_stored = open.record.as_mut()?.request_received().await;
-    if is_stored {
-        return None;
-    }
+/// Emits the first audit event. Returns the outcome if the request must not go on without it.
+async fn audit_failure(open: &mut OpenRequest) -> Option<Outcome<Result<Response, Status>>> {
+    match open.record.as_mut()?.request_received().await {
+        Ok(()) => None,
+        Err(NotStored::DeadlineExceeded) => Some(Outcome::TimedOut),
+        Err(error @ NotStored::Failed) => {
+            tracing::error!(audit_id = %open.audit_id, "audit event could not be stored; responding with 500");
+            metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
 
-    tracing::error!(audit_id = %open.audit_id, "audit event could not be stored; responding with 500");
-    metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
-    Some(respond::internal_error(&open.head.uri, "failed to store audit event"))
+            let response = respond::internal_error(&open.head.uri, &error.to_string());
+            Some(Outcome::Completed(Ok(response)))
+        }
+    }
 }
 
 /// Responds to a request that failed before its user was known.

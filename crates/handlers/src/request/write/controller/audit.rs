@@ -21,7 +21,7 @@ impl AuditedWrite {
     /// Emits the first event, and lets the stages of `ctx` record data. `name` is "" for a create.
     ///
     /// # Errors
-    /// 500 if a backend in the mode `blocking-strict` does not store the event.
+    /// 500 if a backend in the mode `blocking-strict` does not store the event, or the deadline passes.
     pub(super) async fn begin(
         ctx: &mut WriteContext,
         method: &Method,
@@ -33,10 +33,7 @@ impl AuditedWrite {
         };
 
         ctx.audit = Some(record.context());
-        let is_stored = record.request_received().await;
-        if !is_stored {
-            return Err(Status::internal("failed to store audit event"));
-        }
+        record.request_received().await.map_err(|error| Status::internal(error.to_string()))?;
         Ok(AuditedWrite { record: Some(record), code })
     }
 
@@ -69,6 +66,7 @@ fn open(ctx: &mut WriteContext, method: &Method, name: &str) -> Result<Option<Bo
         headers: &ctx.head.headers,
         peer: Ipv4Addr::LOCALHOST.into(),
         arrived: ctx.server.sources.since_epoch(),
+        deadline: ctx.deadline,
         annotations: &ctx.annotations,
     };
     Ok(ctx.server.audit.open_request(&request, Some(&ctx.user)))
