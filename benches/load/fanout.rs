@@ -19,6 +19,7 @@ use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -26,6 +27,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 const OPENING: usize = 64;
 /// Number of connections that the writes share.
 const WRITE_CONNECTIONS: usize = 4;
+/// Most writes in flight. With more, flow control of a slow server would reject some.
+pub(crate) const WRITES_MAX: usize = 64;
 /// Timeout for the next delivery after the last write.
 const DRAIN: Duration = Duration::from_secs(20);
 /// Time for memory usage to become stable.
@@ -61,7 +64,7 @@ impl Fanout {
 
     /// Writes per second that were delivered. On a slow server, it is below the configured rate.
     pub(crate) fn reached_rate(&self, measured: &Measured) -> f64 {
-        self.writes() as f64 / measured.seconds.max(self.seconds)
+        f64::min(self.rate, self.writes() as f64 / measured.seconds)
     }
 }
 
@@ -145,15 +148,17 @@ impl Watchers {
         Ok(measured)
     }
 
-    /// Updates the objects in turn, at the configured rate. A write waits only for the previous one of its
-    /// object: with a few clients, the latency of the server would limit the rate.
+    /// Updates the objects in turn, at the configured rate. Each object has its own writer: with a few, the
+    /// latency of the server would limit the rate.
     async fn write_all(&self, args: &Fanout) -> Result<(), Failure> {
         let bar = &bar(args.writes(), "changes");
+        let in_flight = &Semaphore::new(WRITES_MAX);
         let begun = Instant::now();
 
         let write_object = |index: usize| async move {
             for number in (index as u64..args.writes()).step_by(self.objects.len()) {
                 sleep_until(begun + Duration::from_secs_f64(number as f64 / args.rate)).await;
+                let _permit = in_flight.acquire().await.expect("the semaphore is never closed");
                 self.update(index, args.encoding).await?;
                 bar.inc(1);
             }

@@ -3,6 +3,7 @@
 use super::CompareArgs;
 use super::counter::Access;
 use crate::args::{By, Encoding, Fanout};
+use crate::fanout;
 use clap::ValueEnum;
 
 /// Duration of a row of events at the scale 1.
@@ -151,7 +152,7 @@ fn events(args: &CompareArgs, connections: usize, rate: f64) -> Load {
         narrow_watchers: 0,
         by: By::Name,
         connections: connections.min(args.watchers),
-        objects: 4,
+        objects: fanout::WRITES_MAX,
         rate,
         seconds,
         size: EVENT_PADDING,
