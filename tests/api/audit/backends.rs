@@ -74,16 +74,23 @@ async fn only_strict_mode_rejects_requests_that_can_not_be_audited() {
 }
 
 #[tokio::test]
-async fn write_whose_deadline_passes_while_it_waits_for_a_backend_is_not_stored() {
-    for mode in ["blocking", "blocking-strict"] {
+async fn write_whose_deadline_passes_before_it_begins_is_not_stored() {
+    // After 1 s, the wait of the mode `blocking` ends together with the deadline.
+    let cases = [("blocking", "100ms"), ("blocking", "1s"), ("blocking-strict", "100ms"), ("batch", "1ns")];
+    for (mode, timeout) in cases {
         let hook = WebhookServer::start(Planned::Never).await;
         let mode = format!("--audit-webhook-mode={mode}");
         let rules = "- {level: Metadata, verbs: [create], resources: [{resources: [configmaps]}]}";
         let server = start(&hook, rules, &[&mode]).await;
 
-        let reply = server.post(&format!("{MAPS}?timeout=100ms"), r#"{"metadata":{"name":"a"}}"#).await;
+        let reply = server.post(&format!("{MAPS}?timeout={timeout}"), r#"{"metadata":{"name":"a"}}"#).await;
         assert_eq!(reply.status, 504, "{mode}: {}", reply.text());
         assert_eq!(server.get(&format!("{MAPS}/a")).await.status, 404, "{mode}");
+
+        let metrics = server.get("/metrics").await;
+        let series = ["apiserver_request_terminations_total{", r#"resource="configmaps""#, r#"code="504""#];
+        let is_counted = metrics.text().lines().any(|line| series.iter().all(|part| line.contains(part)));
+        assert!(is_counted, "{mode}");
     }
 }
 

@@ -4,8 +4,10 @@
 
 use super::accounting::Accounting;
 use super::request_log::RequestLine;
+use super::unrouted;
 use crate::server::Server;
 use http::header;
+use http::request::Parts;
 use metrics::Gauge;
 use pintle_config::{InFlightGuard, SystemClient};
 use pintle_flowcontrol::{RequestUsage, Wait};
@@ -48,9 +50,10 @@ impl Measurement {
     }
 
     /// Records that the request was given up at its deadline.
-    pub(super) fn timed_out(&self) {
-        if let Some(endpoint) = self.request.endpoint.get() {
-            endpoint.terminated(504);
+    pub(super) fn timed_out(&self, server: &Server, head: &Parts) {
+        match self.request.endpoint.get() {
+            Some(endpoint) => endpoint.terminated(504),
+            None => unrouted::endpoint_metrics(server, head).terminated(504),
         }
     }
 

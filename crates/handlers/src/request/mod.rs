@@ -26,6 +26,7 @@ pub(crate) mod respond;
 mod retry_after;
 pub(crate) mod route;
 mod traced;
+mod unrouted;
 pub(crate) mod write;
 
 use crate::server::Server;
@@ -136,6 +137,9 @@ async fn respond_to(
 
             if let Some(outcome) = audit_failure(&mut open).await {
                 outcome
+            } else if open.is_late() {
+                // The guard polls its work before its timer, and one poll can submit a write.
+                Outcome::TimedOut
             } else {
                 let work = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&open.warnings)));
                 let work = pin!(open.usage.scope(work));
@@ -158,7 +162,7 @@ async fn respond_to(
         }
     };
 
-    let response = open.response_for(outcome).await;
+    let response = open.response_for(&server, outcome).await;
     let response = open.record_response(&server, response).await;
     open.finish(&server, response)
 }

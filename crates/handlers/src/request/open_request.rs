@@ -62,16 +62,20 @@ impl OpenRequest {
     }
 
     /// Response for an outcome of the stages.
-    pub(super) async fn response_for(&mut self, outcome: Outcome<Result<Response, Status>>) -> Response {
+    pub(super) async fn response_for(
+        &mut self,
+        server: &Server,
+        outcome: Outcome<Result<Response, Status>>,
+    ) -> Response {
         match outcome {
             // Before the audit record gets the status: a large response may still be rejected.
             Outcome::Completed(Ok(response)) => receive::reserve_for_response(&self.head, response)
                 .unwrap_or_else(|status| respond::status(&self.head, status)),
             // A stage has noticed the deadline before the timer has.
-            Outcome::Completed(Err(status)) if status.code == 504 && self.is_late() => self.timed_out(),
+            Outcome::Completed(Err(status)) if status.code == 504 && self.is_late() => self.timed_out(server),
             Outcome::Completed(Err(status)) => respond::status(&self.head, status),
             Outcome::Panicked(message) => self.panicked(&message).await,
-            Outcome::TimedOut => self.timed_out(),
+            Outcome::TimedOut => self.timed_out(server),
         }
     }
 
@@ -105,12 +109,12 @@ impl OpenRequest {
         self.measurement.with_accounting(accounting).responded(response)
     }
 
-    fn is_late(&self) -> bool {
+    pub(super) fn is_late(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
-    fn timed_out(&self) -> Response {
-        self.measurement.timed_out();
+    fn timed_out(&self, server: &Server) -> Response {
+        self.measurement.timed_out(server, &self.head);
         respond::timed_out()
     }
 

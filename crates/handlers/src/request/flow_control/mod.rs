@@ -15,8 +15,8 @@ use http_body::Body as _;
 use pintle_config::User;
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
-use pintle_resources::{Query, Received, RequestInfo};
-use pintle_transport::{LongRunning, LongTarget, Response};
+use pintle_resources::Received;
+use pintle_transport::{LongRunning, Response};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -117,12 +117,6 @@ fn add_uids(schema: &Schema, response: &mut Response) {
             headers.append(name, of_extension);
         }
     }
-}
-
-/// Parses a request again. Few are rejected or dumped, so none keeps a copy of its `RequestInfo` for that.
-pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
-    let path = head.extensions.get::<LongTarget>().map_or(head.uri.path(), |target| target.parts().0);
-    RequestInfo::of(&head.method, path, head.extensions.get::<Query>()?).ok()
 }
 
 #[cfg(test)]
