@@ -139,12 +139,15 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     };
     CrashPoint::DefragmentSwitched.reach();
 
+    let size = |records: &Records| records.size().unwrap_or_default();
+    let size_before = size(&before);
+
     // Remove the old database only when the new one is complete.
     disk.flush()?;
     volume.retire()?;
-    let size = |records: &Records| records.size().unwrap_or_default();
+
     let after = Arc::clone(&shared.state.read().records);
-    tracing::info!(size_before = size(&before), size = size(&after), "defragmented the state database");
+    tracing::info!(size_before, size = size(&after), "defragmented the state database");
     Ok(())
 }
 
