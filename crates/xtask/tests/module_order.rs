@@ -301,7 +301,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["traced"],
             &["browser_headers", "guard", "login", "measure", "query_summary", "respond", "retry_after"],
             &["accounting"],
-            &["request_log"],
+            &["request_log", "unrouted"],
         ],
     },
     ModuleOrder {
