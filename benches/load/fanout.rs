@@ -1,7 +1,8 @@
 //! Fan-out of changes to watchers of all objects and of single objects, and idle watchers.
 
 use crate::args::{By, Encoding, Fanout, Idle, Kind};
-use crate::client::{Client, RequestOptions};
+use crate::call::Call;
+use crate::client::Client;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure, used};
@@ -177,15 +178,8 @@ impl Watchers {
         let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
         let stamp = Stamp { object: small(index as u64), change: small(change), sent: self.meter.now() };
 
-        let options = RequestOptions {
-            method: "PUT",
-            path: &object.path(),
-            accept: encoding.media_type(),
-            content_type: encoding.media_type(),
-            body: encoding.encode(&object.document(&stamp.text()))?,
-            ..RequestOptions::default()
-        };
-        self.writers.client(index).must(&options).await?;
+        let call = Call::update(object.path(), encoding, &object.document(&stamp.text()))?;
+        self.writers.client(index).must(&call.options()).await?;
 
         self.sent[index].store(change, Ordering::Relaxed);
         Ok(())
@@ -237,13 +231,8 @@ fn narrow(by: By, object: &TestObject) -> WatchTarget {
 /// Current resourceVersion.
 pub(crate) async fn revision(client: &mut Client, kind: Kind) -> Result<String, Failure> {
     let path = format!("/api/v1/{}?limit=1", kind.plural());
-    let options = RequestOptions {
-        method: "GET",
-        path: &path,
-        accept: Encoding::Json.media_type(),
-        ..RequestOptions::default()
-    };
-    Ok(Encoding::Json.decode(&client.must(&options).await?)?.resource_version().to_owned())
+    let list = Call::get(path, Encoding::Json).fetch(client).await?;
+    Ok(list.resource_version().to_owned())
 }
 
 async fn open_all(
