@@ -1,6 +1,7 @@
 //! Webhook backend, and backends that fail.
 
 use super::{Audited, policy};
+use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
@@ -87,10 +88,9 @@ async fn write_whose_deadline_passes_before_it_begins_is_not_stored() {
         assert_eq!(reply.status, 504, "{mode}: {}", reply.text());
         assert_eq!(server.get(&format!("{MAPS}/a")).await.status, 404, "{mode}");
 
-        let metrics = server.get("/metrics").await;
-        let series = ["apiserver_request_terminations_total{", r#"resource="configmaps""#, r#"code="504""#];
-        let is_counted = metrics.text().lines().any(|line| series.iter().all(|part| line.contains(part)));
-        assert!(is_counted, "{mode}");
+        let labels = [("resource", "configmaps"), ("code", "504")];
+        let terminations = Scrape::of(&server).await.sum("apiserver_request_terminations_total", &labels);
+        assert_eq!(terminations, 1.0, "{mode}");
     }
 }
 

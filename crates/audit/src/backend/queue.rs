@@ -246,9 +246,12 @@ mod tests {
         let late = queue.reserve();
         assert!(fill(late));
         assert!(!fill(late));
+        assert!(!push(&queue, "1"));
         assert!(fill(early));
 
         queue.next_batch(100, MINUTE).await.unwrap().stored();
+        assert_eq!(queue.reserve(), Room::Reserved);
+        assert!(push(&queue, "12345"));
         for _ in 0..3 {
             assert!(fill(late), "the queue has had room since");
         }
