@@ -34,22 +34,20 @@ pub fn is_base64(text: &str) -> bool {
         && digits.bytes().all(is_digit)
 }
 
-/// Bytes of a text with the format `byte`. It is read with the alphabet for URLs, although it is validated
-/// with the standard one.
+/// Bytes of a text with the format `byte`. Kubernetes validates it with the standard alphabet, and reads it
+/// with that for URLs. Both are read here.
 ///
 /// Upstream: strfmt.Base64.UnmarshalText
 ///
 /// # Errors
-/// If the text is not base64, or has a `+` or a `/`.
+/// If the text is not base64.
 pub fn parse_bytes(text: &str) -> Result<Vec<u8>, Base64Error> {
-    let swap = |byte| match byte {
+    let to_standard = |byte| match byte {
         b'-' => b'+',
-        b'+' => b'-',
         b'_' => b'/',
-        b'/' => b'_',
         other => other,
     };
-    base64::decode(&text.bytes().map(swap).collect::<Vec<u8>>())
+    base64::decode(&text.bytes().map(to_standard).collect::<Vec<u8>>())
 }
 
 /// Whether a text has the format `date-time`.
@@ -155,7 +153,8 @@ mod tests {
     #[test]
     fn bytes_are_read_with_the_alphabet_for_urls() {
         assert_eq!(parse_bytes("-_8=").unwrap(), [0xfb, 0xff]);
-        assert_eq!(parse_bytes("a/8=").unwrap_err().offset, 1);
+        assert_eq!(parse_bytes("+/8=").unwrap(), [0xfb, 0xff]);
+        assert_eq!(parse_bytes("a*8=").unwrap_err().offset, 1);
     }
 
     #[test]

@@ -29,7 +29,7 @@ impl<'a> Evaluation<'_, 'a> {
             (ExprKind::Ident(name), reference)
             | (ExprKind::Select { field: name, .. }, reference @ Some(_)) => {
                 self.charge(start_cost)?;
-                self.named(reference, name).map(chain_start)
+                self.named(reference, name)
             }
             (ExprKind::Select { operand, field, test: true }, _) => {
                 self.presence(*operand, field, start_cost == 0)
@@ -48,7 +48,7 @@ impl<'a> Evaluation<'_, 'a> {
             },
             _ => {
                 self.charge(start_cost)?;
-                self.expression(id).map(chain_start)
+                self.expression(id)
             }
         }
     }
@@ -121,15 +121,6 @@ impl<'a> Evaluation<'_, 'a> {
             self.charge(runtime::SELECT)?;
         }
         Ok(Val::Optional(found.map(Arc::new)))
-    }
-}
-
-/// cel-go unwraps an optional value at the start of a chain to plain JSON. So an optional `oldSelf` has no formats,
-/// no escaped names and no list types.
-fn chain_start(value: Val<'_>) -> Val<'_> {
-    match value {
-        Val::Optional(Some(inner)) if inner.has_schema() => Val::some(inner.without_schema()),
-        other => other,
     }
 }
 

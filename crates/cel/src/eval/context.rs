@@ -5,7 +5,7 @@ use crate::check::Patterns;
 use crate::value::{Val, take_parsed_bytes};
 use pintle_meta::Str;
 use pintle_meta::regexp::{self, OutOfSteps};
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 /// Steps that count as one unit of cost. Kubernetes' costs do not cover all work: a list of lists costs as
@@ -34,8 +34,6 @@ pub(crate) struct Context<'a> {
     steps: Cell<u64>,
     /// Steps at the start.
     steps_max: u64,
-    /// Result of the whole evaluation, if a function has aborted it.
-    aborted: OnceCell<EvalError>,
 }
 
 impl<'a> Context<'a> {
@@ -43,23 +41,7 @@ impl<'a> Context<'a> {
     pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64) -> Context<'a> {
         take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
-        Context {
-            patterns,
-            last_pattern: RefCell::new(None),
-            steps: Cell::new(steps_max),
-            steps_max,
-            aborted: OnceCell::new(),
-        }
-    }
-
-    /// Makes an error that no operator can ignore, as a panic is in cel-go.
-    pub(crate) fn abort(&self, message: String) -> EvalError {
-        self.aborted.get_or_init(|| EvalError::new(message)).clone()
-    }
-
-    /// The first error of [`Context::abort`].
-    pub(super) fn aborted(&self) -> Option<EvalError> {
-        self.aborted.get().cloned()
+        Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
     }
 
     /// Cost that the steps so far count for.

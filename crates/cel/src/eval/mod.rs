@@ -59,7 +59,6 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let context = Context::new(&program.checked.patterns, limit);
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
-        let result = evaluation.context.aborted().map_or(result, Err);
 
         let usage = Usage {
             cost: evaluation.cost,

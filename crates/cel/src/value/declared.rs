@@ -266,7 +266,7 @@ impl SizeOf for DeclaredType {
 
 impl DeclaredKind {
     /// Error of a value that has the type `found` in Go.
-    pub(super) fn mismatch(&self, found: &str) -> EvalError {
+    fn mismatch(&self, found: &str) -> EvalError {
         let expected = match self {
             DeclaredKind::IntOrString => "XIntOrString value to be either a string or integer".to_owned(),
             DeclaredKind::List(..) => "an array for the provided schema with type=array".to_owned(),

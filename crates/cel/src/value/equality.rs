@@ -114,7 +114,7 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
         return Ok(false);
     }
     if *first.kind() != ListKind::Atomic {
-        return keyed::has_all(first, second, context);
+        return keyed::has_same_items(first, second, context);
     }
     for (item, other) in first.iter().zip(second.iter()) {
         if !item?.equals(&other?, context)? {
@@ -125,7 +125,7 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
 }
 
 fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
-    // With a schema, a value can differ from itself.
+    // With a schema, a member may have the wrong type, which is an error.
     if let (Map::Json { map: first, ty: None }, Map::Json { map: second, .. }) = (first, second)
         && first.shares(second)
     {

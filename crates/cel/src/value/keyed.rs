@@ -1,55 +1,98 @@
 //! `==` and `+` of sets and of lists with keys.
 //!
-//! Kubernetes finds their items in maps of Go. That decides which objects are valid, so its faults are kept:
-//! - It reads keys by their escaped names, so `namespace` and `a-b` are always missing.
-//! - It looks for the values of expressions among plain JSON, so it finds neither a duration, a time nor a whole
-//!   `number` in a set.
-//! - It fails for sets of objects, lists and bytes.
+//! Items are compared as the values that expressions see. Kubernetes compares those with plain JSON, and reads keys
+//! by their escaped names, so that some of its lists differ from themselves.
 //!
 //! Upstream: common.unstructuredMapList, common.unstructuredSetList
 
-use super::{Key, List, ListKind, Timestamp, Val, escape};
+use super::{Key, List, ListKind, Map, Timestamp, Val};
 use crate::eval::{Context, EvalError};
 use pintle_meta::Str;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Value as the key of a map of Go. Values of different types are different.
+/// Ordered form of a value, by which an item is found. Equal values have the same one.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Scalar {
-    Nil,
+enum Identity {
+    Null,
     Plain(Key),
+    /// Bits of a number that is no [`Key`].
     Double(u64),
+    Bytes(Vec<u8>),
     Duration(i64),
     Timestamp(Timestamp),
+    List(Vec<Identity>),
+    Map(BTreeMap<Key, Identity>),
+}
+
+impl Identity {
+    fn of(value: &Val<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.work(1)?;
+        context.read(value.bytes())?;
+
+        if let Some(key) = Key::of(value) {
+            return Ok(Identity::Plain(key));
+        }
+        match value {
+            Val::Null => Ok(Identity::Null),
+            Val::Double(number) => Ok(Identity::Double(number.to_bits())),
+            Val::Duration(nanos) => Ok(Identity::Duration(*nanos)),
+            Val::Timestamp(time) => Ok(Identity::Timestamp(*time)),
+            Val::Bytes(bytes) => {
+                context.write(bytes.len())?;
+                Ok(Identity::Bytes(bytes.to_vec()))
+            }
+            Val::List(list) => Identity::of_list(list, context),
+            Val::Map(map) => Identity::of_map(map, context),
+            _ => Err(EvalError::NoOverload),
+        }
+    }
+
+    fn of_list(list: &List<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.copy(list.len())?;
+
+        let items = list.iter().map(|item| Identity::of(&item?, context));
+        let mut items = items.collect::<Result<Vec<_>, _>>()?;
+        if *list.kind() != ListKind::Atomic {
+            items.sort();
+        }
+        Ok(Identity::List(items))
+    }
+
+    fn of_map(map: &Map<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.copy(map.len())?;
+
+        let json = map.as_json();
+        let mut members = BTreeMap::new();
+        for key in json.keys() {
+            let value = match map.member(&key)? {
+                Some(declared) => declared,
+                None => json.get(&key)?.unwrap_or(Val::Null),
+            };
+            members.insert(key, Identity::of(&value, context)?);
+        }
+        Ok(Identity::Map(members))
+    }
 }
 
 /// Positions of the items of a list.
-struct Index {
-    /// Names of the keys; `None` for a set.
-    keys: Option<Vec<Str>>,
+struct Index<'a> {
+    /// Names of the keys in JSON; `None` for a set.
+    keys: Option<&'a [Str]>,
     /// Of several items with the same keys, the last one counts.
-    positions: BTreeMap<Vec<Scalar>, usize>,
+    positions: BTreeMap<Identity, usize>,
 }
 
-impl Index {
-    fn new(list: &List<'_>, context: &Context<'_>) -> Result<Index, EvalError> {
-        let escaped = |name: &Str| -> Result<Str, EvalError> {
-            context.write(name.len())?;
-            Ok(escape(name).map_or_else(|| name.clone(), Str::from))
-        };
+impl<'a> Index<'a> {
+    fn new(list: &List<'a>, context: &Context<'_>) -> Result<Index<'a>, EvalError> {
         let keys = match list.kind() {
-            ListKind::Map(keys) => Some(keys.iter().map(escaped).collect::<Result<Vec<_>, _>>()?),
+            ListKind::Map(keys) => Some(&keys[..]),
             _ => None,
-        };
-        let plain = match list {
-            List::Json { items, .. } => List::Json { items, ty: None },
-            other => other.clone(),
         };
 
         context.copy(list.len())?;
         let mut index = Index { keys, positions: BTreeMap::new() };
-        for (at, item) in plain.iter().enumerate() {
-            // Only a sum has items that can't be read.
+        for (at, item) in list.iter().enumerate() {
+            // An item that can't be read equals no other.
             let Ok(item) = item else { continue };
             let identity = index.identity(&item, context)?;
             index.positions.insert(identity, at);
@@ -57,43 +100,42 @@ impl Index {
         Ok(index)
     }
 
-    fn identity(&self, item: &Val<'_>, context: &Context<'_>) -> Result<Vec<Scalar>, EvalError> {
-        let (Some(keys), Val::Map(map)) = (&self.keys, item) else { return Ok(vec![scalar(item, context)?]) };
-        let map = map.as_json();
-        keys.iter().map(|key| scalar(&map.get_str(key)?.unwrap_or(Val::Null), context)).collect()
+    fn identity(&self, item: &Val<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        let (Some(keys), Val::Map(map)) = (self.keys, item) else { return Identity::of(item, context) };
+
+        // Keys are unique as JSON: `60s` and `1m` name two items.
+        let json = map.as_json();
+        let mut values = Vec::with_capacity(keys.len());
+        for key in keys {
+            context.read(key.len())?;
+            let value = json.get_str(key)?.unwrap_or(Val::Null);
+            values.push(Identity::of(&value, context)?);
+        }
+        Ok(Identity::List(values))
     }
 }
 
-fn scalar(value: &Val<'_>, context: &Context<'_>) -> Result<Scalar, EvalError> {
-    context.work(1)?;
-    context.read(value.bytes())?;
-    let unhashable = |go_type: &str| {
-        Err(context.abort(format!("internal error: runtime error: hash of unhashable type {go_type}")))
-    };
-    match value {
-        Val::Null => Ok(Scalar::Nil),
-        // The sum makes -0 equal to 0.
-        Val::Double(number) => Ok(Scalar::Double((number + 0.0).to_bits())),
-        Val::Duration(nanos) => Ok(Scalar::Duration(*nanos)),
-        Val::Timestamp(time) => Ok(Scalar::Timestamp(*time)),
-        Val::Bytes(_) => unhashable("[]uint8"),
-        Val::List(_) => unhashable("[]interface {}"),
-        Val::Map(_) => unhashable("map[string]interface {}"),
-        other => Key::of(other).map(Scalar::Plain).ok_or(EvalError::NoOverload),
-    }
-}
-
-/// Whether a set or a list with keys has each item of `second`.
-pub(super) fn has_all(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
+/// Whether a set or a list with keys has the items of `second`, which is as long.
+pub(super) fn has_same_items(
+    first: &List<'_>,
+    second: &List<'_>,
+    context: &Context<'_>,
+) -> Result<bool, EvalError> {
     let index = Index::new(first, context)?;
+
+    let mut found = BTreeSet::new();
     for other in second.iter() {
         let other = other?;
         let Some(at) = index.positions.get(&index.identity(&other, context)?) else { return Ok(false) };
         if index.keys.is_some() && !first.get(*at)?.unwrap_or(Val::Null).equals(&other, context)? {
             return Ok(false);
         }
+        found.insert(*at);
     }
-    Ok(true)
+
+    // A set can have one value in two spellings, which must not hide a further value of `first`. Kubernetes lets the
+    // duplicates of a plain list do that.
+    Ok(*second.kind() == ListKind::Atomic || found.len() == index.positions.len())
 }
 
 /// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of `first`.

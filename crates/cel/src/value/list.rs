@@ -1,7 +1,7 @@
 //! Lists.
 
 use super::declared::read_text;
-use super::{DeclaredKind, DeclaredType, ListKind, Map, Val};
+use super::{DeclaredKind, DeclaredType, ListKind, Val};
 use crate::eval::EvalError;
 use pintle_meta::{Value, value};
 use std::sync::Arc;
@@ -97,8 +97,7 @@ impl<'a> List<'a> {
         }
     }
 
-    /// Reads an item that `+` adds to this list. Kubernetes takes its value in Go for JSON, so it can't read durations,
-    /// times, bytes, nulls, or lists and maps that an expression made.
+    /// Reads an item that `+` adds to this list: numbers and texts get the declared type of its items.
     ///
     /// Upstream: common.unstructuredList.Add
     pub(super) fn read_added(&self, item: Val<'a>) -> Result<Val<'a>, EvalError> {
@@ -106,34 +105,13 @@ impl<'a> List<'a> {
             return Ok(item);
         };
         match (&item_type.kind, &item) {
-            (DeclaredKind::Any | DeclaredKind::Untyped, _)
-            | (DeclaredKind::Bool, Val::Bool(_))
-            | (DeclaredKind::Int | DeclaredKind::IntOrString, Val::Int(_))
-            | (DeclaredKind::Double, Val::Double(_))
-            | (DeclaredKind::String | DeclaredKind::IntOrString, Val::String(_))
-            | (DeclaredKind::List(..), Val::List(List::Json { .. } | List::Sum { ty: Some(_), .. }))
-            | (DeclaredKind::Map(_) | DeclaredKind::Object(_), Val::Map(Map::Json { .. })) => Ok(item),
             (DeclaredKind::Double, Val::Int(number)) => Ok(Val::Double(*number as f64)),
-            (kind, Val::String(text)) => read_text(kind, text),
-            (kind, other) => Err(kind.mismatch(native_type(other))),
+            (
+                DeclaredKind::Bytes | DeclaredKind::Duration | DeclaredKind::Date | DeclaredKind::Timestamp,
+                Val::String(text),
+            ) => read_text(&item_type.kind, text),
+            _ => Ok(item),
         }
-    }
-}
-
-/// Type in Go of the value that cel-go wraps.
-fn native_type(value: &Val<'_>) -> &'static str {
-    match value {
-        Val::Null => "structpb.NullValue",
-        Val::Bool(_) => "bool",
-        Val::Int(_) => "int64",
-        Val::Uint(_) => "uint64",
-        Val::Double(_) => "float64",
-        Val::Bytes(_) => "[]uint8",
-        Val::Duration(_) => "time.Duration",
-        Val::Timestamp(_) => "time.Time",
-        Val::List(_) => "[]ref.Val",
-        Val::Map(_) => "map[ref.Val]ref.Val",
-        other => other.go_type(),
     }
 }
 

@@ -246,17 +246,6 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The same value as plain JSON, if it [has a schema](Val::has_schema).
-    pub(crate) fn without_schema(&self) -> Val<'a> {
-        match self {
-            Val::List(List::Json { items, .. }) if self.has_schema() => {
-                Val::List(List::Json { items, ty: None })
-            }
-            Val::Map(map) if self.has_schema() => Val::Map(map.as_json()),
-            other => other.clone(),
-        }
-    }
-
     /// Whether this is the zero value of its type.
     pub(crate) fn is_zero(&self) -> bool {
         match self {

@@ -2,6 +2,7 @@ use super::*;
 use crate::structural::Structural;
 use crate::validation::ErrorList;
 use pintle_meta::value::parse;
+use serde_json::json;
 use std::sync::Arc;
 
 fn schema(json: &str) -> Arc<Structural> {
@@ -115,14 +116,12 @@ fn durations_have_days_and_weeks() {
 }
 
 #[test]
-fn durations_that_are_added_to_a_declared_list_can_be_counted_but_not_read() {
+fn durations_that_are_added_to_a_declared_list_can_be_read() {
     let errors = |rule: &str| errors_of_rule(&format!(r#"{{"rule":"{rule}"}}"#)).concat();
 
     assert_eq!(errors("size(self.pauses + [self.keep]) == 1"), "");
     assert_eq!(errors("([self.keep] + self.pauses)[0] == self.keep"), "");
-    assert!(
-        errors("(self.pauses + [self.keep])[0] == self.keep").contains("expected string, got time.Duration")
-    );
+    assert_eq!(errors("(self.pauses + [self.keep])[0] == self.keep"), "");
 }
 
 #[test]
@@ -137,37 +136,65 @@ fn items_are_found_by_keys_that_expressions_cannot_write() {
 }
 
 #[test]
-fn sets_and_lists_with_keys_have_the_faults_of_kubernetes() {
-    let errors = |rule: &str, list: &str, items: &str| {
-        let schema = schema(&format!(
-            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"{rule}"}}],
-                "properties":{{"l":{{"type":"array",{list}}}}}}}"#
-        ));
-        check(&schema, &format!(r#"{{"l":{items}}}"#), None).0.concat()
+fn sets_and_map_lists_equal_themselves_in_any_order() {
+    let set = |items| json!({"x-kubernetes-list-type": "set", "items": items});
+    let formatted = |format: &str| set(json!({"type": "string", "format": format}));
+    let keyed = |key: &str| {
+        let items = json!({"type": "object", "properties": {key: {"type": "integer"}}});
+        let list =
+            json!({"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key], "items": items});
+        (list, json!([{key: 1}, {key: 2}, {key: 3}]))
     };
-    let set = |item: &str| format!(r#""x-kubernetes-list-type":"set","items":{item}"#);
-    let texts = set(r#"{"type":"string"}"#);
-    assert_eq!(errors("self.l + ['c', 'a', 'c'] == ['c', 'b', 'a']", &texts, r#"["a","b"]"#), "");
 
-    let durations = set(r#"{"type":"string","format":"duration"}"#);
-    assert_eq!(errors("self != self && size(self.l + self.l) == 2", &durations, r#"["1h"]"#), "");
-    assert!(errors("self != self || true", &set(r#"{"type":"object"}"#), "[{}]").contains("unhashable"));
+    for (list, values) in [
+        (set(json!({"type": "string"})), json!(["a", "b", "c"])),
+        (set(json!({"type": "number"})), json!([1, 2.5, 3])),
+        (set(json!({"type": "array", "items": {"type": "integer"}})), json!([[], [1, 2], [2, 1]])),
+        (
+            set(json!({"type": "object", "properties": {"a": {"type": "integer"}}})),
+            json!([{}, {"a": 1}, {"a": 2}]),
+        ),
+        (formatted("duration"), json!(["1h", "2h", "3h"])),
+        (formatted("date"), json!(["2024-01-01", "2024-01-02", "2024-01-03"])),
+        (formatted("byte"), json!(["+/8=", "YQ==", "Yg=="])),
+        keyed("namespace"),
+        keyed("a-b"),
+    ] {
+        let old = json!([values[0], values[1]]);
+        let reversed = json!([values[1], values[0]]);
+        let changed = json!([values[0], values[2]]);
 
-    let keyed = r#""x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["namespace"],
-        "items":{"type":"object","properties":{"namespace":{"type":"string"}}}"#;
-    assert_eq!(errors("self == self", keyed, r#"[{"namespace":"a"}]"#), "");
-    assert_eq!(errors("self != self", keyed, r#"[{"namespace":"a"},{"namespace":"b"}]"#), "");
+        assert_list_rule(&list, "self == oldSelf && size(self + oldSelf) == 2", &reversed, &old);
+        assert_list_rule(&list, "self != oldSelf && size(self + oldSelf) == 3", &changed, &old);
+    }
+
+    let texts = json!(["a", "b"]);
+    assert_list_rule(
+        &set(json!({"type": "string"})),
+        "self + ['c', 'a', 'c'] == ['c', 'b', 'a']",
+        &texts,
+        &texts,
+    );
+    assert_list_rule(&formatted("duration"), "self != oldSelf", &json!(["1m", "2m"]), &json!(["1m", "60s"]));
+}
+
+/// Asserts that `rule` holds when a list with the schema `list` changes from `old` to `new`.
+fn assert_list_rule(list: &serde_json::Value, rule: &str, new: &serde_json::Value, old: &serde_json::Value) {
+    let mut list = list.clone();
+    list["type"] = json!("array");
+    list["x-kubernetes-validations"] = json!([{"rule": rule}]);
+    let schema = schema(&json!({"type": "object", "properties": {"l": list}}).to_string());
+
+    let (errors, _) = check(&schema, &json!({"l": new}).to_string(), Some(&json!({"l": old}).to_string()));
+    assert!(errors.is_empty(), "{old} to {new}: {errors:?}");
 }
 
 #[test]
-fn an_optional_old_value_is_plain_json() {
+fn an_optional_old_value_keeps_its_schema() {
     let rule =
         |text: &str| errors_of_rule(&format!(r#"{{"rule":"{text}","optionalOldSelf":true}}"#)).concat();
-    assert_eq!(rule("!oldSelf.?a__dash__b.hasValue()"), "");
-    assert!(
-        rule("oldSelf.value().keep <= self.keep")
-            .contains("'no such overload': call arguments did not match")
-    );
+    assert_eq!(rule("oldSelf.?a__dash__b.hasValue()"), "");
+    assert_eq!(rule("oldSelf.value().keep <= self.keep && oldSelf.value() == self"), "");
 }
 
 #[test]
