@@ -48,22 +48,23 @@ async fn patch_must_set_replicas_that_the_object_lacks() {
 }
 
 #[tokio::test]
-async fn apply_can_only_share_replicas_that_have_a_manager() {
-    for (spec, replicas, status, message) in [
-        (r#"{"size":1}"#, 1, 200, ""),
-        (r#"{"size":1}"#, 2, 500, "failed to convert new object (/a; autoscaling/v1, Kind=Scale)"),
-        ("{}", 2, 500, "failed to create manager for existing fields: failed to convert live object"),
+async fn apply_changes_the_replicas_unless_they_have_another_manager() {
+    let scale =
+        r#"{"apiVersion":"autoscaling/v1","kind":"Scale","metadata":{"name":"a"},"spec":{"replicas":2}}"#;
+    let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+
+    for (spec, force, status, size) in [
+        (r#"{"size":2}"#, false, 200, 2),
+        (r#"{"size":1}"#, false, 409, 1),
+        (r#"{"size":1}"#, true, 200, 2),
+        ("{}", false, 200, 2),
     ] {
         let mut cluster = with_foo(spec).await;
-        let path = format!("{SCALE}?fieldManager=scaler&force=true");
-        let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
-        let scale = format!(
-            r#"{{"apiVersion":"autoscaling/v1","kind":"Scale","metadata":{{"name":"a"}},"spec":{{"replicas":{replicas}}}}}"#
-        );
+        let path = format!("{SCALE}?fieldManager=scaler&force={force}");
 
         let reply = cluster.client.send(request("PATCH", &path, &headers, scale)).await.unwrap();
-        assert!(reply.status == status && reply.text().contains(message), "{}", reply.text());
-        assert_eq!(text(&cluster.ok("GET", FOO, "").await["spec"]), spec);
+        assert_eq!(reply.status, status, "{spec}: {}", reply.text());
+        assert_eq!(cluster.ok("GET", FOO, "").await["spec"]["size"], Value::Int(size));
     }
 }
 

@@ -125,12 +125,15 @@ fn merged(
     };
 
     let changed = ChangedFields::between(write.schema, live.document, &document, NewDocument::Merged)?;
-    let changes = Changes::find(write, live, &document, changed.without(write.ignored), &managers)?;
-    let conflicts = changes.conflicts(write, &managers, &writer);
+    let changes = Changes {
+        in_write_version: changed.without(write.ignored),
+        others: live.changes_in_other_versions(write, &document, &managers)?,
+    };
+    let conflicts = changes.conflicts(&managers, &writer);
     if !force && !conflicts.is_empty() {
         return Err(ApplyError::Conflict(conflicts));
     }
-    changes.take_from(write, &mut managers, Some(&writer));
+    changes.take_from(&mut managers, Some(&writer));
     strip(&mut managers, &writer);
 
     if compare::same(live.document, &document) {

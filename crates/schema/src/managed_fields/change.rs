@@ -1,7 +1,6 @@
 //! Effect of a write on other managers: changed fields are removed from their sets, each in the manager's own version.
 //! Like structured-merge-diff's merge.Updater.
 
-use super::check::{Duplicates, check};
 use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::reconcile::reconcile;
@@ -48,13 +47,13 @@ impl Write<'_> {
         }
     }
 
-    /// Converts a document from version `from` to `to`.
+    /// Converts a document from version `from` to `to`. A custom object keeps the fields that `to` lacks, for
+    /// the way back.
     ///
     /// Upstream: internal.versionConverter.Convert
     ///
     /// # Errors
-    /// The conversion fails, or a custom object has fields that version `to` lacks. Without this error, an
-    /// apply would lose them on the way back.
+    /// The conversion fails.
     pub(super) fn convert(
         &self,
         document: &Value,
@@ -65,13 +64,7 @@ impl Write<'_> {
             return Ok(document.clone());
         }
 
-        let converted = self.versions.convert(document.clone(), from, to).map_err(ManagedFieldsError)?;
-        if let Some(schema) = self.versions.schema(to)
-            && schema.is_open()
-        {
-            check(&schema, &converted, Duplicates::Rejected).map_err(ManagedFieldsError)?;
-        }
-        Ok(converted)
+        self.versions.convert(document.clone(), from, to).map_err(ManagedFieldsError)
     }
 }
 
@@ -117,6 +110,34 @@ impl<'a> Live<'a> {
             others.push(Versioned { api_version: api_version.clone(), schema, document });
         }
         Ok(Live { document, others })
+    }
+
+    /// Changes from this document to `after`, in the other versions of `managers`.
+    ///
+    /// # Errors
+    /// The documents cannot be converted or compared.
+    pub(super) fn changes_in_other_versions(
+        &self,
+        write: &Write<'_>,
+        after: &Value,
+        managers: &ManagedFields,
+    ) -> Result<Vec<(Str, ChangedFields)>, ManagedFieldsError> {
+        let mut others = Vec::new();
+        for Versioned { api_version, schema, document } in &self.others {
+            // An applier that changes its version may have been the only manager in the old one.
+            if !managers.0.values().any(|owned| owned.api_version == *api_version) {
+                continue;
+            }
+
+            let after = write.convert(after, write.api_version, api_version);
+            let after = after.map_err(|error| error.within("failed to convert new object"))?;
+            let mut changed = ChangedFields::between(schema, document, &after, NewDocument::Decoded)?;
+            if write.versions.ignores_reset_fields(api_version, write.subresource) {
+                changed = changed.without(write.ignored);
+            }
+            others.push((api_version.clone(), changed));
+        }
+        Ok(others)
     }
 }
 
@@ -178,56 +199,21 @@ impl ChangedFields {
 /// Changes of a write by version.
 pub(super) struct Changes {
     pub(super) in_write_version: ChangedFields,
-    others: Vec<(Str, ChangedFields)>,
+    /// A version that is missing here has the changes of the version of the write.
+    pub(super) others: Vec<(Str, ChangedFields)>,
 }
 
 impl Changes {
-    /// Adds the changes between `live` and `after` in the other versions of `managers`.
-    ///
-    /// # Errors
-    /// The documents cannot be converted or compared.
-    pub(super) fn find(
-        write: &Write<'_>,
-        live: &Live<'_>,
-        after: &Value,
-        in_write_version: ChangedFields,
-        managers: &ManagedFields,
-    ) -> Result<Changes, ManagedFieldsError> {
-        let mut others = Vec::new();
-        for Versioned { api_version, schema, document } in &live.others {
-            // An applier that changes its version may have been the only manager in the old one.
-            if !managers.0.values().any(|owned| owned.api_version == *api_version) {
-                continue;
-            }
-
-            let after = write.convert(after, write.api_version, api_version);
-            let after = after.map_err(|error| error.within("failed to convert new object"))?;
-            let mut changed = ChangedFields::between(schema, document, &after, NewDocument::Decoded)?;
-            if write.versions.ignores_reset_fields(api_version, write.subresource) {
-                changed = changed.without(write.ignored);
-            }
-            others.push((api_version.clone(), changed));
-        }
-        Ok(Changes { in_write_version, others })
-    }
-
-    fn in_version(&self, write: &Write<'_>, version: &str) -> Option<&ChangedFields> {
-        if version == write.api_version {
-            return Some(&self.in_write_version);
-        }
-        self.others.iter().find(|(have, _)| have == version).map(|(_, changed)| changed)
+    fn in_version(&self, version: &str) -> &ChangedFields {
+        let other = self.others.iter().find(|(other, _)| other == version);
+        other.map_or(&self.in_write_version, |(_, changed)| changed)
     }
 
     /// Modified or added fields that other managers than `writer` own.
-    pub(super) fn conflicts(
-        &self,
-        write: &Write<'_>,
-        managers: &ManagedFields,
-        writer: &Manager,
-    ) -> Conflicts {
+    pub(super) fn conflicts(&self, managers: &ManagedFields, writer: &Manager) -> Conflicts {
         let mut conflicts = Vec::new();
         for (manager, owned) in managers.0.iter().filter(|(manager, _)| *manager != writer) {
-            let Some(changed) = self.in_version(write, &owned.api_version) else { continue };
+            let changed = self.in_version(&owned.api_version);
             let fields = owned.fields.intersection(&changed.written);
             if !fields.is_empty() {
                 conflicts.push((manager.clone(), fields));
@@ -238,17 +224,11 @@ impl Changes {
         Conflicts(conflicts)
     }
 
-    /// Removes the changed fields from all managers but `writer`. Managers without fields and those of unknown versions
-    /// are removed.
-    pub(super) fn take_from(
-        &self,
-        write: &Write<'_>,
-        managers: &mut ManagedFields,
-        writer: Option<&Manager>,
-    ) {
+    /// Removes the changed fields from all managers but `writer`. Managers without fields are removed.
+    pub(super) fn take_from(&self, managers: &mut ManagedFields, writer: Option<&Manager>) {
         managers.0.retain(|manager, owned| {
             if Some(manager) != writer {
-                let Some(changed) = self.in_version(write, &owned.api_version) else { return false };
+                let changed = self.in_version(&owned.api_version);
                 let fields = std::mem::take(&mut owned.fields);
                 owned.fields = fields.difference(&changed.written).difference(&changed.removed);
             }

@@ -6,7 +6,8 @@ use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
 
-/// Leaf fields and list items of `document`, which has the type `ty`.
+/// Leaf fields and list items of `document`, which has the type `ty`. A field of another version is a leaf,
+/// so that the struct around it does not count as empty.
 pub fn fields_of(ty: &Struct, document: &Value) -> FieldSet {
     document.as_map().map(|map| members(Shape::Struct(ty), map)).unwrap_or_default()
 }
@@ -29,7 +30,10 @@ fn value(field_type: FieldType<'_>, value: &Value) -> (bool, FieldSet) {
 fn members(shape: Shape<'_>, map: &Map) -> FieldSet {
     let mut nodes = Vec::with_capacity(map.len());
     for (name, found) in map.iter() {
-        let Some(field_type) = shape.member(name) else { continue };
+        let Some(field_type) = shape.member(name) else {
+            nodes.push(Node::member(PathElement::field(name)));
+            continue;
+        };
         let (is_field, below) = value(field_type, found);
         let is_bare = found.is_null() || found.as_map().is_some_and(Map::is_empty);
         let member = is_field || is_bare || !shape.names(name);

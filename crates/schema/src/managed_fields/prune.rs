@@ -2,6 +2,7 @@
 //! of fields is only valid in the version of its manager, so the document goes through all these versions.
 
 use super::change::{ManagedFieldsError, Write};
+use super::check::{Duplicates, check};
 use super::managers::{ManagedFields, ManagedSet};
 use super::remove::remove;
 use super::{FieldSet, fields_of};
@@ -30,10 +31,10 @@ pub(super) fn prune(
     let merged = write.convert(&merged, write.api_version, version);
     let merged =
         merged.map_err(|error| error.within("failed to convert merged object to last applied version"))?;
-    let last = last.fields.with_named(&schema);
+    let schema = describing_schema(write, &schema, &merged);
+    let last = last.fields.with_named(schema);
 
-    let mut documents =
-        Documents { version, merged: merged.clone(), pruned: remove(&schema, &merged, &last) };
+    let mut documents = Documents { version, merged: merged.clone(), pruned: remove(schema, &merged, &last) };
     for version in versions_of(managers, version) {
         let added = documents.add_back_owned(write, managers, version);
         added.map_err(|error| error.within("failed add back owned items"))?;
@@ -44,8 +45,19 @@ pub(super) fn prune(
             .within("failed add back dangling items: failed to convert pruned object to last applied version")
     })?;
     // Only fields that the applier owned can be removed.
-    let removed = members(&schema, &merged).difference(&members(&schema, &pruned)).intersection(&last);
-    write.convert(&remove(&schema, &merged, &removed), version, write.api_version)
+    let removed = members(schema, &merged).difference(&members(schema, &pruned)).intersection(&last);
+    write.convert(&remove(schema, &merged, &removed), version, write.api_version)
+}
+
+/// The schema by which a converted document is pruned: `own`, that of its version, unless only that of the write
+/// has all its fields. That happens when a CRD without a webhook gains a field in one version.
+fn describing_schema<'a>(write: &Write<'a>, own: &'a Struct, document: &Value) -> &'a Struct {
+    if !own.is_open() || std::ptr::eq(own, write.schema) {
+        return own;
+    }
+
+    let describes = |schema: &&Struct| check(schema, document, Duplicates::Accepted).is_ok();
+    [own, write.schema].into_iter().find(describes).unwrap_or(own)
 }
 
 /// Whether the manager still applies all fields, so that nothing is removed.
@@ -88,11 +100,12 @@ impl<'a> Documents<'a> {
         };
         let merged = convert(&self.merged, "merged")?;
         let pruned = convert(&self.pruned, "pruned")?;
+        let schema = describing_schema(write, &schema, &merged);
 
         let sets = managers.0.values().filter(|owned| owned.api_version == version);
         let owned = sets.fold(FieldSet::new(), |all, owned| all.union(owned.fields.clone()));
-        let kept = members(&schema, &pruned).union(owned.with_named(&schema));
-        let pruned = remove(&schema, &merged, &members(&schema, &merged).difference(&kept));
+        let kept = members(schema, &pruned).union(owned.with_named(schema));
+        let pruned = remove(schema, &merged, &members(schema, &merged).difference(&kept));
 
         *self = Documents { version, merged, pruned };
         Ok(())

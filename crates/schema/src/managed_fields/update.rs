@@ -82,9 +82,13 @@ impl Update<'_> {
         }
 
         reconcile_all(self.write, &mut parsed);
-        let live = Live::new(self.write, self.live, &parsed)?;
-        let changes = Changes::find(self.write, &live, self.object, changed, &parsed)?;
-        changes.take_from(self.write, &mut parsed, None);
+
+        // An update must work while a conversion webhook is down. Most fields have the same path in all
+        // versions, and one that doesn't only gets a second manager.
+        let live = Live::new(self.write, self.live, &parsed);
+        let others = live.and_then(|live| live.changes_in_other_versions(self.write, self.object, &parsed));
+        let changes = Changes { in_write_version: changed, others: others.unwrap_or_default() };
+        changes.take_from(&mut parsed, None);
 
         let written = changes.in_write_version.written;
         match kept.iter_mut().find(|entry| entry.manager == self.writer) {

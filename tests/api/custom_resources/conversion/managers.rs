@@ -1,9 +1,12 @@
 //! Field managers that use different versions.
 
-use super::{CRDS, V1, V2, apply, start_with_webhook, start_without_webhook, tab, text, version};
+use super::{
+    CRDS, V1, V2, apply, start_with_webhook, start_without_webhook, text, version, version_with_schema,
+};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Planned, Reply};
+use serde_json::json;
 
 fn spec(reply: &Reply) -> String {
     assert!(reply.status < 300, "{}", reply.text());
@@ -65,9 +68,9 @@ async fn update_takes_a_field_from_a_manager_of_another_version() {
 }
 
 #[tokio::test]
-async fn failed_webhook_fails_an_apply_and_costs_an_update_all_managers() {
+async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
     let (mut cluster, webhook) = start_with_webhook().await;
-    spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1"}"#).await);
+    spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1","c":"0"}"#).await);
     webhook.plan(&[Planned::Body(404, String::new())]);
 
     let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"2"}"#).await;
@@ -75,33 +78,51 @@ async fn failed_webhook_fails_an_apply_and_costs_an_update_all_managers() {
                  requested resource";
     assert_eq!((rejected.status, message(&rejected).as_str()), (500, error));
 
-    let patched = cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"1"}}"#).await;
+    let patched = cluster.ok("PATCH", &format!("{V1}/one?fieldManager=edit"), r#"{"spec":{"c":"1"}}"#).await;
     assert_eq!(text(&patched["spec"]), r#"{"a":"1","c":"1"}"#);
-    assert_eq!(patched.at(&["metadata", "managedFields"]), None);
+    assert_eq!(owned(&patched, "new"), ["b"]);
+    assert_eq!(owned(&patched, "edit"), ["c"]);
 }
 
 #[tokio::test]
-async fn apply_rejects_a_field_that_the_version_of_a_manager_lacks() {
-    let mut cluster = start_without_webhook(&[version("v1", "a", ""), version("v2", "b", "")]).await;
-    cluster.ok("POST", V2, &tab("v2", "one", r#"{"c":"1"}"#)).await;
+async fn apply_sets_and_removes_fields_that_the_version_of_a_manager_lacks() {
+    let string = json!({"type": "string"});
+    let newer = json!({"type": "object", "properties": {
+        "a": string, "c": string,
+        "mode": {"type": "string", "default": "on"},
+        "tags": {"type": "array", "x-kubernetes-list-type": "set", "items": string},
+    }});
+    let versions = [version_with_schema("v1", &format!(r#""spec":{newer}"#), ""), version("v2", "a", "")];
+    let mut cluster = start_without_webhook(&versions).await;
 
-    let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"1"}"#).await;
-    assert_eq!(message(&rejected), "failed to convert new object: .spec.a: field not declared in schema");
+    for (version, manager, applied, expected) in [
+        ("v2", "gitops", json!({"a": "1"}), json!({"a": "1"})),
+        ("v1", "gitops", json!({"tags": ["x", "y"]}), json!({"mode": "on", "tags": ["x", "y"]})),
+        ("v2", "old", json!({"c": "1"}), json!({"c": "1"})),
+        ("v1", "gitops", json!({"tags": ["x", "y"]}), json!({"c": "1", "mode": "on", "tags": ["x", "y"]})),
+        ("v1", "gitops", json!({"tags": ["x"]}), json!({"c": "1", "mode": "on", "tags": ["x"]})),
+        ("v1", "gitops", json!({"a": "2"}), json!({"a": "2", "c": "1", "mode": "on"})),
+    ] {
+        let reply = apply(&mut cluster, version, manager, &applied.to_string()).await;
+        assert_eq!(spec(&reply), expected.to_string(), "{manager} applies {applied}");
+    }
+
+    assert_eq!(apply(&mut cluster, "v1", "gitops", r#"{"c":"2"}"#).await.status, 409);
 }
 
 #[tokio::test]
-async fn manager_of_a_removed_version_fails_applies_until_an_update_drops_all_managers() {
+async fn apply_drops_only_the_managers_of_a_removed_version() {
     let mut cluster = start_without_webhook(&[version("v1", "a", ""), version("v2", "a", "")]).await;
     spec(&apply(&mut cluster, "v2", "old", r#"{"a":"1"}"#).await);
+    spec(&apply(&mut cluster, "v1", "other", r#"{"c":"1"}"#).await);
     let only_v1 = format!(r#"{{"spec":{{"versions":[{}]}}}}"#, version("v1", "a", ""));
     cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &only_v1).await;
     cluster.server.until(V2, 404).await;
 
-    let rejected = apply(&mut cluster, "v1", "new", r#"{"c":"1"}"#).await;
-    let error = "request to convert CR to an invalid group/version: example.com/v2";
-    assert_eq!((rejected.status, message(&rejected).as_str()), (500, error));
+    let applied = apply(&mut cluster, "v1", "new", r#"{"a":"2"}"#).await;
+    assert_eq!(spec(&applied), r#"{"a":"2","c":"1"}"#);
 
-    let patched = cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"1"}}"#).await;
-    assert_eq!(patched.at(&["metadata", "managedFields"]), None);
-    assert_eq!(apply(&mut cluster, "v1", "new", r#"{"a":"2"}"#).await.status, 409);
+    let object = parse(&applied.body).unwrap();
+    assert!(owned(&object, "old").is_empty());
+    assert_eq!(owned(&object, "other"), ["c"]);
 }

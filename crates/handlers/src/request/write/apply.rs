@@ -10,7 +10,7 @@ use super::{WriteContext, metadata, scale};
 use pintle_meta::status::{Cause, Details};
 use pintle_meta::{GroupVersionKind, Object, Reason, Status, Value};
 use pintle_resources::Query;
-use pintle_schema::managed_fields::{self, ApplyError, Conflicts, ManagedFields};
+use pintle_schema::managed_fields::{self, ApplyError, Conflicts};
 use pintle_schema::{decode, object_meta, yaml};
 
 /// Configuration that a field manager applies. Parsed once for all attempts.
@@ -58,7 +58,8 @@ impl UpdatedObjectInfo for ApplyConfiguration {
         live: &LiveObject,
         options: &WriteOptions,
     ) -> Result<Value, Status> {
-        let mut document = applied(ctx, self, scale::live_document(ctx, live), options)?;
+        let before = scale::document_before_apply(ctx, live, &self.document()?.value);
+        let mut document = applied(ctx, self, before, options)?;
         metadata::set_namespace(ctx, &mut document)?;
         metadata::check_name_in_url(ctx, &document)?;
         Ok(document)
@@ -99,24 +100,9 @@ fn applied(
         return Err(Status::bad_request(format!("invalid object type: {kind}")));
     }
 
-    let conversion_error = scale::conversion_error(ctx);
-    if let Some(error) = &conversion_error
-        && ManagedFields::of(&before).0.is_empty()
-    {
-        return Err(Status::unclassified(format!(
-            "failed to create manager for existing fields: failed to convert live object (/; {kind}) to proper \
-             version: {error}"
-        )));
-    }
-
     let applied =
         managed_fields::apply(&FieldManager::new(ctx).write(), &before, &parsed.value, configuration.force);
     let applied = applied.map_err(|error| apply_status(&error))?;
-    if let Some(error) = &conversion_error
-        && applied.as_ref().is_some_and(|applied| applied.document.is_some())
-    {
-        return Err(not_converted(ctx, &parsed.value, error));
-    }
     report_duplicates(ctx, &parsed.duplicates, options)?;
 
     let Some(applied) = applied else { return Ok(before) };
@@ -139,19 +125,14 @@ fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Va
 
     let decoded = decoded.map_err(|error| {
         let kind = ctx.endpoint.document_kind();
-        not_converted(ctx, config, &format!("unable to convert unstructured object to {kind}: {error}"))
+        Status::unclassified(format!(
+            "failed to convert new object ({}/{}; {kind}) to proper version: unable to convert unstructured \
+             object to {kind}: {error}",
+            config.namespace(),
+            config.name()
+        ))
     })?;
     Ok(defaulted(ctx, decoded.value))
-}
-
-/// 500 for a merged document that can't be converted to an object.
-fn not_converted(ctx: &WriteContext, config: &Value, error: &str) -> Status {
-    Status::unclassified(format!(
-        "failed to convert new object ({}/{}; {}) to proper version: {error}",
-        config.namespace(),
-        config.name(),
-        ctx.endpoint.document_kind()
-    ))
 }
 
 fn apply_status(error: &ApplyError) -> Status {

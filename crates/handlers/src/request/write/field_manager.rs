@@ -99,24 +99,23 @@ pub(super) struct FieldManager<'a> {
 
 /// Versions that the documents of a request can be converted to.
 enum DocumentVersions<'a> {
-    BuiltIn(&'a Resource),
-    Custom(CustomVersions<'a>),
+    Resource(&'a Resource),
+    Webhook(WebhookVersions<'a>),
     /// A view, such as a Scale, has only one.
     View(OneVersion),
 }
 
-/// Versions of a custom resource.
-struct CustomVersions<'a> {
+/// Versions of a resource with a conversion webhook.
+struct WebhookVersions<'a> {
     resource: &'a Resource,
     table: &'a ConversionTable,
     /// Group and version of the request. All conversions go through it, as in kube-apiserver.
     hub: Str,
 }
 
-impl Versions for CustomVersions<'_> {
-    /// No version counts as unknown, which would drop only its managers. The conversion to it fails instead.
+impl Versions for WebhookVersions<'_> {
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
-        self.resource.schema(api_version).or_else(|| self.resource.schema(&self.hub))
+        self.resource.schema(api_version)
     }
 
     fn ignores_reset_fields(&self, api_version: &str, subresource: &str) -> bool {
@@ -125,21 +124,9 @@ impl Versions for CustomVersions<'_> {
 
     /// Upstream: conversion.crConverter.ConvertToVersion
     fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String> {
-        if self.resource.version_of(to).is_none() {
-            return Err(invalid_version(to));
-        }
-        if self.resource.strategy.conversion_webhook().is_none() {
-            return self.resource.convert(document, from, to);
-        }
-
         let in_hub = self.table.get(document, from, &self.hub)?;
         self.table.get(in_hub, &self.hub, to)
     }
-}
-
-/// Error for the conversion of a custom object to a version that its CRD lacks.
-pub(super) fn invalid_version(api_version: &str) -> String {
-    format!("request to convert CR to an invalid group/version: {api_version}")
 }
 
 impl<'a> FieldManager<'a> {
@@ -150,14 +137,14 @@ impl<'a> FieldManager<'a> {
         let resource = &*endpoint.resource;
         let versions = if *endpoint.view() != View::Whole {
             DocumentVersions::View(OneVersion { api_version: api_version.clone(), schema: schema.clone() })
-        } else if resource.is_custom() {
-            DocumentVersions::Custom(CustomVersions {
+        } else if resource.strategy.conversion_webhook().is_some() {
+            DocumentVersions::Webhook(WebhookVersions {
                 resource,
                 table: &ctx.conversions,
                 hub: api_version.clone(),
             })
         } else {
-            DocumentVersions::BuiltIn(resource)
+            DocumentVersions::Resource(resource)
         };
 
         FieldManager {
@@ -174,8 +161,8 @@ impl<'a> FieldManager<'a> {
     pub(super) fn write(&self) -> managed_fields::Write<'_> {
         managed_fields::Write {
             versions: match &self.versions {
-                DocumentVersions::BuiltIn(resource) => *resource,
-                DocumentVersions::Custom(versions) => versions,
+                DocumentVersions::Resource(resource) => *resource,
+                DocumentVersions::Webhook(versions) => versions,
                 DocumentVersions::View(version) => version,
             },
             schema: self.schema,

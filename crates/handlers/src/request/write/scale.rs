@@ -1,7 +1,6 @@
 //! The Scale subresource: clients send and get a Scale, the later stages work on the whole object. For other
 //! resources the document is the object.
 
-use super::field_manager::invalid_version;
 use super::live::LiveObject;
 use super::mutating_admission::Mutated;
 use super::{WriteContext, metadata};
@@ -30,16 +29,16 @@ pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
     document
 }
 
-/// The error of every conversion in an apply to the Scale of a custom object; `None` for other documents.
-///
-/// kube-apiserver takes a Scale that its field manager has made for a custom object of an unknown version. So
-/// such an apply only works if the replicas have a manager and keep their value.
-pub(super) fn conversion_error(ctx: &WriteContext) -> Option<String> {
-    let endpoint = &ctx.endpoint;
-    if endpoint.resource.is_custom() && matches!(endpoint.view(), View::Scale(_)) {
-        return Some(invalid_version(&endpoint.document_kind().group_version().to_string()));
+/// [`live_document`] for an apply. It lacks the placeholder for missing replicas, which would be a conflict.
+pub(super) fn document_before_apply(ctx: &WriteContext, live: &LiveObject, config: &Value) -> Value {
+    const REPLICAS: &[&str] = &["spec", "replicas"];
+
+    let mut document = live_document(ctx, live);
+    let sets_replicas = matches!(ctx.endpoint.view(), View::Scale(_)) && config.at(REPLICAS).is_some();
+    if sets_replicas && document.at(REPLICAS) == Some(&Value::Int(NO_REPLICAS)) {
+        document.take_at(REPLICAS);
     }
-    None
+    document
 }
 
 /// Applies a changed document to the whole object.
