@@ -76,21 +76,18 @@ async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
     assert!(events.contains(r#""k8s.io/removed-release":"1.38""#), "{events}");
 }
 
-/// Requests in a version that is only equivalent to that of a rule. The messages are those of kube-apiserver.
+/// Requests in a version that is only equivalent to that of a rule.
 async fn check_mutation_of_other_versions(cluster: &mut Cluster) {
-    let object = r#"{"metadata":{"name":"a"}}"#;
-    for (path, why) in [
-        (
-            "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers",
-            "converting (v2.HorizontalPodAutoscaler) to (v1.HorizontalPodAutoscaler): unknown conversion",
-        ),
-        (
-            "/api/v1/namespaces/default/events",
-            r#"v1.Event is not suitable for converting to "v1" in scheme "pkg/api/legacyscheme/scheme.go:30""#,
-        ),
+    let autoscaler = r#"{"metadata":{"name":"a"},
+        "spec":{"maxReplicas":2,"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"a"}}}"#;
+    let event = r#"{"metadata":{"name":"a"},"involvedObject":{"namespace":"default"}}"#;
+
+    for (path, object) in [
+        ("/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers", autoscaler),
+        ("/api/v1/namespaces/default/events", event),
     ] {
-        let message = cluster.error(403, "POST", path, object).await;
-        assert_eq!(message, format!("policy 'p' with binding 'b' denied request: {why}"));
+        let created = cluster.ok("POST", path, object).await;
+        assert_eq!(created.text_at(&["metadata", "labels", "by"]), "p", "{path}");
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Upstream: mutating.dispatcher
 
-use super::patch::{MutationError, check_conversion, patched};
+use super::patch::{MutationError, patched};
 use super::{Binding, Invocation, Mutation, Policy, invocations, yield_after};
 use crate::MUTATING_STAGE;
 use crate::dynamic::Reinvocation;
@@ -117,10 +117,6 @@ async fn run(
             (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
         };
         let (outcome, cost) = context.with_decisions(evaluate).await;
-        let outcome = outcome.and_then(|object| {
-            check_conversion(invocation.endpoint, context.request.endpoint)?;
-            Ok(object)
-        });
 
         let message = outcome.as_ref().err().map(MutationError::to_string);
         mutating_policy_checked(&policy.name, &binding.name, message.as_deref(), started.elapsed());

@@ -6,8 +6,7 @@ use crate::dynamic::context::{InvalidObject, VersionedAttributes};
 use crate::dynamic::expression::{Evaluation, Expression, ExpressionError, OutOfBudget};
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{EvalError, Key, Val};
-use pintle_meta::{GroupVersionKind, Map, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_meta::{Map, Value};
 use pintle_schema::managed_fields::merge_configuration;
 use pintle_schema::patch::PatchError;
 use pintle_schema::patch::json::JsonPatch;
@@ -45,16 +44,6 @@ pub(super) enum MutationError {
     PatchedObject(InvalidObject),
     #[error("strict decoding error: {}", .0.join(", "))]
     UnknownFields(Vec<String>),
-
-    #[error("converting ({}.{}) to ({}.{}): unknown conversion", from.version, from.kind, to.version, to.kind)]
-    OtherVersion { from: GroupVersionKind, to: GroupVersionKind },
-    #[error(
-        r#"{}.{} is not suitable for converting to "{}" in scheme "pkg/api/legacyscheme/scheme.go:30""#,
-        from.version,
-        from.kind,
-        to.group_version()
-    )]
-    OtherGroup { from: GroupVersionKind, to: GroupVersionKind },
 }
 
 impl MutationError {
@@ -101,26 +90,6 @@ fn apply_configuration(
         .map_err(MutationError::Merge)?;
     let (object, _unknown_fields) = versioned.decode(merged).map_err(MutationError::MergedObject)?;
     Ok(versioned.defaulted(object))
-}
-
-/// Checks that an object that was patched in the version of `matched` can return to that of the request.
-/// kube-apiserver converts it directly, which it can't between two versions of a built-in kind.
-///
-/// Upstream: mutating.dispatcher.dispatchOne
-pub(super) fn check_conversion(
-    matched: &ResourceEndpoint,
-    requested: &ResourceEndpoint,
-) -> Result<(), MutationError> {
-    let from = matched.document_kind();
-    let to = requested.document_kind();
-    if from == to || requested.resource.is_custom() {
-        return Ok(());
-    }
-
-    if from.group == to.group {
-        return Err(MutationError::OtherVersion { from: from.clone(), to: to.clone() });
-    }
-    Err(MutationError::OtherGroup { from: from.clone(), to: to.clone() })
 }
 
 fn apply_json_patch(
