@@ -238,29 +238,26 @@ async fn condition_says_what_a_service_lacks() {
 }
 
 #[tokio::test]
-async fn services_without_the_needed_addresses_are_not_used() {
+async fn headless_and_external_services_work_with_any_routing() {
+    let extension = Extension::start().await;
     let external_name = json!({"type": "ExternalName", "externalName": "localhost"});
-    let headless = json!({"clusterIP": "None", "ports": [{"port": 443}]});
+    let headless = json!({"clusterIP": "None", "ports": [{"port": extension.port}]});
+    // Only as a name may the address of an endpoint be a loopback one.
     let slice = json!({
         "metadata": {"name": "a", "labels": {"kubernetes.io/service-name": "v1"}},
-        "addressType": "FQDN", "ports": [{"port": 443}], "endpoints": [{"addresses": ["extension.localhost"]}],
+        "addressType": "FQDN", "ports": [{"port": extension.port}], "endpoints": [{"addresses": ["127.0.0.1"]}],
     });
 
-    for (routing, spec, message) in [
-        ("--enable-aggregator-routing=true", external_name, r#"unsupported service type "ExternalName""#),
-        ("--enable-aggregator-routing=false", headless, r#"cannot route to service with ClusterIP "None""#),
-    ] {
+    for (routing, spec) in
+        [("--enable-aggregator-routing=true", external_name), ("--enable-aggregator-routing=false", headless)]
+    {
         let mut cluster = Cluster::start_with(&["--embedded-storage=memory", routing]).await;
         let slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
         cluster.ok("POST", slices, &slice.to_string()).await;
         cluster.ok("POST", SERVICES, &json!({"metadata": {"name": "v1"}, "spec": spec}).to_string()).await;
-        cluster.ok("POST", API_SERVICES, &objects(443, "example.com", "v1")[1]).await;
+        cluster.ok("POST", API_SERVICES, &objects(extension.port, "example.com", "v1")[1]).await;
 
-        let has_message = |found: &Value| {
-            let mut conditions = found.items_at(&["status", "conditions"]).iter();
-            conditions.any(|condition| condition.text_at(&["message"]) == message)
-        };
-        cluster.until(&format!("{API_SERVICES}/v1.example.com"), has_message).await;
+        until_reason(&mut cluster, "v1.example.com", "Passed").await;
     }
 }
 

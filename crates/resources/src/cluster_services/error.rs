@@ -14,12 +14,6 @@ pub enum ServiceError {
     /// No Service has this name.
     #[error("service {0:?} not found")]
     NotFound(Str),
-    /// Connections go to endpoints, which this type of Service does not have.
-    #[error(r#"unsupported service type "ExternalName""#)]
-    ExternalName,
-    /// Connections go to the ClusterIP, which a headless Service does not have.
-    #[error(r#"cannot route to service with ClusterIP "None""#)]
-    Headless,
     /// The Service lacks the port.
     #[error("no service port {} found for service {:?}", .0.port, .0.name)]
     NoPort(ServicePort),

@@ -248,21 +248,15 @@ impl ClusterServices {
         };
 
         if service.text_at(&["spec", "type"]) == "ExternalName" {
-            if self.routes_to_endpoints {
-                return Err(ServiceError::ExternalName);
-            }
             let host = service.text_at(&["spec", "externalName"]);
             return Ok(vec![(host.to_owned(), target.port)]);
         }
 
         let cluster_ip = service.text_at(&["spec", "clusterIP"]);
-        if cluster_ip == "None" && !self.routes_to_endpoints {
-            return Err(ServiceError::Headless);
-        }
         let Some(port) = target.find_in(&service) else {
             return Err(ServiceError::NoPort(target.clone()));
         };
-        if !self.routes_to_endpoints {
+        if !self.routes_to_endpoints && cluster_ip != "None" {
             return Ok(vec![(cluster_ip.to_owned(), target.port)]);
         }
 
