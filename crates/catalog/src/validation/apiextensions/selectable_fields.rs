@@ -11,8 +11,6 @@ use std::collections::HashSet;
 /// Selectable fields of a version.
 const FIELDS_MAX: usize = 8;
 
-const NO_COMMON_SCHEMA: &str = "may only be set when validations.schema is included";
-
 /// Selectable fields in `holder`, whose schema is `schema`.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceSelectableFields
@@ -28,7 +26,9 @@ pub(super) fn selectable_fields(
         return;
     }
     let (schema_path, words) = match location {
-        SchemaLocation::Spec => ("validation.openAPIV3Schema", NO_COMMON_SCHEMA),
+        SchemaLocation::Spec => {
+            ("validation.openAPIV3Schema", "may only be set when validations.schema is included")
+        }
         SchemaLocation::Version => (
             "schema.openAPIV3Schema",
             "may only be set when `version.schema.openAPIV3Schema` is not included",
@@ -67,23 +67,6 @@ pub(super) fn selectable_fields(
     }
     if seen.len() > FIELDS_MAX && !had_too_many(holder, location, options) {
         errors.push(FieldError::too_many(fields.path(), seen.len(), FIELDS_MAX));
-    }
-}
-
-/// Rejects versions with different schemas and the same selectable fields. kube-apiserver moves such fields to the
-/// spec, where it finds no schema for them.
-pub(super) fn without_common_schema(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
-    let versions = spec.value().items_at(&["versions"]);
-    // Earlier releases stored such CRDs. Without updates, their finalizers could never be removed.
-    if options.old_spec.is_some_and(|old| old.items_at(&["versions"]) == versions) {
-        return;
-    }
-
-    let mut fields = versions.iter().map(|version| version.items_at(&["selectableFields"]));
-    let Some(first) = fields.next() else { return };
-
-    if !first.is_empty() && fields.all(|other| other == first) {
-        errors.push(FieldError::invalid(spec.get("selectableFields").path(), &"".into(), NO_COMMON_SCHEMA));
     }
 }
 

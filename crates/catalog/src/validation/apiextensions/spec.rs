@@ -69,7 +69,6 @@ pub(super) fn spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut Er
     subresources(&spec.get("subresources"), errors);
     columns(&spec.get("additionalPrinterColumns"), errors);
     selectable_fields::selectable_fields(spec, SchemaLocation::Spec, compiled.as_deref(), &options, errors);
-    selectable_fields::without_common_schema(spec, &options, errors);
 
     let strategy = spec.get("conversion.strategy");
     if !is_pruned && spec.get("conversion").is_set() && strategy.text() != "None" {

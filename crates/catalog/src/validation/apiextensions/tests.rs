@@ -119,7 +119,7 @@ fn columns_subresources_and_selectable_fields() {
 }
 
 #[test]
-fn versions_with_different_schemas_cannot_have_the_same_selectable_fields() {
+fn versions_with_different_schemas_can_have_the_same_selectable_fields() {
     let versions = |ty: &str| {
         let rest = |ty: &str| {
             format!(
@@ -134,12 +134,11 @@ fn versions_with_different_schemas_cannot_have_the_same_selectable_fields() {
         ))
     };
     check_create(KIND, &versions("string"), &[]);
+    check_create(KIND, &versions("integer"), &[]);
+    check_update(KIND, "", &versions("integer"), &versions("boolean"), &[]);
 
-    let error =
-        r#"spec.selectableFields: Invalid value: "": may only be set when validations.schema is included"#;
-    check_create(KIND, &versions("integer"), &[error]);
-    check_update(KIND, "", &versions("integer"), &versions("boolean"), &[error]);
-    check_update(KIND, "", &versions("integer"), &versions("integer"), &[]);
+    let errors = create_errors(ValidationContext::default(), KIND, &versions("object"));
+    assert!(errors[0].starts_with("spec.versions[1].selectableFields[0].jsonPath"), "{errors:?}");
 }
 
 #[test]
