@@ -100,6 +100,12 @@ impl NodeObjects {
         namespace: &str,
         name: &str,
     ) -> Result<bool, Status> {
+        let is_cluster_scoped =
+            matches!(kind, ObjectKind::Volume | ObjectKind::VolumeAttachment | ObjectKind::ResourceSlice);
+        if is_cluster_scoped != namespace.is_empty() {
+            return Ok(false);
+        }
+
         match kind {
             ObjectKind::Pod => self.is_pod_of_node(namespace, name, node).await,
             ObjectKind::VolumeAttachment => is_of_node(&self.attachments, "", name, node).await,
