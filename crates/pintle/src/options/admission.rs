@@ -17,8 +17,11 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AdmissionCo
     for name in enabled.iter().filter(|name| disabled.contains(name)) {
         errors.add(format!("{name} is in --enable-admission-plugins and --disable-admission-plugins"));
     }
-    // The old flag lists all plugins that run.
-    if !flags.list("admission-control").is_empty() {
+    // The old flag lists all plugins that run, even if it is empty. Beside the newer flags, where kube-apiserver
+    // does not start, an empty one must not turn admission off.
+    let has_newer_flag = flags.has("enable-admission-plugins") || flags.has("disable-admission-plugins");
+    let is_ignored = has_newer_flag && flags.list("admission-control").is_empty();
+    if flags.has("admission-control") && !is_ignored {
         disabled = PLUGINS.iter().map(|plugin| plugin.name.to_owned()).collect();
     }
     AdmissionConfig {
@@ -46,6 +49,14 @@ mod tests {
         let (config, errors) = read(&["--admission-control=NodeRestriction"]);
         assert_eq!((config.enabled, errors.len()), (vec!["NodeRestriction".to_owned()], 0));
         assert!(config.disabled.iter().any(|name| name == "ServiceAccount"));
+    }
+
+    #[test]
+    fn empty_old_flag_turns_all_plugins_off_if_it_is_alone() {
+        assert_eq!(read(&["--admission-control="]).0.disabled.len(), PLUGINS.len());
+
+        let (config, _) = read(&["--admission-control=", "--enable-admission-plugins=NodeRestriction"]);
+        assert!(config.disabled.is_empty());
     }
 
     #[test]
