@@ -1,6 +1,6 @@
 //! Streaming requests without kubectl: single WebSocket messages, and errors.
 
-use super::cluster::{Cluster, everywhere};
+use super::cluster::{Cluster, Storage, everywhere};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use pintle_tests::{Protocol, TOKEN, request};
@@ -65,6 +65,19 @@ async fn end_of_stdin_and_terminal_sizes(cluster: Cluster) {
         assert_eq!(next_text(&mut socket).await, (1, size.to_owned()));
     }
     assert_eq!(next_text(&mut socket).await, (3, SUCCESS.to_owned()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gate_decides_whether_a_kubelet_gets_websockets() {
+    for (is_on, spoken) in [(true, "websocket v5.channel.k8s.io"), (false, "SPDY/3.1 v4.channel.k8s.io")] {
+        let gate = format!("--feature-gates=ExtendWebSocketsToKubelet={is_on}");
+        let cluster = Cluster::start_with(Storage::Inside, true, &[&gate]).await;
+
+        let path = format!("{EXEC}?command=true&stdout=true");
+        let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
+        assert_eq!(next_text(&mut socket).await.0, 3);
+        assert_eq!(cluster.kubelet.spoken(), [spoken]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -24,10 +24,14 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts with embedded storage and a kubelet that supports only SPDY.
     pub(crate) async fn start() -> Cluster {
-        Cluster::start_with(Storage::Inside, false).await
+        Cluster::start_with(Storage::Inside, false, &[]).await
     }
 
-    pub(crate) async fn start_with(storage: Storage, kubelet_speaks_websockets: bool) -> Cluster {
+    pub(crate) async fn start_with(
+        storage: Storage,
+        kubelet_speaks_websockets: bool,
+        more_flags: &[&str],
+    ) -> Cluster {
         let directory = Directory::new();
         let (kubelet, Files { ca, certificate, key }) = Kubelet::start().await;
         let mut flags = vec![
@@ -35,6 +39,8 @@ impl Cluster {
             format!("--kubelet-client-certificate={}", certificate.display()),
             format!("--kubelet-client-key={}", key.display()),
         ];
+        flags.extend(more_flags.iter().map(ToString::to_string));
+
         let outside = match storage {
             Storage::Inside => {
                 flags.push("--embedded-storage=memory".to_owned());
@@ -117,7 +123,7 @@ impl Cluster {
 pub(crate) async fn everywhere<T: Future<Output = ()> + Send + 'static>(test: fn(Cluster) -> T) {
     let mut tests = JoinSet::new();
     for (storage, websockets) in [(Storage::Inside, false), (Storage::Outside, true)] {
-        tests.spawn(async move { test(Cluster::start_with(storage, websockets).await).await });
+        tests.spawn(async move { test(Cluster::start_with(storage, websockets, &[]).await).await });
     }
     while let Some(ended) = tests.join_next().await {
         ended.unwrap();

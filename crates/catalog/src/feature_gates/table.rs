@@ -123,7 +123,7 @@ gates! {
     EnvFiles: Beta, ON, Switchable;
     EventedPLEG: Alpha, OFF, Elsewhere;
     ExecProbeTimeout: Stable, ON, Locked;
-    ExtendWebSocketsToKubelet: Beta, ON, Missing, needs NodeDeclaredFeatures;
+    ExtendWebSocketsToKubelet: Beta, ON, Switchable, needs NodeDeclaredFeatures;
     ExternalServiceAccountTokenSigner: Stable, ON, Locked;
     GangScheduling: Alpha, OFF, Elsewhere, needs GenericWorkload;
     GenericWorkload: Alpha, OFF, Switchable;

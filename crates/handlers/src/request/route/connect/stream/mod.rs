@@ -51,7 +51,9 @@ impl Connect {
         if !headers::asks_upgrade(&self.head.headers) {
             return Err(Status::bad_request("Upgrade request required"));
         }
-        if kubelet.speaks_websockets {
+        if kubelet.speaks_websockets
+            && self.server.config.feature_gates.is_enabled(Gate::ExtendWebSocketsToKubelet)
+        {
             return self.proxy_upgrade(Backend::Kubelet, url).await;
         }
 
