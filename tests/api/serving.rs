@@ -163,3 +163,13 @@ async fn metrics_and_label_values_are_selected() {
         sleep(Duration::from_millis(100)).await;
     }
 }
+
+#[tokio::test]
+async fn plain_git_version_is_a_valid_image_tag() {
+    let mut usual = Cluster::start().await;
+    let mut plain = Cluster::start_with(&[MEMORY, "--plain-git-version"]).await;
+
+    let usual = usual.ok("GET", "/version", "").await;
+    let plain = plain.ok("GET", "/version", "").await;
+    assert_eq!(usual.text_at(&["gitVersion"]).strip_suffix("+pintle"), Some(plain.text_at(&["gitVersion"])));
+}

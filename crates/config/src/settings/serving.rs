@@ -11,6 +11,8 @@ use std::sync::Arc;
 pub struct ServingConfig {
     /// Whether `/debug/pprof` is served.
     pub profiling: bool,
+    /// Whether the version of the server lacks the suffix `+pintle`.
+    pub plain_git_version: bool,
     /// Values of all flags by name, for `/flagz`. They contain no secrets.
     pub flags: BTreeMap<&'static str, String>,
     /// Host, with or without a port, at which clients outside of the cluster reach the server; `None` for the

@@ -87,6 +87,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Probability (0 to 0.02) that a request makes an HTTP/2 client reconnect (GOAWAY), to spread clients over API servers",
     ),
     (
+        "plain-git-version",
+        "Omit +pintle from the gitVersion in /version, for charts that make an image tag of it",
+    ),
+    (
         "connection-max-age",
         "Maximum age of a client connection, after which it is closed gracefully, to spread clients over API servers; \
          0 disables it",

@@ -13,11 +13,12 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 16] = [
+const OWN: [(&str, &str, &str, &str); 17] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "connection-max-age", "duration", "0s"),
     ("Generic", "memory-limit-bytes", "int", "0"),
+    ("Generic", "plain-git-version", "bool", "false"),
     // k3s adds it to kube-apiserver, and always sets it.
     ("Secure serving", "advertise-port", "int", ""),
     ("Authorization", "aggregated-cluster-roles", "bool", "false"),

@@ -18,6 +18,7 @@ pub(super) fn read(
     ServingConfig {
         profiling: flags.bool("profiling"),
         flags: flagz::values(flags),
+        plain_git_version: flags.bool("plain-git-version"),
         external_hostname: if hostname.is_empty() { None } else { Some(hostname.to_owned()) },
         advertise_port: errors.take(advertise_port(flags)),
         share_port: flags.bool("permit-port-sharing"),

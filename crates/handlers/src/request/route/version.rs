@@ -23,7 +23,7 @@ pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
         ("compiler", COMPILER.to_owned()),
         ("git_commit", server.config.build.commit.to_owned()),
         ("git_tree_state", server.config.build.tree_state.to_owned()),
-        ("git_version", git_version()),
+        ("git_version", git_version(server)),
         ("go_version", GO_VERSION.to_owned()),
         ("major", "1".to_owned()),
         ("minor", MINOR.to_owned()),
@@ -41,7 +41,10 @@ pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
 ///   accepts only a server that was built together with it. This server was not, so the option fails. With
 ///   the values of an official release it would succeed, but only for one build of kubectl, and bug reports
 ///   would name the wrong program.
-fn git_version() -> String {
+fn git_version(server: &Server) -> String {
+    if server.config.serving.plain_git_version {
+        return KUBERNETES_VERSION.to_owned();
+    }
     format!("{KUBERNETES_VERSION}+pintle")
 }
 
@@ -70,7 +73,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         ("emulationMinor", MINOR.into()),
         ("minCompatibilityMajor", "1".into()),
         ("minCompatibilityMinor", "35".into()),
-        ("gitVersion", git_version().into()),
+        ("gitVersion", git_version(&server).into()),
         ("gitCommit", server.config.build.commit.into()),
         ("gitTreeState", server.config.build.tree_state.into()),
         ("buildDate", server.config.build.date.as_str().into()),
