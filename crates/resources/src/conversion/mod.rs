@@ -10,6 +10,7 @@
 
 mod client;
 mod entries;
+mod metadata;
 mod response;
 mod review;
 mod table;
@@ -21,6 +22,7 @@ use crate::cluster_services::ClusterServices;
 use bytes::Bytes;
 use client::WebhookClients;
 use entries::Calls;
+use metadata::Pauses;
 use pintle_config::stored_status;
 use pintle_meta::{ObjectMut, Status, Value};
 use pintle_schema::decode::{self, DecodeError};
@@ -35,13 +37,14 @@ pub struct Conversions {
     cache: Arc<WatchCache>,
     clients: Arc<WebhookClients>,
     calls: Arc<Calls>,
+    pauses: Arc<Pauses>,
 }
 
 impl Conversions {
     /// Calls webhooks through `services`, and keeps converted objects among the encodings of `cache`.
     pub fn new(cache: &Arc<WatchCache>, services: &Arc<ClusterServices>) -> Conversions {
         let clients = Arc::new(WebhookClients::new(services));
-        Conversions { cache: Arc::clone(cache), clients, calls: Arc::default() }
+        Conversions { cache: Arc::clone(cache), clients, calls: Arc::default(), pauses: Arc::default() }
     }
 
     /// Stored bytes that can be read in `version` without the webhook.

@@ -3,6 +3,7 @@
 mod admission;
 mod calls;
 mod managers;
+mod metadata;
 mod selectors;
 mod versions;
 
@@ -204,10 +205,10 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
     drop(webhook);
     let dead = cluster.send("GET", &format!("{V2}/one"), "").await;
     assert!(dead.status == 500 && dead.text().contains("conversion webhook"), "{}", dead.text());
-    // The webhook may change labels and annotations.
+    // The garbage collector reads metadata.
     let accept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
     let metadata = cluster.client.get(V2, &[("authorization", TOKEN), ("accept", accept)]).await;
-    assert_eq!(metadata.status, 500, "{}", metadata.text());
+    assert!(metadata.status == 200 && metadata.text().contains(r#""name":"one""#), "{}", metadata.text());
     // Without the webhook, the CRD and its objects can still be deleted.
     cluster.ok("DELETE", &format!("{CRDS}/tabs.example.com"), "").await;
     cluster.server.until(&format!("{CRDS}/tabs.example.com"), 404).await;

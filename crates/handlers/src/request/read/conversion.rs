@@ -2,6 +2,7 @@
 //! version of the request, so the objects are converted first.
 
 use super::selection_predicate::SelectionPredicate;
+use crate::request::respond::ResponseEncoder;
 use crate::server::Server;
 use futures_util::future::BoxFuture;
 use pintle_meta::Status;
@@ -10,10 +11,13 @@ use pintle_watchcache::{Converter, Entry, Error as CacheError, EventKind, WatchE
 use std::sync::Arc;
 
 /// Converts entries to the version of a request, and selects among them.
+#[derive(Clone)]
 pub(super) struct ConvertingSelection {
     conversions: Conversions,
     endpoint: ResourceEndpoint,
     selection: SelectionPredicate,
+    /// Whether neither the selectors nor the client read more than metadata.
+    is_metadata_only: bool,
 }
 
 impl ConvertingSelection {
@@ -31,7 +35,25 @@ impl ConvertingSelection {
             conversions: server.conversions.clone(),
             endpoint: endpoint.clone(),
             selection: selection.clone(),
+            is_metadata_only: false,
         }))
+    }
+
+    /// The selection for a read that `encoder` responds to. A delete must not use this: while the webhook is down, it
+    /// may select by the labels of another version.
+    pub(super) fn for_read(mut self: Arc<Self>, encoder: &ResponseEncoder) -> Arc<ConvertingSelection> {
+        let is_metadata_only = encoder.is_metadata_only() && self.selection.reads_only_metadata();
+        Arc::make_mut(&mut self).is_metadata_only = is_metadata_only;
+        self
+    }
+
+    /// One converted entry for each stored one.
+    async fn converted(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
+        let ConvertingSelection { conversions, endpoint, .. } = self;
+        if self.is_metadata_only {
+            return Ok(conversions.metadata(&endpoint.resource, endpoint.version(), stored).await);
+        }
+        conversions.entries(&endpoint.resource, endpoint.version(), stored).await
     }
 
     /// What an event of a watch without selectors is for one with them, with the converted object. An object
@@ -62,9 +84,7 @@ impl ConvertingSelection {
     /// The converted entry, if the selectors match it.
     async fn selected(&self, stored: Option<&Arc<Entry>>) -> Result<Option<Arc<Entry>>, Status> {
         let Some(stored) = stored else { return Ok(None) };
-        let endpoint = &self.endpoint;
-        let converted =
-            self.conversions.entry(&endpoint.resource, endpoint.version(), Arc::clone(stored)).await?;
+        let converted = self.converted(vec![Arc::clone(stored)]).await?.remove(0);
 
         // The client gets the error of an object that cannot be decrypted.
         let is_selected = stored.value().is_err() || self.selection.matches_converted(stored, &converted);
@@ -75,8 +95,7 @@ impl ConvertingSelection {
 impl Converter for ConvertingSelection {
     fn convert(&self, entries: Vec<Arc<Entry>>) -> BoxFuture<'_, Result<Vec<Arc<Entry>>, CacheError>> {
         Box::pin(async move {
-            let endpoint = &self.endpoint;
-            let converted = self.conversions.entries(&endpoint.resource, endpoint.version(), entries).await;
+            let converted = self.converted(entries).await;
             converted.map_err(|status| CacheError::Conversion(status.message.into()))
         })
     }

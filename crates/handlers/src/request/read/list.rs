@@ -24,6 +24,7 @@ pub(super) async fn list(
     let namespace = endpoint.namespace_of(&request.received.info);
     let list_query = ListQuery::new(server, &view, endpoint, namespace, &options)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
+    let list_query = list_query.for_read(&encoder);
 
     let stages = &request.received.stages;
     let read_page = async {

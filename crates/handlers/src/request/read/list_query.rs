@@ -4,7 +4,7 @@ use super::continue_token::ContinueToken;
 use super::conversion::ConvertingSelection;
 use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in_storage};
 use super::selection_predicate::SelectionPredicate;
-use crate::request::respond::{ListMeta, ListPage};
+use crate::request::respond::{ListMeta, ListPage, ResponseEncoder};
 use crate::server::Server;
 use pintle_config::cache_status;
 use pintle_meta::names::{dns1123_label, path_segment_name};
@@ -50,6 +50,11 @@ impl<'a> ListQuery<'a> {
         let selection = SelectionPredicate::new(endpoint, view, options);
         let converter = ConvertingSelection::new(server, endpoint, &selection);
         Ok(ListQuery { view, scope, selection, converter, start })
+    }
+
+    /// See [`ConvertingSelection::for_read`].
+    pub(super) fn for_read(self, encoder: &ResponseEncoder) -> ListQuery<'a> {
+        ListQuery { converter: self.converter.map(|converter| converter.for_read(encoder)), ..self }
     }
 
     /// Starts to read at the first key. The reader may return more objects than the limit.

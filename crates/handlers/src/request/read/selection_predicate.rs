@@ -62,9 +62,13 @@ impl SelectionPredicate {
 
     /// Whether the selectors depend on nothing but name and namespace, which no conversion changes.
     pub(crate) fn reads_only_keys(&self) -> bool {
+        self.labels.is_everything() && self.reads_only_metadata()
+    }
+
+    /// Whether the selectors read nothing but names, namespaces and labels.
+    pub(crate) fn reads_only_metadata(&self) -> bool {
         let mut fields = self.fields.requirements().iter().map(|requirement| requirement.field.as_str());
-        self.labels.is_everything()
-            && fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
+        fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
     }
 
     /// Whether the selectors match `converted`, which a webhook has made of `stored`. The texts of its fields

@@ -53,7 +53,8 @@ pub(super) async fn watch(
     let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
 
     let mut watch = WatchRequest::new(start).scope(watch_selection::scope(&endpoint, &selection, namespace));
-    let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection);
+    let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection)
+        .map(|selection| selection.for_read(&encoder));
     if converting_selection.is_none() {
         watch = watch_selection::filtered(watch, &endpoint, &options, selection);
     }

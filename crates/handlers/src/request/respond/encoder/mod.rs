@@ -131,7 +131,23 @@ impl ResponseEncoder {
         if !self.has_webhook() {
             return Ok(entry);
         }
-        self.server.conversions.entry(&self.endpoint.resource, self.endpoint.version(), entry).await
+        Ok(self.convert(vec![entry]).await?.remove(0))
+    }
+
+    /// Whether the client gets nothing of an object but its metadata.
+    pub(crate) fn is_metadata_only(&self) -> bool {
+        matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_))
+    }
+
+    /// One converted entry for each stored one. The futures are boxed, because this one is a part of every read.
+    async fn convert(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
+        let ResponseEncoder { server, endpoint, .. } = self;
+        if self.is_metadata_only() {
+            return Ok(
+                Box::pin(server.conversions.metadata(&endpoint.resource, endpoint.version(), stored)).await
+            );
+        }
+        Box::pin(server.conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
     }
 
     /// Response with an object.

@@ -75,7 +75,6 @@ impl ResponseEncoder {
             other => return Ok(other),
         };
 
-        let ResponseEncoder { server, endpoint, .. } = self;
         let mut converted = Vec::new();
         loop {
             let batch = next_batch(&mut reader).await?;
@@ -83,10 +82,7 @@ impl ResponseEncoder {
                 return Ok(Objects::Collected(converted.into_iter()));
             }
 
-            // Boxed, because this future is a part of every list.
-            let conversion =
-                Box::pin(server.conversions.entries(&endpoint.resource, endpoint.version(), batch));
-            converted.extend(conversion.await?);
+            converted.extend(self.convert(batch).await?);
         }
     }
 
