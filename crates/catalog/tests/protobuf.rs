@@ -13,16 +13,10 @@ use pintle_schema::{Resource, Struct, decode, form};
 use std::sync::Arc;
 
 /// Recorded objects that are decoded correctly but encoded differently.
-const OTHER_BYTES: &[(&str, &str)] = &[
-    ("/controllerrevisions/", "kube-apiserver keeps the client's white space in raw JSON"),
-    ("/resourceclaims/", "kube-apiserver keeps the client's white space in raw JSON"),
-    ("/resourceclaimtemplates/", "kube-apiserver keeps the client's white space in raw JSON"),
-    ("/deviceclasses/", "kube-apiserver keeps the client's white space in raw JSON"),
-    (
-        "/secrets/ns1/z-empty",
-        "a nil value is decoded as an empty one, as in kube-apiserver, and encoded as such",
-    ),
-];
+const OTHER_BYTES: &[(&str, &str)] = &[(
+    "/secrets/ns1/z-empty",
+    "a nil value is decoded as an empty one, as in kube-apiserver, and encoded as such",
+)];
 
 /// Fixture of a built-in kind.
 struct Fixture {
@@ -37,7 +31,9 @@ fn fixtures_round_trip() {
     let (mut exact, mut problems) = (0, Vec::new());
     let fixtures = fixtures();
     for Fixture { name, schema, json, protobuf } in &fixtures {
-        let wanted = decode::json(json, schema).unwrap().value;
+        // Raw JSON keeps its white space, and only the JSON file is indented.
+        let compact = to_json(&parse(json).unwrap());
+        let wanted = decode::json(&compact, schema).unwrap().value;
         let written = protobuf::enveloped(schema, &wanted).unwrap();
         match read(schema, protobuf) {
             Ok(made) if to_json(&made) != to_json(&wanted) => {

@@ -93,12 +93,11 @@ fn integral_floats_are_integers_only_in_strategic_merge_patches() {
 fn raw_data_keeps_its_text() {
     let revision = schema("apps", "v1", "ControllerRevision");
     let data = r#"{"b":{"v":1.0,"w":[-0,1e3,0.10,true,null,{}]},"a":12345678901234567890123,"t":"\u00e9\"}","n":7,"f":2.5}"#;
-    let printed = data.replace("\\u00e9", "é");
     let object = decode::json(format!(r#"{{"data": {data} }}"#).as_bytes(), revision).unwrap().value;
-    assert_eq!(String::from_utf8(to_json(&object["data"])).unwrap(), printed);
+    assert_eq!(String::from_utf8(to_json(&object["data"])).unwrap(), data);
     let stored = protobuf::encode(revision, &object).unwrap();
     let read = protobuf::decode(revision, &stored).unwrap();
-    assert_eq!(String::from_utf8(to_json(&read["data"])).unwrap(), printed);
+    assert_eq!(String::from_utf8(to_json(&read["data"])).unwrap(), data);
     for (sent, value) in
         [("[ ]", "[]"), ("{ }", "{}"), ("[[1],[ 2 , 3 ]]", "[[1],[2,3]]"), ("\"x\"", "\"x\"")]
     {

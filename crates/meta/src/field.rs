@@ -169,7 +169,7 @@ impl FieldError {
     /// The same error with `value` in its message: text in Go's quotes, anything else as Go prints it.
     #[must_use]
     pub fn showing(mut self, value: &Value) -> FieldError {
-        self.shown = Some(match value {
+        self.shown = Some(match value.plain() {
             Value::Null => "null".to_owned(),
             Value::String(text) => go_quote(text),
             Value::Float(number) => go_float(*number),

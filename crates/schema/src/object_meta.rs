@@ -57,6 +57,12 @@ pub fn changes_only_garbage_collection(object: &Value, old: &Value) -> bool {
 
 /// Sets uid, creation timestamp and first generation of a new object.
 pub fn begin_create(schema: &Struct, strategy: &StrategyFlags, object: &mut Value, uid: String, now: &str) {
+    // The storage key has the text of the name, and kube-apiserver finds the object only if both are equal.
+    if let Some(name @ Value::Lossy(_)) = object.at(&["metadata", "name"]) {
+        let name = name.plain().clone();
+        set_meta(schema, object, "name", name);
+    }
+
     set_meta(schema, object, "uid", uid);
     set_meta(schema, object, "creationTimestamp", now);
     if let Generation::Managed { starts_at_one: true, .. } = strategy.generation {
@@ -67,6 +73,10 @@ pub fn begin_create(schema: &Struct, strategy: &StrategyFlags, object: &mut Valu
 /// Restores the system fields of `old`, which no update can change.
 pub fn begin_update(schema: &Struct, object: &mut Value, old: &Value) {
     object.remove_meta("selfLink");
+    // A name with the same text may have other bytes.
+    if object.name() == old.name() {
+        restore_meta(schema, object, old, "name");
+    }
     restore_meta(schema, object, old, "generation");
     if object.uid().is_empty() {
         restore_meta(schema, object, old, "uid");

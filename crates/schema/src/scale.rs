@@ -174,7 +174,7 @@ fn value_at<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
 
 /// Text of a selector, which is a LabelSelector, a map of labels or a string; empty for other values.
 fn selector_text(selector: &Value) -> String {
-    let is_text = |map: &Map| map.values().all(|value| matches!(value, Value::String(_)));
+    let is_text = |map: &Map| map.values().all(|value| value.as_str().is_some());
     match selector {
         Value::String(text) => text.to_string(),
         Value::Map(labels) if is_text(labels) => {

@@ -3,6 +3,7 @@
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
 
+mod bytes;
 mod client;
 mod life;
 mod old_objects;

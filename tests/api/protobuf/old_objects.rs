@@ -98,11 +98,11 @@ async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
     cluster.until(path, |crd| violations(crd).is_none()).await;
 }
 
-async fn start(plan: &Plan) -> Cluster {
+pub(super) async fn start(plan: &Plan) -> Cluster {
     Cluster::start_with(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await
 }
 
-async fn put(plan: &Plan, key: &str, value: Vec<u8>) {
+pub(super) async fn put(plan: &Plan, key: &str, value: Vec<u8>) {
     plan.storage().txn(Txn::new().then(Op::put(format!("/registry/{key}"), value))).await.unwrap();
 }
 

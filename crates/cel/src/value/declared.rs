@@ -223,7 +223,7 @@ impl DeclaredType {
             let message = "invalid data, got null for schema with nullable=false";
             return if self.nullable { Ok(Val::Null) } else { Err(EvalError::new(message)) };
         }
-        match (&self.kind, value) {
+        match (&self.kind, value.plain()) {
             (DeclaredKind::Any, _) => Ok(Val::from_json(value)),
             (DeclaredKind::Untyped, _) => Ok(self.read_untyped(value)),
             (DeclaredKind::IntOrString, Value::Int(_) | Value::String(_)) => Ok(Val::from_json(value)),

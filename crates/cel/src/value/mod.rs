@@ -76,6 +76,7 @@ impl<'a> Val<'a> {
             Value::Float(number) => Val::Double(*number),
             Value::Number(text) => Val::Double(text.parse().unwrap_or(f64::NAN)),
             Value::String(text) => Val::String(text.clone()),
+            Value::Lossy(_) => Val::from_json(value.plain()),
             Value::List(items) => Val::List(List::Json { items, ty: None }),
             Value::Map(map) => Val::Map(Map::Json { map, ty: None }),
         }

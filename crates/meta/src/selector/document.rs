@@ -43,7 +43,7 @@ fn read_expression(expression: &Value) -> Result<LabelRequirement, String> {
 }
 
 fn text(value: &Value) -> Str {
-    match value {
+    match value.plain() {
         Value::String(text) => text.clone(),
         _ => Str::new(),
     }

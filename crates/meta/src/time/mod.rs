@@ -13,7 +13,7 @@ pub use duration::{Duration, DurationError};
 pub use human::human_duration;
 pub use parse::TimeError;
 
-use crate::value::Value;
+use crate::value::{Original, Value};
 use civil::Civil;
 use parse::Layout;
 use std::fmt;
@@ -21,6 +21,8 @@ use std::fmt;
 /// Go's zero time, the first of January of year 1, in seconds since 1970.
 const GO_ZERO: i64 = -62_135_596_800;
 const MICROS: i64 = 1_000_000;
+/// The years 0 to 9999, in seconds since 1970. RFC 3339 has no others.
+const FOUR_DIGIT_YEARS: std::ops::Range<i64> = -62_167_219_200..253_402_300_800;
 
 /// metav1.Time: a time in whole seconds since 1970 UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -73,7 +75,18 @@ impl Time {
 
     /// The time as a value of a document, which is null for the zero time.
     pub fn to_value(self) -> Value {
+        if !FOUR_DIGIT_YEARS.contains(&self.0) {
+            return Value::lossy(self.to_string().into(), Original::Time { seconds: self.0, micros: 0 });
+        }
         if self.is_zero() { Value::Null } else { self.with_text(|text| Value::from(text)) }
+    }
+
+    /// The time in a field of a document, also one that [`Time::parse`] can't read; `None` for null.
+    pub fn from_value(value: &Value) -> Option<Time> {
+        match value.original() {
+            Some(Original::Time { seconds, .. }) => Some(Time(*seconds)),
+            _ => Time::parse(value.as_str()?).ok(),
+        }
     }
 
     /// Calls `read` with the text, which is on the stack: nearly every object has several times.
@@ -127,7 +140,20 @@ impl MicroTime {
 
     /// The time as a value of a document, which is null for the zero time.
     pub fn to_value(self) -> Value {
-        if self.is_zero() { Value::Null } else { self.with_text(|text| Value::from(text)) }
+        MicroTime::value_of(0, self.0)
+    }
+
+    /// [`MicroTime::to_value`] for `seconds` and `micros` after 1970, whose sum may be too large for this type.
+    pub fn value_of(seconds: i64, micros: i64) -> Value {
+        let seconds = seconds.wrapping_add(micros.div_euclid(MICROS));
+        let micros = micros.rem_euclid(MICROS);
+        if !FOUR_DIGIT_YEARS.contains(&seconds) {
+            let text = format!("{}.{micros:06}Z", Civil::from_unix(seconds));
+            return Value::lossy(text.into(), Original::Time { seconds, micros });
+        }
+
+        let time = MicroTime(seconds * MICROS + micros);
+        if time.is_zero() { Value::Null } else { time.with_text(|text| Value::from(text)) }
     }
 
     /// Calls `read` with the text, which is on the stack.

@@ -80,7 +80,7 @@ pub fn check_depth(bytes: &[u8]) -> Result<(), ParseError> {
     check_levels(bytes, DEPTH_MAX)
 }
 
-fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
+pub(super) fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
     if bytes.len() <= levels {
         return Ok(());
     }

@@ -3,12 +3,12 @@
 //! Up to [`ORDERED_MAX`] entries keep the order in which they were inserted, which is enough for Go structs. A larger
 //! map is always sorted by key, so that a lookup is fast in a map of any size.
 
-use super::json::read_object;
+use super::json::{check_levels, read_object};
 use super::key_tree::KeyTree;
 use super::release::{detach_containers, release};
-use super::{Str, Value, same_text};
+use super::{Str, Value, lossy_text, same_text};
 use ecow::EcoVec;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -35,6 +35,22 @@ enum Content {
     },
     /// JSON that is parsed when its entries are first needed.
     Json(Arc<KeyTree>),
+    /// Entries, and what they lack of the bytes that they were decoded from.
+    Decoded(Arc<Decoded>),
+}
+
+#[derive(Clone)]
+struct Decoded {
+    map: Map,
+    source: Source,
+}
+
+#[derive(Clone)]
+enum Source {
+    /// See [`Map::raw_json`].
+    RawJson(Box<[u8]>),
+    /// The bytes of the keys that are not UTF-8.
+    Keys(HashMap<Str, Box<[u8]>>),
 }
 
 impl Map {
@@ -95,17 +111,91 @@ impl Map {
         self.key_tree().is_some_and(KeyTree::is_sorted)
     }
 
+    /// This map, which was parsed from `json`, with that text as its [`Map::raw_json`].
+    #[must_use]
+    pub fn with_raw_json(self, json: &[u8]) -> Map {
+        self.with_source(Source::RawJson(json.into()))
+    }
+
+    /// The text of a RawExtension as its client wrote it, until the map is edited. It may have white space, duplicate
+    /// keys and invalid characters. Comparisons ignore it.
+    #[inline]
+    pub fn raw_json(&self) -> Option<&[u8]> {
+        match self.source()? {
+            Source::RawJson(json) => Some(json),
+            Source::Keys(_) => None,
+        }
+    }
+
+    /// The entries alone, without any text or bytes that the map keeps.
+    #[cold]
+    pub fn parsed(&self) -> &Map {
+        match &self.0 {
+            Content::Entries { .. } => self,
+            Content::Json(tree) => tree.parsed(),
+            Content::Decoded(decoded) => &decoded.map,
+        }
+    }
+
+    /// A sorted map whose keys are Go strings. Invalid bytes read as U+FFFD. A key that would then equal another one
+    /// gets a number at its end, so that no entry is lost or hidden from validation.
+    pub fn from_byte_keys(entries: BTreeMap<&[u8], Value>) -> Map {
+        let mut by_text = BTreeMap::new();
+        let mut invalid = Vec::new();
+        for (bytes, value) in entries {
+            if let Ok(key) = std::str::from_utf8(bytes) {
+                by_text.insert(Str::from(key), value);
+            } else {
+                invalid.push((bytes, value));
+            }
+        }
+
+        let mut keys = HashMap::new();
+        let mut number = 0usize;
+        for (bytes, value) in invalid {
+            let text = lossy_text(bytes);
+            let mut key = text.clone();
+            while by_text.contains_key(&key) {
+                number += 1;
+                key = format!("{text}{number}").into();
+            }
+            by_text.insert(key.clone(), value);
+            keys.insert(key, bytes.into());
+        }
+
+        let map = Map::from_unique(by_text.into_iter());
+        if keys.is_empty() { map } else { map.with_source(Source::Keys(keys)) }
+    }
+
+    /// The bytes that Go has for `key`.
+    #[inline]
+    pub fn key_bytes<'a>(&'a self, key: &'a str) -> &'a [u8] {
+        match self.source() {
+            Some(Source::Keys(keys)) if let Some(bytes) = keys.get(key) => bytes,
+            _ => key.as_bytes(),
+        }
+    }
+
+    /// This map with the [`Map::key_bytes`] of `other`, from which it was rebuilt.
+    #[must_use]
+    pub fn with_key_bytes_of(self, other: &Map) -> Map {
+        match other.source() {
+            Some(keys @ Source::Keys(_)) => self.with_source(keys.clone()),
+            Some(Source::RawJson(_)) | None => self,
+        }
+    }
+
     /// The number from [`Map::set_mark`], which clones keep. It is 0 at first, and after each edit of the map or of a
     /// value in it. So a check of a whole tree can note its result, and skip the tree next time.
     #[inline]
     pub fn mark(&self) -> u32 {
         match &self.0 {
             Content::Entries { mark, .. } => mark.load(Ordering::Relaxed),
-            Content::Json(_) => 0,
+            Content::Json(_) | Content::Decoded(_) => 0,
         }
     }
 
-    /// Sets [`Map::mark`], unless the map is kept as text.
+    /// Sets [`Map::mark`], unless the map keeps text or bytes.
     #[inline]
     pub fn set_mark(&self, number: u32) {
         if let Content::Entries { mark, .. } = &self.0 {
@@ -122,7 +212,7 @@ impl Map {
     /// Whether the map is empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
-        matches!(&self.0, Content::Entries { entries, .. } if entries.is_empty())
+        self.key_tree().is_none() && self.entries().is_empty()
     }
 
     /// The value of `key`.
@@ -228,7 +318,7 @@ impl Map {
 
         let mut all: Vec<(Str, Value)> = self.take().collect();
         all.extend(entries);
-        *self = Map::from_entries(all, |_| {});
+        *self.edit() = std::mem::take(Map::from_entries(all, |_| {}).edit());
     }
 
     /// Keeps only the entries for which `keep` returns true.
@@ -272,6 +362,7 @@ impl Map {
                 std::ptr::eq(entries.as_slice(), others.as_slice())
             }
             (Content::Json(tree), Content::Json(other)) => Arc::ptr_eq(tree, other),
+            (Content::Decoded(decoded), Content::Decoded(other)) => Arc::ptr_eq(decoded, other),
             _ => false,
         }
     }
@@ -296,6 +387,11 @@ impl Map {
 
     /// See [`Value::nests_within`].
     pub(super) fn nests_within(&self, levels: usize) -> bool {
+        // The text may have a deeper value under a duplicate key.
+        if let Some(json) = self.raw_json() {
+            return check_levels(json, levels).is_ok();
+        }
+
         match self.key_tree() {
             Some(tree) => tree.levels() <= levels,
             None => levels > 0 && self.values().all(|value| value.nests_within(levels - 1)),
@@ -324,7 +420,7 @@ impl Map {
     #[inline]
     fn key_tree(&self) -> Option<&KeyTree> {
         match &self.0 {
-            Content::Entries { .. } => None,
+            Content::Entries { .. } | Content::Decoded(_) => None,
             Content::Json(tree) => Some(tree),
         }
     }
@@ -335,7 +431,7 @@ impl Map {
         loop {
             match &map.0 {
                 Content::Entries { entries, .. } => return entries,
-                Content::Json(tree) => map = tree.parsed(),
+                Content::Json(_) | Content::Decoded(_) => map = map.parsed(),
             }
         }
     }
@@ -343,15 +439,35 @@ impl Map {
     /// The entries for a change. All changes begin here, because they must clear the mark.
     #[inline]
     fn edit(&mut self) -> &mut EcoVec<Entry> {
-        if let Some(tree) = self.key_tree() {
-            *self = tree.parsed().clone();
-        }
+        let map = if matches!(self.0, Content::Entries { .. }) { self } else { self.without_text() };
 
-        let Content::Entries { entries, mark } = &mut self.0 else {
-            unreachable!("a parsed map has entries")
-        };
+        let Content::Entries { entries, mark } = &mut map.0 else { unreachable!("a parsed map has entries") };
         *mark.get_mut() = 0;
         entries
+    }
+
+    /// Drops the JSON, which an edit makes wrong, and returns the map that has the entries. The bytes of keys stay.
+    #[cold]
+    fn without_text(&mut self) -> &mut Map {
+        if !matches!(self.source(), Some(Source::Keys(_))) {
+            *self = self.parsed().clone();
+            return self;
+        }
+
+        let Content::Decoded(decoded) = &mut self.0 else { unreachable!("it has a source") };
+        &mut Arc::make_mut(decoded).map
+    }
+
+    #[inline]
+    fn source(&self) -> Option<&Source> {
+        match &self.0 {
+            Content::Decoded(decoded) => Some(&decoded.source),
+            Content::Entries { .. } | Content::Json(_) => None,
+        }
+    }
+
+    fn with_source(self, source: Source) -> Map {
+        Map(Content::Decoded(Arc::new(Decoded { map: self.parsed().clone(), source })))
     }
 
     /// `Ok(index)` of `key`, or `Err(index)` where it would be inserted.
@@ -444,6 +560,7 @@ impl Clone for Map {
                 Content::Entries { entries: entries.clone(), mark: AtomicU32::new(self.mark()) }
             }
             Content::Json(tree) => Content::Json(Arc::clone(tree)),
+            Content::Decoded(decoded) => Content::Decoded(Arc::clone(decoded)),
         })
     }
 }

@@ -8,6 +8,7 @@ mod go_json;
 mod json;
 mod key_tree;
 mod list;
+mod lossy;
 mod map;
 mod print;
 mod reader;
@@ -19,6 +20,7 @@ pub use ecow::EcoString as Str;
 pub use go_json::syntax_error;
 pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse, parse_regular};
 pub use list::List;
+pub use lossy::{Lossy, Original, lossy_text};
 pub use map::Map;
 pub use print::{
     INDENTED_LEVELS_MAX, float_text, to_json, to_pretty_json, write_json, write_json_string, write_json_text,
@@ -44,6 +46,9 @@ pub enum Value {
     Number(Str),
     /// Text. Short strings are stored inline, longer ones are shared.
     String(Str),
+    /// Text in a built-in object that stands for something else, such as invalid UTF-8. So code that looks for
+    /// strings there uses [`Value::as_str`], or matches on [`Value::plain`].
+    Lossy(std::sync::Arc<Lossy>),
     /// An ordered list.
     List(List),
     /// A map: in the order of declaration for Go structs, sorted for Go maps.
@@ -65,7 +70,7 @@ impl Value {
     /// The text, if this is a string.
     #[inline]
     pub fn as_str(&self) -> Option<&str> {
-        match self {
+        match self.plain() {
             Value::String(text) => Some(text),
             _ => None,
         }
@@ -183,7 +188,7 @@ impl Value {
             Value::Bool(flag) => !flag,
             Value::Int(number) => *number == 0,
             Value::Float(number) => *number == 0.0,
-            Value::Number(_) => false,
+            Value::Number(_) | Value::Lossy(_) => false,
             Value::String(text) => text.is_empty(),
             Value::List(list) => list.is_empty(),
             Value::Map(map) => map.is_empty(),
@@ -216,7 +221,7 @@ impl Value {
             Value::Bool(_) => "bool",
             Value::Int(_) => "int64",
             Value::Float(_) | Value::Number(_) => "float64",
-            Value::String(_) => "string",
+            Value::String(_) | Value::Lossy(_) => "string",
             Value::List(_) => "[]interface {}",
             Value::Map(_) => "map[string]interface {}",
         }
@@ -228,7 +233,7 @@ impl Value {
             Value::Null => "null",
             Value::Bool(_) => "bool",
             Value::Int(_) | Value::Float(_) | Value::Number(_) => "number",
-            Value::String(_) => "string",
+            Value::String(_) | Value::Lossy(_) => "string",
             Value::List(_) => "array",
             Value::Map(_) => "object",
         }

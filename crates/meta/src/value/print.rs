@@ -1,8 +1,8 @@
 //! Prints values as JSON like Go's encoding/json: `<`, `>`, `&`, U+2028 and U+2029 are escaped, and floats have Go's
 //! format.
 
-use super::Value;
 use super::words::plain_len;
+use super::{Value, lossy_text};
 use std::cell::Cell;
 use std::io::Write;
 
@@ -44,8 +44,10 @@ pub fn write_json(value: &Value, out: &mut Vec<u8>) {
         Value::Float(_) => out.extend_from_slice(b"null"),
         Value::Number(text) => out.extend_from_slice(text.as_bytes()),
         Value::String(text) => write_json_string(text, out),
+        Value::Lossy(lossy) => write_json_string(lossy.text(), out),
         Value::List(items) => enclosed(b"[]", items.iter(), None, out, write_json),
         Value::Map(members) if let Some(json) = members.as_json() => out.extend_from_slice(json),
+        Value::Map(members) if let Some(json) = members.raw_json() => write_compact(json, out),
         Value::Map(members) => enclosed(b"{}", members.iter(), None, out, |(key, value), out| {
             write_json_string(key, out);
             out.push(b':');
@@ -103,6 +105,27 @@ pub fn write_json_utf8(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
     out.extend_from_slice(text);
     out.push(b'"');
     Some(())
+}
+
+/// Appends valid JSON as Go prints a raw message: without white space, and with its own escapes. Unlike Go, it
+/// replaces invalid UTF-8, for which many clients would reject a whole list.
+fn write_compact(json: &[u8], out: &mut Vec<u8>) {
+    let mut in_string = false;
+    let mut is_escaped = false;
+
+    for character in lossy_text(json).chars() {
+        match character {
+            ' ' | '\t' | '\r' | '\n' if !in_string => {}
+            '\\' => out.push(b'\\'),
+            '"' if is_escaped => out.push(b'"'),
+            '"' => {
+                in_string = !in_string;
+                out.push(b'"');
+            }
+            other => write_escaped(other, out),
+        }
+        is_escaped = character == '\\' && !is_escaped;
+    }
 }
 
 fn write_with_escapes(text: &str, out: &mut Vec<u8>) {

@@ -50,15 +50,17 @@ fn value(ty: &Type, value: &Value, nulls: Nulls, mark: &mut MarkBuilder) -> Opti
             mark.exclude(Checks::DEFAULTED | Checks::WITHOUT_EMPTY);
             Some(Canonical::Nothing)
         }
-        (Type::Bool, Value::Bool(_)) | (Type::String, Value::String(_)) | (Type::Float, Value::Float(_)) => {
-            Some(Canonical::Same)
-        }
+        (Type::Bool, Value::Bool(_))
+        | (Type::String, Value::String(_) | Value::Lossy(_))
+        | (Type::Float, Value::Float(_)) => Some(Canonical::Same),
         (Type::Float, Value::Int(number)) => Some(Canonical::Other(Value::Float(*number as f64))),
         (Type::Int(int), Value::Int(number)) if int.fits(*number) => Some(Canonical::Same),
         (Type::Bytes, Value::String(text)) => match special::bytes(text).ok()? {
             made if made == *value => Some(Canonical::Same),
             made => Some(Canonical::Other(made)),
         },
+        // A JSON patch has copied raw JSON here. Its text must go, because it may say more than its entries.
+        (_, Value::Map(map)) if map.raw_json().is_some() => None,
         (Type::Struct(ty), Value::Map(map)) => structure(ty, map, nulls, mark),
         (Type::List(ty), Value::List(items)) => list(ty, items, nulls, mark),
         (Type::Map(ty), Value::Map(members)) => self::map(&ty.value, members, nulls, mark),

@@ -10,7 +10,7 @@ mod errors;
 mod mark;
 mod normal;
 mod open;
-pub(crate) mod raw;
+pub mod raw;
 mod regular;
 mod source;
 pub(crate) mod special;
@@ -95,7 +95,7 @@ fn text(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
     let mut errors = DecodeErrors::of_text();
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
     deserializer.disable_recursion_limit();
-    let seed = StructSeed::root(ty, &mut errors);
+    let seed = StructSeed::root(ty, None, &mut errors);
     let outcome = seed.deserialize(&mut deserializer).and_then(|value| deserializer.end().map(|()| value));
     match outcome {
         Ok(value) => errors.finish(value.unwrap_or_else(|| zero(ty))),
@@ -139,7 +139,8 @@ fn walk_value(document: Value, ty: &Struct, style: ErrorStyle, nulls: Nulls) -> 
         return Ok(Decoded { value, strict: Vec::new() });
     }
     let mut errors = DecodeErrors::of_document(style, nulls);
-    let outcome = StructSeed::root(ty, &mut errors).deserialize(ValueSource(document));
+    let outcome =
+        StructSeed::root(ty, Some(&document), &mut errors).deserialize(ValueSource(document.clone()));
     match outcome {
         Ok(value) => errors.finish(value.unwrap_or_else(|| zero(ty))),
         Err(error) => Err(errors.fatal().unwrap_or_else(|| DecodeError::Type(error.to_string()))),

@@ -7,7 +7,7 @@ use crate::patch::strict::{Shape, findings};
 use crate::structural::{MalformedMetadata, coerce_embedded_metadata, prune};
 use crate::types::{ListType, MapType, Struct, Type, is_known_sorted, note_sorted};
 use pintle_meta::value::{parse, parse_regular, replace_invalid_text, syntax_error};
-use pintle_meta::{Map, Object, Str, Value};
+use pintle_meta::{Map, Object, Value};
 use std::sync::Arc;
 
 /// JSON of a request. Duplicate fields are strict errors, too.
@@ -31,22 +31,11 @@ fn document(bytes: &[u8]) -> Result<Value, DecodeError> {
     if let Some(text) = syntax_error(bytes) {
         return Err(DecodeError::Syntax(text));
     }
-    if let Some(number) = raw::parse(bytes).ok().as_ref().and_then(too_large) {
-        let text = format!("json: cannot unmarshal number {number} into Go value of type float64");
+    if let Some(text) = raw::overflow_error(bytes) {
         return Err(DecodeError::Type(text));
     }
     let readable = replace_invalid_text(bytes).and_then(|readable| parse(&readable).ok());
     readable.ok_or_else(|| DecodeError::Syntax(error.to_string()))
-}
-
-/// First number that no float can hold.
-fn too_large(value: &Value) -> Option<&Str> {
-    match value {
-        Value::Number(text) => text.parse::<f64>().is_ok_and(f64::is_infinite).then_some(text),
-        Value::List(items) => items.iter().find_map(too_large),
-        Value::Map(map) => map.values().find_map(too_large),
-        _ => None,
-    }
 }
 
 /// Document of a request, or the result of a patch or conversion.

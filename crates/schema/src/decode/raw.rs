@@ -1,33 +1,66 @@
-//! Raw JSON as in runtime.RawExtension: the order of keys and the spelling of numbers are kept.
+//! Raw JSON as in runtime.RawExtension: an object keeps its text, and numbers keep their spelling.
 
-use pintle_meta::value::{ParseError, check_depth, float_text};
+use pintle_meta::value::{Original, ParseError, check_depth, float_text, replace_invalid_text, to_json};
 use pintle_meta::{List, Map, Str, Value};
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 
 /// Parses a JSON document.
 ///
 /// # Errors
 /// [`ParseError`] if this is not exactly one JSON document, or it is nested too deeply.
 pub(crate) fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
+    let (value, _) = read(bytes)?;
+    Ok(with_text(value, bytes))
+}
+
+/// `value`, which was parsed from `json`, with that text. Validation only accepts objects, so others don't keep it.
+pub(crate) fn with_text(value: Value, json: &[u8]) -> Value {
+    match value {
+        // Most texts come from Go's encoder, and need no second copy.
+        Value::Map(_) if to_json(&value) == json => value,
+        // kube-apiserver fails to write an object whose raw JSON begins with white space.
+        Value::Map(map) => Value::Map(map.with_raw_json(json.trim_ascii_start())),
+        other => other,
+    }
+}
+
+/// The bytes that Go has for a field with raw JSON.
+pub fn bytes(value: &Value) -> Cow<'_, [u8]> {
+    match value {
+        Value::Map(map) if let Some(json) = map.as_json().or(map.raw_json()) => Cow::Borrowed(json),
+        _ if let Some(Original::Raw(bytes)) = value.original() => Cow::Borrowed(bytes),
+        _ => Cow::Owned(to_json(value)),
+    }
+}
+
+/// Go's error for the first number in `json` that no float can hold. A client without types can't decode a list
+/// with such a number.
+pub fn overflow_error(json: &[u8]) -> Option<String> {
+    let (_, overflow) = read(json).ok()?;
+    Some(format!("json: cannot unmarshal number {} into Go value of type float64", overflow?))
+}
+
+/// The value of a document, and [`Reader::overflow`].
+fn read(bytes: &[u8]) -> Result<(Value, Option<Str>), ParseError> {
     check_depth(bytes)?;
-    let mut deserializer = serde_json::Deserializer::from_slice(bytes);
+    let readable = replace_invalid_text(bytes);
+
+    let mut deserializer = serde_json::Deserializer::from_slice(readable.as_deref().unwrap_or(bytes));
     deserializer.disable_recursion_limit();
     let json: &RawValue = serde::Deserialize::deserialize(&mut deserializer)?;
     deserializer.end()?;
-    Ok(value(json)?)
-}
 
-/// Value of valid JSON.
-///
-/// # Errors
-/// Text with an invalid escape sequence.
-pub(super) fn value(json: &RawValue) -> serde_json::Result<Value> {
-    Reader { rest: json.get() }.value()
+    let mut reader = Reader { rest: json.get(), overflow: None };
+    let value = reader.value()?;
+    Ok((value, reader.overflow))
 }
 
 /// Reader of JSON whose syntax is valid.
 struct Reader<'t> {
     rest: &'t str,
+    /// First number that no float can hold, even if a duplicate key replaces it.
+    overflow: Option<Str>,
 }
 
 impl<'t> Reader<'t> {
@@ -50,7 +83,13 @@ impl<'t> Reader<'t> {
                 Ok(Value::List(items))
             }
             Some(b'"') => self.text().map(Value::String),
-            _ => Ok(word(self.take(self.rest.find(|letter| " \t\r\n,:]}".contains(letter))))),
+            _ => {
+                let text = self.take(self.rest.find(|letter| " \t\r\n,:]}".contains(letter)));
+                if self.overflow.is_none() && text.parse().is_ok_and(f64::is_infinite) {
+                    self.overflow = Some(text.into());
+                }
+                Ok(word(text))
+            }
         }
     }
 

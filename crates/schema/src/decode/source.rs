@@ -22,6 +22,7 @@ impl<'de> Deserializer<'de> for ValueSource {
             Value::Float(number) => visitor.visit_f64(number),
             Value::Number(text) => visitor.visit_f64(text.parse().unwrap_or_default()),
             Value::String(text) => visitor.visit_str(&text),
+            Value::Lossy(lossy) => visitor.visit_str(lossy.text()),
             Value::List(mut list) => visitor.visit_seq(SeqDeserializer::new(list.take().map(ValueSource))),
             Value::Map(mut map) => {
                 let entries = map.take().map(|(key, value)| (KeySource(key), ValueSource(value)));

@@ -5,6 +5,7 @@ use pintle_meta::Value;
 use pintle_meta::base64;
 use pintle_meta::quantity::Quantity;
 use pintle_meta::time::{Duration, MicroTime, Time};
+use pintle_meta::value::Original;
 
 /// Error of such a type.
 pub(super) enum UnmarshalError {
@@ -20,6 +21,9 @@ pub(super) fn unmarshal(special: Special, value: Value) -> Result<Option<Value>,
         return Ok(None);
     }
     match special {
+        Special::Time | Special::MicroTime if matches!(value.original(), Some(Original::Time { .. })) => {
+            Ok(Some(value))
+        }
         Special::Time => text(value, |text| Time::parse(text).map(Time::to_value)),
         Special::MicroTime => text(value, |text| MicroTime::parse(text).map(MicroTime::to_value)),
         Special::Duration => {
@@ -85,7 +89,7 @@ fn text<E: ToString>(
     value: Value,
     canonical: impl FnOnce(&str) -> Result<Value, E>,
 ) -> Result<Option<Value>, UnmarshalError> {
-    match &value {
+    match value.plain() {
         Value::String(text) => {
             let printed = canonical(text).map_err(|error| UnmarshalError::Text(error.to_string()))?;
             Ok(Some(if printed == value { value } else { printed }))
@@ -114,7 +118,7 @@ fn quantity_of(text: &str) -> Result<Value, UnmarshalError> {
 }
 
 fn int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
-    let found = match &value {
+    let found = match value.plain() {
         Value::String(_) => return Ok(Some(value)),
         Value::Int(number) if i32::try_from(*number).is_ok() => return Ok(Some(value)),
         // JSON's `-0` is an integer for Go.

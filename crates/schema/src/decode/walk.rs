@@ -21,12 +21,13 @@ const I64_END: f64 = 9_223_372_036_854_775_808.0;
 /// Decoder of the root struct.
 pub(super) struct StructSeed<'a, 'c> {
     ty: &'a Struct,
+    given: Option<&'c Value>,
     errors: &'c mut DecodeErrors<'a>,
 }
 
 impl<'a, 'c> StructSeed<'a, 'c> {
-    pub(super) fn root(ty: &'a Struct, errors: &'c mut DecodeErrors<'a>) -> Self {
-        StructSeed { ty, errors }
+    pub(super) fn root(ty: &'a Struct, given: Option<&'c Value>, errors: &'c mut DecodeErrors<'a>) -> Self {
+        StructSeed { ty, given, errors }
     }
 }
 
@@ -39,6 +40,7 @@ impl<'de> DeserializeSeed<'de> for StructSeed<'_, '_> {
             want: Want::Struct(self.ty),
             go_type,
             former: None,
+            given: self.given,
             errors: self.errors,
         })
     }
@@ -116,6 +118,8 @@ struct Walk<'a, 'c> {
     go_type: &'a str,
     /// Value of an earlier duplicate of the field, into which Go decodes.
     former: Option<Value>,
+    /// The value itself, unless the document is text. Serde can't pass on the bytes that it keeps.
+    given: Option<&'c Value>,
     errors: &'c mut DecodeErrors<'a>,
 }
 
@@ -123,6 +127,11 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
     type Value = Option<Value>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Option<Value>, D::Error> {
+        if let Some(given) = self.given
+            && self.takes_unchanged(given)
+        {
+            return Ok(Some(given.clone()));
+        }
         if let Want::Type(Type::Int(int)) = self.want
             && self.errors.is_text
         {
@@ -132,7 +141,7 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
         match self.special().filter(|_| self.errors.is_text) {
             Some(Special::IntOrString) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
-                let value = raw::value(json).map_err(D::Error::custom)?;
+                let value = raw::parse(json.get().as_bytes()).map_err(D::Error::custom)?;
                 self.unmarshal(Special::IntOrString, value)
             }
             Some(Special::Quantity) => {
@@ -141,7 +150,7 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
             }
             Some(Special::RawExtension) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
-                let value = raw::value(json).map_err(D::Error::custom)?;
+                let value = raw::parse(json.get().as_bytes()).map_err(D::Error::custom)?;
                 Ok(Some(value).filter(|value| !value.is_null()))
             }
             _ => deserializer.deserialize_any(self),
@@ -154,6 +163,15 @@ impl<'a> Walk<'a, '_> {
         match self.want {
             Want::Type(Type::Special(special)) => Some(*special),
             _ => None,
+        }
+    }
+
+    /// Whether `given` is a canonical value of a type without fields.
+    fn takes_unchanged(&self, given: &Value) -> bool {
+        match self.want {
+            Want::Type(Type::String) => given.as_str().is_some(),
+            Want::Type(Type::Special(special)) => special::is_canonical(*special, given),
+            _ => false,
         }
     }
 
@@ -391,6 +409,7 @@ impl<'a> Walk<'a, '_> {
                 want: Want::Type(&field.ty),
                 go_type: &field.go_type,
                 former: former.clone(),
+                given: self.given.and_then(|given| given.get(&field.name)),
                 errors: &mut *self.errors,
             };
             let value = access.next_value_seed(walk)?;
@@ -409,7 +428,8 @@ impl<'a> Walk<'a, '_> {
         loop {
             self.errors.enter(Step::Index(list.len()));
             let want = Want::Type(&ty.item);
-            let walk = Walk { want, go_type, former: None, errors: &mut *self.errors };
+            let given = self.given.and_then(|given| given.items_at(&[]).get(list.len()));
+            let walk = Walk { want, go_type, former: None, given, errors: &mut *self.errors };
             let item = seq.next_element_seed(walk)?;
             self.errors.leave();
             match item {
@@ -431,13 +451,17 @@ impl<'a> Walk<'a, '_> {
             }
             self.errors.enter(Step::Key(key.clone()));
             let want = Want::Type(&ty.value);
-            let walk = Walk { want, go_type, former: None, errors: &mut *self.errors };
+            let given = self.given.and_then(|given| given.get(&key));
+            let walk = Walk { want, go_type, former: None, given, errors: &mut *self.errors };
             let value = access.next_value_seed(walk)?;
             self.errors.leave();
             entries.push((key, value.unwrap_or_else(|| nil_item(false, &ty.value))));
         }
         let mut map = Map::from_entries(entries, |_| {});
         map.sort();
+        if let Some(Value::Map(given)) = self.given {
+            map = map.with_key_bytes_of(given);
+        }
         Ok(Some(Value::Map(map)))
     }
 }

@@ -42,7 +42,7 @@ fn accepts(scalar: Scalar, value: &Value) -> bool {
     matches!(
         (scalar, value),
         (Scalar::Number | Scalar::Untyped, Value::Int(_) | Value::Float(_) | Value::Number(_))
-            | (Scalar::Text | Scalar::Untyped, Value::String(_))
+            | (Scalar::Text | Scalar::Untyped, Value::String(_) | Value::Lossy(_))
             | (Scalar::Flag | Scalar::Untyped, Value::Bool(_))
     )
 }

@@ -120,6 +120,7 @@ fn value_text(value: &Value) -> String {
         Value::Float(number) => general(*number),
         Value::Number(text) => text.to_string(),
         Value::String(text) => go_quote(text),
+        Value::Lossy(lossy) => go_quote(lossy.text()),
         Value::List(list) => format!("[{}]", list.iter().map(value_text).collect::<Vec<_>>().join(",")),
         Value::Map(map) => map.iter().map(|(key, value)| format!("{key}={}", value_text(value))).collect(),
     }
@@ -185,13 +186,13 @@ fn compare_keys(a: &[(Str, Value)], b: &[(Str, Value)]) -> Ordering {
 fn compare_values(a: &Value, b: &Value) -> Ordering {
     let rank = |value: &Value| match value {
         Value::Int(_) | Value::Float(_) | Value::Number(_) => 0,
-        Value::String(_) => 1,
+        Value::String(_) | Value::Lossy(_) => 1,
         Value::Bool(_) => 2,
         Value::List(_) => 3,
         Value::Map(_) => 4,
         Value::Null => 5,
     };
-    match (a, b) {
+    match (a.plain(), b.plain()) {
         (Value::Int(a), Value::Int(b)) => a.cmp(b),
         // An integral float that an Int can hold is normalized before, so this float is greater.
         (Value::Int(a), Value::Float(b)) => (*a as f64).total_cmp(b).then(Ordering::Less),

@@ -22,6 +22,8 @@ impl Entry {
     pub(super) fn read(document: &Value) -> Option<Entry> {
         let text = |key: &str| match document.get(key) {
             Some(Value::String(text)) => text.clone(),
+            // The text of a time beyond the year 9999 could not be encoded again.
+            Some(Value::Lossy(lossy)) if key != "time" => lossy.text().into(),
             _ => Str::new(),
         };
 

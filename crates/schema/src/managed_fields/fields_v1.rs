@@ -70,9 +70,10 @@ impl Writer {
 
 /// Set in the JSON; `None` if it is invalid.
 pub fn from_document(document: &Value) -> Option<FieldSet> {
-    match document.as_map().and_then(Map::as_json) {
-        Some(json) => from_json(json),
-        None => from_json(&to_json(document)),
+    match document {
+        Value::Map(map) if let Some(json) = map.as_json() => from_json(json),
+        Value::Map(map) => from_json(&to_json(&Value::Map(map.parsed().clone()))),
+        _ => from_json(&to_json(document)),
     }
 }
 

@@ -24,6 +24,7 @@ fn go_syntax(value: &Value) -> String {
         Value::Float(number) => general(*number),
         Value::Number(text) => text.to_string(),
         Value::String(text) => go_quote(text),
+        Value::Lossy(lossy) => go_quote(lossy.text()),
         Value::List(list) => {
             let items: Vec<String> = list.iter().map(go_syntax).collect();
             format!("{}{{{}}}", value.go_type(), items.join(", "))

@@ -8,19 +8,17 @@ use crate::decode::{Slots, assemble, assemble_set, zero, zero_of};
 use crate::field_mask::FieldMask;
 use crate::types::{Content, Field, IntType, ListType, MapType, MessageLayout, Special, Struct, Type};
 use pintle_meta::value::same_text;
-use pintle_meta::{List, Map, Str, Value, base64};
+use pintle_meta::{List, Map, Value, base64};
 use smallvec::SmallVec;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 /// Canonical form of a message of type `ty`, without `kind` and `apiVersion`.
 ///
 /// # Errors
 /// [`ProtobufError`]
 pub fn decode(ty: &Struct, message: &[u8]) -> Result<Value, ProtobufError> {
-    match regular::decode(ty, message, View::Whole) {
-        Some(document) => Ok(document),
-        None => Reader::new(ty).structure(ty, message),
-    }
+    Reader::new(ty, Origin::Storage).document(message)
 }
 
 /// Canonical form with the fields in `look` only; others are missing.
@@ -28,17 +26,24 @@ pub fn decode(ty: &Struct, message: &[u8]) -> Result<Value, ProtobufError> {
 /// # Errors
 /// [`ProtobufError`]
 pub fn decode_part(ty: &Struct, message: &[u8], look: &FieldMask) -> Result<Value, ProtobufError> {
-    let view = View::Part(look);
-    match regular::decode(ty, message, view) {
-        Some(document) => Ok(document),
-        None => Reader { view, ..Reader::new(ty) }.structure(ty, message),
-    }
+    Reader { view: View::Part(look), ..Reader::new(ty, Origin::Storage) }.document(message)
+}
+
+/// Where a message comes from. kube-apiserver stores any bytes in some fields for raw JSON, and then fails to
+/// print them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Such bytes are rejected.
+    Request,
+    /// Such bytes are kept, so that the object can be listed and deleted.
+    Storage,
 }
 
 /// Decoder of fields in a message of type `home`.
 #[derive(Clone, Copy)]
 pub(super) struct Reader<'a> {
     pub(super) home: &'a Struct,
+    pub(super) origin: Origin,
     nesting: usize,
     view: View<'a>,
 }
@@ -82,8 +87,16 @@ impl<'a> View<'a> {
 type Found<'a> = SmallVec<[(u32, FieldContent<'a>); 16]>;
 
 impl<'t> Reader<'t> {
-    pub(super) fn new(home: &'t Struct) -> Reader<'t> {
-        Reader { home, nesting: 0, view: View::Whole }
+    pub(super) fn new(home: &'t Struct, origin: Origin) -> Reader<'t> {
+        Reader { home, origin, nesting: 0, view: View::Whole }
+    }
+
+    /// The outermost message.
+    pub(super) fn document(self, message: &[u8]) -> Result<Value, ProtobufError> {
+        match regular::decode(self.home, message, self.view) {
+            Some(document) => Ok(document),
+            None => self.structure(self.home, message),
+        }
     }
 
     /// Decoder for a nested message of type `home`.
@@ -186,7 +199,7 @@ impl<'t> Reader<'t> {
             (Type::Bool, FieldContent::Varint(number)) => Ok(Value::Bool(number != 0)),
             (Type::Int(int), FieldContent::Varint(number)) => Ok(integer(*int, number)),
             (Type::Float, FieldContent::Fixed64(bits)) => Ok(Value::Float(f64::from_bits(bits))),
-            (Type::String, FieldContent::Bytes(bytes)) => Ok(Value::from(text(bytes))),
+            (Type::String, FieldContent::Bytes(bytes)) => Ok(Value::from_bytes(bytes)),
             (Type::Bytes, FieldContent::Bytes(bytes)) => Ok(Value::from(base64::encode(bytes))),
             (Type::Struct(ty), FieldContent::Bytes(bytes)) => self.structure(ty, bytes),
             (Type::Special(special), FieldContent::Bytes(bytes)) => self.special(*special, bytes),
@@ -237,14 +250,14 @@ impl<'t> Reader<'t> {
     }
 
     fn map(self, map: &MapType, pieces: &[(u32, FieldContent<'_>)]) -> Result<Value, ProtobufError> {
-        let mut entries: Vec<(Str, Value)> = Vec::with_capacity(pieces.len());
+        let mut entries = BTreeMap::new();
         for (_, piece) in pieces {
             let FieldContent::Bytes(entry) = piece else { continue };
-            let mut key = Str::new();
+            let mut key: &[u8] = &[];
             let mut value = None;
             for (number, read) in fields("Entry", entry)? {
                 match (number, read) {
-                    (1, FieldContent::Bytes(bytes)) => key = text(bytes),
+                    (1, FieldContent::Bytes(bytes)) => key = bytes,
                     (2, read) => value = Some(self.one(&map.value, read)?),
                     _ => {}
                 }
@@ -253,11 +266,9 @@ impl<'t> Reader<'t> {
                 Some(value) => value,
                 None => self.absent(&map.value)?,
             };
-            entries.push((key, value));
+            entries.insert(key, value);
         }
-        let mut map = Map::from_entries(entries, |_| {});
-        map.sort();
-        Ok(Value::Map(map))
+        Ok(Value::Map(Map::from_byte_keys(entries)))
     }
 
     /// Value of a map entry without a value.
@@ -277,15 +288,6 @@ pub(super) fn fields<'m>(
     message: &'m [u8],
 ) -> Result<SmallVec<[(u32, FieldContent<'m>); 4]>, ProtobufError> {
     Fields::new(message).map(|field| field.map_err(|error| ProtobufError::within(name, error))).collect()
-}
-
-/// Text with replacement characters for invalid UTF-8, as in Go's JSON.
-#[inline]
-pub(super) fn text(bytes: &[u8]) -> Str {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => Str::from(text),
-        Err(_) => Str::from(String::from_utf8_lossy(bytes).as_ref()),
-    }
 }
 
 /// Concatenated pieces of a message, which is how protobuf merges them.

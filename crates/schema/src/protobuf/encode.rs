@@ -7,7 +7,7 @@ use super::special;
 use super::wire::{ReverseWriter, TooDeep};
 use crate::types::{Field, MapType, MessageLayout, Omit, Special, Struct, Type, Unset};
 use bytes::Bytes;
-use pintle_meta::{Str, Value, base64};
+use pintle_meta::{Value, base64};
 use smallvec::SmallVec;
 
 /// Message of a document in canonical form.
@@ -79,7 +79,8 @@ fn is_optional_time(field: &Field) -> bool {
 /// Map: a message for each entry, with the key in field 1 and the value in field 2.
 fn entries(home: &Struct, map: &MapType, value: &Value, number: u32, out: &mut ReverseWriter) {
     let Some(members) = value.as_map() else { return };
-    let mut members: SmallVec<[(&Str, &Value); 8]> = members.iter().collect();
+    let mut members: SmallVec<[(&[u8], &Value); 8]> =
+        members.iter().map(|(key, value)| (members.key_bytes(key), value)).collect();
     if !members.is_sorted_by_key(|(key, _)| *key) {
         members.sort_by_key(|(key, _)| *key);
     }
@@ -89,7 +90,7 @@ fn entries(home: &Struct, map: &MapType, value: &Value, number: u32, out: &mut R
             if !(value.is_null() && matches!(map.value, Type::Bytes)) {
                 one(home, &map.value, value, 2, out);
             }
-            out.text(1, key.as_bytes());
+            out.text(1, key);
         });
     }
 }
@@ -100,7 +101,7 @@ pub(super) fn one(home: &Struct, ty: &Type, value: &Value, number: u32, out: &mu
         Type::Bool => out.number(number, u64::from(value.as_bool().unwrap_or_default())),
         Type::Int(_) => out.number(number, value.as_int().unwrap_or_default().cast_unsigned()),
         Type::Float => out.double(number, float(value)),
-        Type::String => out.text(number, value.as_str().unwrap_or_default().as_bytes()),
+        Type::String => out.text(number, value.as_bytes().unwrap_or_default()),
         Type::Bytes => {
             let text = value.as_str().unwrap_or_default();
             out.text(number, &base64::decode(text.as_bytes()).unwrap_or_default());

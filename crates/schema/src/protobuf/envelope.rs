@@ -1,12 +1,13 @@
 //! Envelope of protobuf messages in requests, responses and storage: `k8s\0`, then a `runtime.Unknown` with the kind.
 
-use super::decode::{fields, text};
+use super::ProtobufError;
+use super::decode::{Origin, Reader, fields};
 use super::encode::put;
 use super::wire::{FieldContent, ReverseWriter, TooDeep};
-use super::{ProtobufError, decode};
 use crate::decode::set_field;
 use crate::types::Struct;
 use bytes::Bytes;
+use pintle_meta::value::lossy_text;
 use pintle_meta::{Str, Value};
 
 /// Prefix of each envelope.
@@ -82,8 +83,8 @@ impl<'a> Envelope<'a> {
     fn read_type(&mut self, message: &[u8]) -> Result<(), ProtobufError> {
         for (number, read) in fields("TypeMeta", message)? {
             match (number, read) {
-                (API_VERSION, FieldContent::Bytes(bytes)) => self.api_version = text(bytes),
-                (KIND, FieldContent::Bytes(bytes)) => self.kind = text(bytes),
+                (API_VERSION, FieldContent::Bytes(bytes)) => self.api_version = lossy_text(bytes),
+                (KIND, FieldContent::Bytes(bytes)) => self.kind = lossy_text(bytes),
                 (API_VERSION | KIND, read) => {
                     let field = if number == KIND { "Kind" } else { "APIVersion" }.to_owned();
                     return Err(ProtobufError::WrongWire { wire: read.wire(), field });
@@ -99,7 +100,19 @@ impl<'a> Envelope<'a> {
     /// # Errors
     /// [`ProtobufError`]
     pub fn document(&self, ty: &Struct) -> Result<Value, ProtobufError> {
-        let mut document = decode(ty, self.raw)?;
+        self.decode(ty, Origin::Storage)
+    }
+
+    /// [`Envelope::document`] for the body of a request.
+    ///
+    /// # Errors
+    /// [`ProtobufError`], also for raw JSON that is not JSON.
+    pub fn request_document(&self, ty: &Struct) -> Result<Value, ProtobufError> {
+        self.decode(ty, Origin::Request)
+    }
+
+    fn decode(&self, ty: &Struct, origin: Origin) -> Result<Value, ProtobufError> {
+        let mut document = Reader::new(ty, origin).document(self.raw)?;
         if let Some(map) = document.as_map_mut() {
             for (name, text) in [("kind", &self.kind), ("apiVersion", &self.api_version)] {
                 if !text.is_empty() {

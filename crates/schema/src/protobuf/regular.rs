@@ -1,7 +1,7 @@
 //! Decoder for messages as Kubernetes writes them: valid, with the fields in the order of their numbers, and of common
 //! types. It needs one pass, and gives up on anything else, which [`super::decode`] decodes or explains.
 
-use super::decode::{Reader, View, text};
+use super::decode::{Origin, Reader, View};
 use super::special;
 use super::wire::{FieldContent, Fields};
 use crate::decode::special::is_canonical;
@@ -99,7 +99,7 @@ impl Decoder<'_> {
 
     fn one(&mut self, ty: &Type, read: FieldContent<'_>, view: View<'_>) -> Option<Value> {
         match (ty, read) {
-            (Type::String, FieldContent::Bytes(bytes)) => Some(Value::String(text(bytes))),
+            (Type::String, FieldContent::Bytes(bytes)) => Some(Value::from_bytes(bytes)),
             (Type::Bool, FieldContent::Varint(number)) => Some(Value::Bool(number != 0)),
             (Type::Int(int), FieldContent::Varint(number)) => {
                 Some(Value::Int(int.wrap(number.cast_signed())))
@@ -117,7 +117,7 @@ impl Decoder<'_> {
             return None;
         }
 
-        let value = special::decode(Reader::new(self.root), ty, message).ok()?;
+        let value = special::decode(Reader::new(self.root, Origin::Request), ty, message).ok()?;
         if value.is_null() || is_canonical(ty, &value) { Some(value) } else { None }
     }
 
@@ -143,7 +143,8 @@ impl Decoder<'_> {
             if parts.next().is_some() {
                 return None;
             }
-            entries.push((text(bytes(key)?), self.element(member, value, view)?));
+            let key = std::str::from_utf8(bytes(key)?).ok()?;
+            entries.push((Str::from(key), self.element(member, value, view)?));
         }
 
         let mut map = Map::from_entries(entries, |_| {});

@@ -1,7 +1,7 @@
 //! Types with their own message format.
 
 use super::ProtobufError;
-use super::decode::{Reader, text};
+use super::decode::{Origin, Reader};
 use super::encode;
 use super::wire::{FieldContent, Fields, ReverseWriter};
 use crate::decode::raw;
@@ -9,7 +9,7 @@ use crate::decode::special::is_plain_quantity;
 use crate::types::{Special, Struct};
 use pintle_meta::quantity::Quantity;
 use pintle_meta::time::{Duration, MicroTime, Time};
-use pintle_meta::value::{parse, to_json};
+use pintle_meta::value::{Original, ParseError, lossy_text, parse};
 use pintle_meta::{List, Map, Value};
 use smallvec::SmallVec;
 
@@ -28,29 +28,27 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
         Special::MicroTime => {
             // Nanoseconds are an int32 to Go.
             let micros = i64::from(fields.number(2) as i32) / NANO;
-            let micros = fields.number(1).saturating_mul(MICRO).saturating_add(micros);
-            Ok(MicroTime::from_unix_micros(micros).to_value())
+            Ok(MicroTime::value_of(fields.number(1), micros))
         }
         Special::Duration => Ok(Value::from(Duration::from_nanos(fields.number(1)).to_string())),
         Special::Quantity => match fields.bytes(1) {
             None => Ok(Quantity::default().to_value()),
-            Some(bytes) if is_plain_quantity(bytes) => Ok(Value::String(text(bytes))),
-            Some(bytes) => Quantity::parse(&text(bytes))
+            Some(bytes) if is_plain_quantity(bytes) => Ok(Value::from_bytes(bytes)),
+            Some(bytes) => Quantity::parse(&lossy_text(bytes))
                 .map(|quantity| quantity.to_value())
                 .map_err(|error| ProtobufError::Value(error.to_string())),
         },
         Special::IntOrString => match fields.number(1) {
             0 => Ok(Value::Int(i64::from(fields.number(2) as i32))),
-            TEXT => Ok(Value::from(text(fields.bytes(3).unwrap_or_default()))),
+            TEXT => Ok(Value::from_bytes(fields.bytes(3).unwrap_or_default())),
             _ => Err(ProtobufError::Value("impossible IntOrString.Type".to_owned())),
         },
         Special::RawExtension | Special::FieldsV1 | Special::Json => match fields.bytes(1) {
             None | Some([]) => Ok(Value::Null),
-            Some(json) if ty == Special::RawExtension => {
-                raw::parse(json).map_err(|error| ProtobufError::Value(error.to_string()))
-            }
             Some(json) if let Some(map) = Map::from_key_tree(json) => Ok(Value::Map(map)),
-            Some(json) => parse(json).map_err(|error| ProtobufError::Value(error.to_string())),
+            Some(json) => {
+                raw_json(ty, json, reader.origin).map_err(|error| ProtobufError::Value(error.to_string()))
+            }
         },
         Special::SchemaOrArray => match fields.all(2) {
             [] => fields.schema(reader, 1),
@@ -65,8 +63,23 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
         },
         Special::SchemaOrStrings => match fields.all(2) {
             [] => fields.schema(reader, 1),
-            texts => Ok(Value::List(texts.iter().map(|bytes| Value::from(text(bytes))).collect())),
+            texts => Ok(Value::List(texts.iter().map(|bytes| Value::from_bytes(bytes)).collect())),
         },
+    }
+}
+
+/// Decodes the content of a field for JSON.
+fn raw_json(ty: Special, json: &[u8], origin: Origin) -> Result<Value, ParseError> {
+    match (ty, origin) {
+        // kube-apiserver parses the values in a schema, and prints them again.
+        (Special::Json, _) => parse(json),
+        // No validation would find a number that is too large for clients.
+        (Special::FieldsV1, Origin::Request) => parse(json).map(|value| raw::with_text(value, json)),
+        (_, Origin::Request) => raw::parse(json),
+        (_, Origin::Storage) => {
+            Ok(raw::parse(json)
+                .unwrap_or_else(|_| Value::lossy(lossy_text(json), Original::Raw(json.into()))))
+        }
     }
 }
 
@@ -75,8 +88,11 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
     match (ty, value) {
         (Special::Time | Special::MicroTime, Value::Null) => {}
         (Special::Time, value) => {
-            let time = value.as_str().and_then(|text| Time::parse(text).ok()).unwrap_or(Time::ZERO);
+            let time = Time::from_value(value).unwrap_or(Time::ZERO);
             put_time(time.unix(), 0, out);
+        }
+        (Special::MicroTime, value) if let Some(Original::Time { seconds, micros }) = value.original() => {
+            put_time(*seconds, micros * NANO, out);
         }
         (Special::MicroTime, value) => {
             let time = value.as_str().and_then(|text| MicroTime::parse(text).ok());
@@ -89,13 +105,12 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
         }
         (Special::Quantity, value) => out.text(1, value.as_str().unwrap_or("0").as_bytes()),
         (Special::IntOrString, value) => {
-            out.text(3, value.as_str().unwrap_or_default().as_bytes());
+            out.text(3, value.as_bytes().unwrap_or_default());
             out.number(2, value.as_int().unwrap_or_default().cast_unsigned());
             out.number(1, u64::from(value.as_str().is_some()));
         }
         (Special::RawExtension | Special::FieldsV1 | Special::Json, Value::Null) => {}
-        (Special::FieldsV1, Value::Map(map)) if let Some(json) = map.as_json() => out.text(1, json),
-        (Special::RawExtension | Special::FieldsV1 | Special::Json, value) => out.text(1, &to_json(value)),
+        (Special::RawExtension | Special::FieldsV1 | Special::Json, value) => out.text(1, &raw::bytes(value)),
         (Special::SchemaOrArray, Value::List(schemas)) => {
             for schema in schemas.iter().rev() {
                 put_schema(home, 2, schema, out);
@@ -108,7 +123,7 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
         (Special::SchemaOrBool, value) => out.number(1, u64::from(value.as_bool().unwrap_or_default())),
         (Special::SchemaOrStrings, Value::List(texts)) => {
             for text in texts.iter().rev() {
-                out.text(2, text.as_str().unwrap_or_default().as_bytes());
+                out.text(2, text.as_bytes().unwrap_or_default());
             }
         }
         (Special::SchemaOrArray | Special::SchemaOrStrings, Value::Map(_)) => put_schema(home, 1, value, out),

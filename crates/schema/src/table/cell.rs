@@ -83,7 +83,7 @@ fn typed(found: &Value, ty: &str, now: i64) -> Value {
 
 /// Value as text. Lists and maps are JSON.
 fn printed(found: &Value) -> Value {
-    match found {
+    match found.plain() {
         Value::String(_) => found.clone(),
         Value::Null => "<no value>".into(),
         other => Value::from(String::from_utf8_lossy(&to_json(other)).into_owned()),
@@ -91,7 +91,7 @@ fn printed(found: &Value) -> Value {
 }
 
 fn length(value: &Value) -> i64 {
-    let length = match value {
+    let length = match value.plain() {
         Value::List(list) => list.len(),
         Value::Map(map) => map.len(),
         Value::String(text) => text.len(),

@@ -47,10 +47,10 @@ fn one_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
             &["my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"],
         )));
     }
-    if reason.text().len() > REASON_MAX {
+    if reason.byte_len() > REASON_MAX {
         errors.push(reason.too_long(REASON_MAX));
     }
-    if message.text().len() > MESSAGE_MAX {
+    if message.byte_len() > MESSAGE_MAX {
         errors.push(message.too_long(MESSAGE_MAX));
     }
 }

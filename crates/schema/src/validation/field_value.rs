@@ -141,6 +141,11 @@ impl<'a> FieldValue<'a> {
         self.value.as_str().unwrap_or_default()
     }
 
+    /// Length of a string in Go. That of [`FieldValue::text`] is larger if the string is not UTF-8.
+    pub fn byte_len(&self) -> usize {
+        self.value.as_bytes().unwrap_or_default().len()
+    }
+
     /// Number; 0 for other values.
     pub fn int(&self) -> i64 {
         self.value.as_int().unwrap_or_default()

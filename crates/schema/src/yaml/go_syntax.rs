@@ -56,6 +56,7 @@ fn write<'a>(value: &'a Value, out: &mut String, todo: &mut Vec<Piece<'a>>) {
         Value::Float(number) => out.push_str(&float(*number)),
         Value::Number(text) => out.push_str(&float(text.parse().unwrap_or_default())),
         Value::String(text) => out.push_str(&go_quote(text)),
+        Value::Lossy(lossy) => out.push_str(&go_quote(lossy.text())),
         Value::List(list) => {
             out.push_str("[]interface {}{");
             todo.push(Piece::Text("}"));

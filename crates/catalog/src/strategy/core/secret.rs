@@ -20,7 +20,7 @@ impl Strategy for Secret {
         }
         let mut data = object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();
         let encoded = |(key, value): (Str, Value)| {
-            (key, Value::from(base64::encode(value.as_str().unwrap_or_default().as_bytes())))
+            (key, Value::from(base64::encode(value.as_bytes().unwrap_or_default())))
         };
         data.extend(given.take().map(encoded));
         data.sort();

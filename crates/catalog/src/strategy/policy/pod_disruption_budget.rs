@@ -63,7 +63,7 @@ fn is_on_marker(requirement: &Value) -> bool {
 }
 
 fn bound_text(bound: Option<&Value>) -> String {
-    match bound {
+    match bound.map(Value::plain) {
         Some(Value::Int(number)) => number.to_string(),
         Some(Value::String(percentage)) => percentage.to_string(),
         _ => "N/A".to_owned(),

@@ -51,7 +51,7 @@ fn deprecation_warning(warning: &FieldValue<'_>, is_deprecated: bool, errors: &m
     if !is_deprecated {
         return errors.push(warning.invalid("can only be set for deprecated versions"));
     }
-    if warning.text().len() > WARNING_MAX {
+    if warning.byte_len() > WARNING_MAX {
         errors.push(warning.invalid("must be <= 256 characters long"));
     }
     if warning.text().is_empty() {

@@ -2,6 +2,7 @@
 
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_schema::decode::raw;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update, non_negative,
 };
@@ -17,6 +18,10 @@ impl Validation for ControllerRevision {
         non_negative(&object.get("revision"), errors);
         let data = object.get("data");
         match data.value() {
+            value if let Some(error) = raw::overflow_error(&raw::bytes(value)) => {
+                let omitted = Value::from("<value omitted>");
+                errors.push(data.with_value(&omitted).invalid(format!("error parsing data: {error}")));
+            }
             Value::Map(_) => {}
             Value::Null => errors.push(data.required("data is mandatory")),
             _ => errors.push(data.required("data must be a valid JSON object")),
@@ -36,9 +41,17 @@ impl Validation for ControllerRevision {
         non_negative(&object.get("revision"), errors);
         // The encoded bytes are compared: the same members in another order are a change.
         let (data, before) = (object.get("data"), old.get("data"));
-        if to_json(data.value()) != to_json(before.value()) {
+        if reprinted(data.value()) != reprinted(before.value()) {
             errors.push(data.invalid("field is immutable"));
         }
+    }
+}
+
+/// JSON without the client's white space and escapes, which a client that sends the data back does not keep.
+fn reprinted(data: &Value) -> Vec<u8> {
+    match data {
+        Value::Map(map) => to_json(&Value::Map(map.parsed().clone())),
+        other => to_json(other),
     }
 }
 

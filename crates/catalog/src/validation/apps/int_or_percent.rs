@@ -8,7 +8,7 @@ use std::num::{IntErrorKind, ParseIntError};
 ///
 /// Upstream: apps.ValidatePositiveIntOrPercent
 pub(in crate::validation) fn int_or_percent(limit: &FieldValue<'_>, errors: &mut ErrorList) {
-    match limit.value() {
+    match limit.value().plain() {
         Value::String(text) => errors.extend(limit.each_invalid(names::percent(text))),
         _ => non_negative(limit, errors),
     }
@@ -25,7 +25,7 @@ pub(in crate::validation) fn at_most_100_percent(limit: &FieldValue<'_>, errors:
 
 /// Whether the limit is 0 or no number.
 pub(in crate::validation) fn is_zero(limit: &FieldValue<'_>) -> bool {
-    match limit.value() {
+    match limit.value().plain() {
         Value::String(text) => percentage(limit).unwrap_or_else(|| number(text)) == 0,
         _ => limit.int() == 0,
     }

@@ -78,7 +78,7 @@ pub(in crate::validation) fn trust_bundle_name(signer: &str, name: &str, is_pref
 ///
 /// Upstream: certificates.validateTrustBundle
 fn trust_anchors(bundle: &FieldValue<'_>, errors: &mut ErrorList) {
-    if bundle.text().len() > BUNDLE_MAX {
+    if bundle.byte_len() > BUNDLE_MAX {
         return errors.push(bundle.too_long(BUNDLE_MAX));
     }
     let omitted = Value::from("<value omitted>");

@@ -24,7 +24,7 @@ impl Validation for ConfigMap {
                 let detail = "duplicate of key present in binaryData";
                 errors.push(value.with_value(&key.into()).invalid(detail));
             }
-            size += value.text().len();
+            size += value.byte_len();
         }
         for (key, value) in binary.entries() {
             errors.extend(value.with_value(&key.into()).each_invalid(names::config_map_key(key)));

@@ -74,7 +74,7 @@ fn series_fields(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList)
 }
 
 fn at_most(text: &FieldValue<'_>, max: usize, errors: &mut ErrorList) {
-    if text.text().len() > max {
+    if text.byte_len() > max {
         errors.push(text.with_value(&Value::from("")).invalid(format!("can have at most {max} characters")));
     }
 }

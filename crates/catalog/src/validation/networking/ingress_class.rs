@@ -18,7 +18,7 @@ impl Validation for IngressClass {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         let (controller, settings) = (object.get("spec.controller"), object.get("spec.parameters"));
-        if controller.text().len() > CONTROLLER_MAX {
+        if controller.byte_len() > CONTROLLER_MAX {
             errors.push(controller.too_long(CONTROLLER_MAX));
         }
         errors.extend(names::domain_prefixed_path(&controller.path(), controller.text()));

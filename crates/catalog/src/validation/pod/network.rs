@@ -53,7 +53,7 @@ fn search_domains(searches: &FieldValue<'_>, errors: &mut ErrorList) {
     if searches.len() > SEARCHES_MAX {
         errors.push(searches.invalid(format!("must not have more than {SEARCHES_MAX} search paths")));
     }
-    let bytes: usize = searches.items().map(|search| search.text().len() + " ".len()).sum();
+    let bytes: usize = searches.items().map(|search| search.byte_len() + " ".len()).sum();
     if bytes > SEARCHES_BYTES_MAX + " ".len() {
         let detail = format!(
             "must not have more than {SEARCHES_BYTES_MAX} characters (including spaces) in the search list"
@@ -92,7 +92,7 @@ pub(super) fn hostname_override(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     if spec.get("hostNetwork").flag() {
         errors.push(hostname.forbidden("may not be specified when hostNetwork is true"));
     }
-    if hostname.text().len() > HOSTNAME_MAX {
+    if hostname.byte_len() > HOSTNAME_MAX {
         errors.push(hostname.too_long(HOSTNAME_MAX));
     }
     matches_rule(&hostname, names::dns1123_subdomain, errors);

@@ -43,7 +43,7 @@ pub(super) fn attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: resource.validateDeviceAttributeStringValue
 fn text(text: &FieldValue<'_>, errors: &mut ErrorList) {
-    if text.text().len() > TEXT_MAX {
+    if text.byte_len() > TEXT_MAX {
         errors.push(text.too_long(TEXT_MAX));
     }
 }

@@ -120,7 +120,7 @@ fn conditions_and_data(device: &FieldValue<'_>, errors: &mut ErrorList) {
     }
     let network = device.get("networkData");
     for (member, max) in [("interfaceName", INTERFACE_MAX), ("hardwareAddress", HARDWARE_ADDRESS_MAX)] {
-        errors.extend((network.get(member).text().len() > max).then(|| network.get(member).too_long(max)));
+        errors.extend((network.get(member).byte_len() > max).then(|| network.get(member).too_long(max)));
     }
     set(&network.get("ips"), ADDRESSES_MAX, errors, by_itself, |address, errors| {
         errors.extend(address.each_invalid(names::interface_address(address.text())));

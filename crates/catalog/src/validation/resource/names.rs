@@ -34,7 +34,7 @@ pub(super) fn pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
     if field.is_empty() {
         return errors.push(field.required(""));
     }
-    if field.text().len() > names::SUBDOMAIN_MAX {
+    if field.byte_len() > names::SUBDOMAIN_MAX {
         errors.push(field.too_long(names::SUBDOMAIN_MAX));
     }
     for part in field.text().split('/') {

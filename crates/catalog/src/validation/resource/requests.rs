@@ -7,7 +7,7 @@ use super::taints::toleration;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::csi_driver;
 use pintle_meta::Value;
-use pintle_meta::value::to_json;
+use pintle_schema::decode::raw;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Requests, constraints, configurations and selectors, each.
@@ -125,11 +125,16 @@ pub(super) fn configuration(holder: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// JSON object of limited size.
 pub(super) fn parameters(field: &FieldValue<'_>, errors: &mut ErrorList) {
+    let json = raw::bytes(field.value());
+    let omitted = Value::from("<value omitted>");
+
     if !field.is_set() {
         errors.push(field.required(""));
-    } else if to_json(field.value()).len() > TEXT_MAX {
+    } else if json.len() > TEXT_MAX {
         errors.push(field.too_long(TEXT_MAX));
+    } else if let Some(error) = raw::overflow_error(&json) {
+        errors.push(field.with_value(&omitted).invalid(format!("error parsing data as JSON: {error}")));
     } else if field.value().as_map().is_none() {
-        errors.push(field.with_value(&Value::from("<value omitted>")).invalid("must be a valid JSON object"));
+        errors.push(field.with_value(&omitted).invalid("must be a valid JSON object"));
     }
 }

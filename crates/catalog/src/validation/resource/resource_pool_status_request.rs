@@ -99,7 +99,7 @@ fn pool(pool: &FieldValue<'_>, errors: &mut ErrorList) {
     optional_name(&pool.get("nodeName"), names::dns1123_subdomain, errors);
 
     let error = pool.get("validationError");
-    if error.text().len() > ERROR_MAX {
+    if error.byte_len() > ERROR_MAX {
         errors.push(error.too_long(ERROR_MAX));
     }
 }
@@ -121,7 +121,7 @@ fn driver_name(name: &str) -> Vec<String> {
 ///
 /// See upstream: validate.ResourcePoolName
 fn pool_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
-    if name.text().len() > names::SUBDOMAIN_MAX {
+    if name.byte_len() > names::SUBDOMAIN_MAX {
         errors.push(name.too_long(names::SUBDOMAIN_MAX));
     }
 

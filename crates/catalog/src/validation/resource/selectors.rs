@@ -20,7 +20,7 @@ pub(super) fn selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors:
         let expression = cel.get("expression");
         if !cel.is_set() {
             errors.push(cel.required(""));
-        } else if expression.text().len() > TEXT_MAX {
+        } else if expression.byte_len() > TEXT_MAX {
             errors.push(expression.too_long(TEXT_MAX));
         } else {
             compile(&expression, Device { gates }, errors);

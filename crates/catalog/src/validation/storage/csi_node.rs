@@ -61,7 +61,7 @@ fn node_driver(driver: &FieldValue<'_>, is_known: bool, errors: &mut ErrorList) 
     if id.text().is_empty() {
         errors.push(id.required(""));
     }
-    if id.text().len() > NODE_ID_MAX {
+    if id.byte_len() > NODE_ID_MAX {
         errors.push(id.invalid(format!("must be {NODE_ID_MAX} characters or less")));
     }
     non_negative(&driver.get("allocatable.count"), errors);

@@ -34,7 +34,7 @@ pub(super) fn parameters(parameters: &FieldValue<'_>, errors: &mut ErrorList) {
         if key.is_empty() {
             errors.push(parameters.with_value(&"".into()).invalid("field can not be empty."));
         }
-        size += key.len() + value.text().len();
+        size += key.len() + value.byte_len();
     }
     if size > SIZE_MAX {
         errors.push(parameters.too_long(SIZE_MAX));

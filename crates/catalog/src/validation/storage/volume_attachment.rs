@@ -63,13 +63,13 @@ fn source(source: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: storage.validateVolumeAttachmentStatus, storage.validateAttachmentMetadata, storage.validateVolumeError
 fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     let details = status.get("attachmentMetadata");
-    if details.entries().map(|(key, value)| key.len() + value.text().len()).sum::<usize>() > METADATA_MAX {
+    if details.entries().map(|(key, value)| key.len() + value.byte_len()).sum::<usize>() > METADATA_MAX {
         errors.push(details.too_long(METADATA_MAX));
     }
     for member in ["attachError", "detachError"] {
         let error = status.get(member);
         let (message, code) = (error.get("message"), error.get("errorCode"));
-        if message.text().len() > MESSAGE_MAX {
+        if message.byte_len() > MESSAGE_MAX {
             errors.push(message.too_long(MESSAGE_MAX));
         }
         if code.int() < 0 {

@@ -217,7 +217,7 @@ impl SelectionPredicate {
         }
 
         let path: Vec<&str> = member.split('.').collect();
-        match object.at(&path) {
+        match object.at(&path).map(Value::plain) {
             Some(Value::String(text)) => text.clone(),
             Some(Value::Bool(flag)) => Str::from(flag.to_string()),
             Some(Value::Int(number)) => Str::from(number.to_string()),

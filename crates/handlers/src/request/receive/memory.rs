@@ -178,8 +178,11 @@ fn count_value_starts(chunk: &[u8]) -> usize {
 fn document_size(value: &Value) -> usize {
     let contents = match value {
         Value::String(text) | Value::Number(text) => COPIES * text.len(),
+        Value::Lossy(lossy) => COPIES * lossy.text().len(),
         Value::List(items) => items.iter().map(document_size).sum(),
-        Value::Map(members) if let Some(json) = members.as_json() => decoded_size(json),
+        Value::Map(members) if let Some(json) = members.as_json().or(members.raw_json()) => {
+            decoded_size(json)
+        }
         Value::Map(members) => {
             members.iter().map(|(name, member)| COPIES * name.len() + document_size(member)).sum()
         }

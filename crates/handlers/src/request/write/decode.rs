@@ -179,7 +179,7 @@ fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
     let envelope = Envelope::read(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
     let found = check_type(expected, body, &envelope.api_version, &envelope.kind)?;
 
-    let document = envelope.document(expected.schema);
+    let document = envelope.request_document(expected.schema);
     let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
     Ok(with_expected_type(document, expected))
 }

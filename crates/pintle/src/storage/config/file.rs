@@ -81,6 +81,7 @@ fn setting(flags: &EtcdFlags, name: &str, value: &Value, origin: String) -> Resu
         }
         Value::Map(_) => return Err(usage(format!("{origin}: expected a single value"))),
         Value::String(text) | Value::Number(text) => text.to_string(),
+        Value::Lossy(lossy) => lossy.text().to_owned(),
         Value::Int(number) => number.to_string(),
         Value::Bool(is_on) => is_on.to_string(),
         Value::Float(number) => number.to_string(),

@@ -70,6 +70,7 @@ fn scalar(value: &Value, out: &mut String) {
         Value::Float(number) => out.push_str(&float_text(*number)),
         Value::Number(text) => out.push_str(text),
         Value::String(text) => string(text, out),
+        Value::Lossy(lossy) => string(lossy.text(), out),
         Value::List(_) => out.push_str("[]"),
         Value::Map(_) => out.push_str("{}"),
     }

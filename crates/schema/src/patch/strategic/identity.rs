@@ -24,6 +24,7 @@ impl<'a> Identity<'a> {
             // Both zeros are equal.
             Value::Float(number) => Identity::Float((number + 0.0).to_bits()),
             Value::String(text) | Value::Number(text) => Identity::Text(text),
+            Value::Lossy(lossy) => Identity::Text(lossy.text()),
             Value::List(_) | Value::Map(_) => {
                 let text = format!("runtime error: comparing uncomparable type {}", super::go_type(value));
                 return Err(PatchError::Directive(text));

@@ -13,7 +13,7 @@ pub(super) fn go_type(value: &Value) -> &'static str {
 
 /// Document as printed by Go's `%s`, which adds the type of values that are not strings: `%!s(int64=7)`.
 pub(super) fn go_string_text(value: &Value) -> String {
-    match value {
+    match value.plain() {
         Value::String(text) => text.to_string(),
         Value::Null => go_type(value).to_owned(),
         Value::List(list) => {
@@ -37,6 +37,7 @@ pub fn go_map_text(value: &Value) -> String {
         Value::Int(number) => number.to_string(),
         Value::Float(number) => float_text(*number),
         Value::String(text) | Value::Number(text) => text.to_string(),
+        Value::Lossy(lossy) => lossy.text().to_owned(),
         Value::List(list) => format!("[{}]", list.iter().map(go_map_text).collect::<Vec<_>>().join(" ")),
         Value::Map(map) => {
             let mut members: Vec<(&str, &Value)> =

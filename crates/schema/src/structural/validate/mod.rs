@@ -170,7 +170,7 @@ impl<'a> Validator<'a> {
         }
         // The sums are those of upstream, which counts validators that apply, some of them twice.
         outcome.matches += 4;
-        match value {
+        match value.plain() {
             Value::String(text) => {
                 outcome.matches += 1;
                 if let Some(constraints) = constraints {

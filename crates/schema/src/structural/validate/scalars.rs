@@ -41,7 +41,7 @@ impl<'a> Validator<'a> {
             Value::Bool(_) => (SchemaType::Boolean, ""),
             Value::Int(_) => (SchemaType::Integer, "int64"),
             Value::Float(_) | Value::Number(_) => (SchemaType::Number, "float64"),
-            Value::String(_) => (SchemaType::String, ""),
+            Value::String(_) | Value::Lossy(_) => (SchemaType::String, ""),
             Value::List(_) => (SchemaType::Array, ""),
             Value::Map(_) => (SchemaType::Object, ""),
         };

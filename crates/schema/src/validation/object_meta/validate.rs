@@ -119,7 +119,7 @@ pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>, errors: &mut 
         if !names::qualified_name(key).is_empty() {
             report(path, key, names::qualified_name(&key.to_lowercase()), errors);
         }
-        size += key.len() + value.as_str().map_or(0, str::len);
+        size += key.len() + value.as_bytes().unwrap_or_default().len();
     }
 
     if size > ANNOTATIONS_MAX {

@@ -83,6 +83,7 @@ impl<'v> Emitter<'v> {
                 scalar::word(&mut self.out, &float(text.parse().unwrap_or_default()), position)
             }
             Value::String(text) => scalar::text(&mut self.out, text, position),
+            Value::Lossy(lossy) => scalar::text(&mut self.out, lossy.text(), position),
             Value::List(list) if list.is_empty() => self.out.empty("[]"),
             Value::Map(map) if map.is_empty() => self.out.empty("{}"),
             Value::List(_) | Value::Map(_) if self.open.len() >= INDENTED_LEVELS_MAX => self.flow(value),
@@ -105,7 +106,7 @@ impl<'v> Emitter<'v> {
             match part {
                 Flow::Mark(mark) => self.out.indicator(mark, false),
                 Flow::Text(text) => scalar::quoted(&mut self.out, text),
-                Flow::Value(Value::String(text)) => pending.push(Flow::Text(text)),
+                Flow::Value(value) if let Some(text) = value.as_str() => pending.push(Flow::Text(text)),
                 Flow::Value(Value::List(list)) => {
                     pending.push(Flow::Mark("]"));
                     pending.extend(list.iter().rev().flat_map(|item| [Flow::Mark(","), Flow::Value(item)]));

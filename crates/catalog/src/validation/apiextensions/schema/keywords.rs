@@ -183,7 +183,7 @@ impl Walker<'_> {
         }
         for name in UNSUPPORTED {
             let value = schema.value().get(name);
-            let is_set = match value {
+            let is_set = match value.map(Value::plain) {
                 Some(Value::Bool(_)) => true,
                 Some(Value::String(_)) if name == "$ref" => true,
                 Some(Value::Map(_)) if name == "dependencies" => true,

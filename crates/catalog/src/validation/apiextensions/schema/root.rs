@@ -46,7 +46,7 @@ pub(super) fn root(schema: &FieldValue<'_>, has_status: bool, errors: &mut Error
 
 /// Only the first error is reported.
 fn beside_status(schema: &FieldValue<'_>, errors: &mut ErrorList) {
-    let is_set = |name: &&str| match schema.value().get(name) {
+    let is_set = |name: &&str| match schema.value().get(name).map(Value::plain) {
         None | Some(Value::Null) => false,
         Some(Value::Bool(false)) => matches!(*name, "default" | "additionalProperties" | "additionalItems"),
         Some(Value::String(text)) => !text.is_empty() || *name == "default",

@@ -67,7 +67,7 @@ pub(super) fn is_indexed(spec: &FieldValue<'_>) -> bool {
 fn managed_by(manager: &FieldValue<'_>, errors: &mut ErrorList) {
     if manager.is_set() {
         errors.extend(names::domain_prefixed_path(&manager.path(), manager.text()));
-        if manager.text().len() > MANAGED_BY_MAX {
+        if manager.byte_len() > MANAGED_BY_MAX {
             errors.push(manager.too_long(MANAGED_BY_MAX));
         }
     }

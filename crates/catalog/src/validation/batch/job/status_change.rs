@@ -236,5 +236,5 @@ impl StatusUpdate<'_> {
 
 /// Unix time in seconds; `None` if there is none.
 fn seconds(time: &FieldValue<'_>) -> Option<i64> {
-    Time::parse(time.text()).ok().map(Time::unix)
+    Time::from_value(time.value()).map(Time::unix)
 }

@@ -33,7 +33,7 @@ fn rule(rule: &FieldValue<'_>, completions: i64, errors: &mut ErrorList) {
     }
     let mut named = 0;
     if indexes.is_set() {
-        if indexes.text().len() > INDEXES_MAX {
+        if indexes.byte_len() > INDEXES_MAX {
             errors.push(indexes.too_long(INDEXES_MAX));
         }
         match indexes::count(indexes.text(), completions) {

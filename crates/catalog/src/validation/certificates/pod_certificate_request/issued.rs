@@ -48,7 +48,7 @@ fn check(request: &FieldValue<'_>, now_unix_seconds: i64, errors: &mut ErrorList
 }
 
 fn leaf(chain: &FieldValue<'_>) -> Result<Certificate, FieldError> {
-    if chain.text().len() > CHAIN_MAX {
+    if chain.byte_len() > CHAIN_MAX {
         return Err(chain.too_long(CHAIN_MAX));
     }
     let Some(block) = pem::blocks(chain.text().as_bytes()).next() else {
@@ -149,7 +149,7 @@ fn intermediates(chain: &FieldValue<'_>) -> Result<(), FieldError> {
 }
 
 fn unix_seconds(time: &FieldValue<'_>) -> Option<i64> {
-    Time::parse(time.text()).ok().map(Time::unix)
+    Time::from_value(time.value()).map(Time::unix)
 }
 
 #[cfg(test)]

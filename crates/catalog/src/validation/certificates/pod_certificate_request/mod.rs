@@ -75,7 +75,7 @@ fn reference(name: &FieldValue<'_>, uid: &FieldValue<'_>, errors: &mut ErrorList
     errors.extend(name.each_invalid(names::dns1123_subdomain(name.text())));
     if uid.is_empty() {
         errors.push(uid.invalid("must not be empty"));
-    } else if uid.text().len() > UID_MAX {
+    } else if uid.byte_len() > UID_MAX {
         errors.push(uid.too_long(UID_MAX));
     }
 }
@@ -93,7 +93,7 @@ pub(in crate::validation) fn lifetime_range(signer: &str) -> RangeInclusive<i64>
 pub(in crate::validation) fn user_annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut size = 0;
     for (key, value) in annotations.entries() {
-        size += key.len() + value.text().len();
+        size += key.len() + value.byte_len();
         if key.is_empty() {
             errors.push(annotations.required(""));
             continue;

@@ -107,7 +107,7 @@ fn iscsi(source: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList)
     let initiator = source.get("initiatorName");
     required(&portal, errors);
     let volume = spec.sibling("metadata").text_at(&["name"]);
-    if initiator.is_set() && volume.len() + ":".len() + portal.text().len() > PORTAL_MAX {
+    if initiator.is_set() && volume.len() + ":".len() + portal.byte_len() > PORTAL_MAX {
         let detail = "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";
         errors.push(source.error_path("targetportal").with_value(portal.value()).invalid(detail));
     }

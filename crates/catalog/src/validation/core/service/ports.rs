@@ -28,7 +28,7 @@ fn one(port: &FieldValue<'_>, errors: &mut ErrorList) {
     let (number, target) = (port.get("port"), port.get("targetPort"));
     errors.extend(number.each_invalid(names::port_number(number.int())));
     protocol(&port.get("protocol"), errors);
-    let messages = match target.value() {
+    let messages = match target.value().plain() {
         Value::String(name) => names::port_name(name),
         _ => names::port_number(target.int()),
     };

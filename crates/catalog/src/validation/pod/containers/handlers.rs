@@ -133,7 +133,7 @@ fn http_get(request: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.ValidatePortNumOrName
 fn port(port: &FieldValue<'_>, errors: &mut ErrorList) {
-    match port.value() {
+    match port.value().plain() {
         Value::String(name) => errors.extend(port.each_invalid(names::port_name(name))),
         _ => number(port, errors),
     }

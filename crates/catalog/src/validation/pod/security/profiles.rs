@@ -58,7 +58,7 @@ pub(super) fn app_armor(profile: &FieldValue<'_>, errors: &mut ErrorList) {
             } else if local.text().is_empty() {
                 errors.push(local.required(MISSING));
             }
-            if local.text().len() > NAME_MAX {
+            if local.byte_len() > NAME_MAX {
                 errors.push(local.too_long(NAME_MAX));
             }
         }

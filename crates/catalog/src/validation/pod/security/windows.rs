@@ -25,7 +25,7 @@ pub(super) fn options(options: &FieldValue<'_>, errors: &mut ErrorList) {
     let spec = options.get("gmsaCredentialSpec");
     if spec.is_set() && spec.text().is_empty() {
         errors.push(spec.invalid("gmsaCredentialSpec cannot be an empty string"));
-    } else if spec.text().len() > SPEC_MAX {
+    } else if spec.byte_len() > SPEC_MAX {
         errors.push(spec.invalid("gmsaCredentialSpec size must be under 64 KiB"));
     }
     let user = options.get("runAsUserName");

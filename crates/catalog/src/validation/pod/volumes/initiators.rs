@@ -43,7 +43,7 @@ pub(super) fn iscsi(source: &FieldValue<'_>, errors: &mut ErrorList) {
 pub(super) fn fits_beside_portal(volume: &FieldValue<'_>, errors: &mut ErrorList) {
     const MAX: usize = 64;
     let (name, portal) = (volume.get("name"), volume.get("iscsi.targetPortal"));
-    let length = name.text().len() + ":".len() + portal.text().len();
+    let length = name.byte_len() + ":".len() + portal.byte_len();
     if volume.get("iscsi.initiatorName").is_set() && length > MAX {
         let detail = "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";
         errors.push(name.invalid(detail));

@@ -69,7 +69,7 @@ pub(super) fn quobyte(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let (registry, tenant) = (source.get("registry"), source.get("tenant"));
     if registry.text().is_empty() {
         errors.push(registry.required(REGISTRY));
-    } else if tenant.text().len() >= 65 {
+    } else if tenant.byte_len() >= 65 {
         errors.push(tenant.required("must be a UUID and may not exceed a length of 64 characters"));
     } else {
         let bad = registry.text().split(',').filter(|pair| !is_host_and_port(pair));

@@ -5,7 +5,7 @@ use super::super::plan::Kind;
 use super::super::scalars::{put_int, put_prefix};
 use super::super::scan::{Scanner, Span};
 use super::Printer;
-use crate::protobuf::decode::Reader;
+use crate::protobuf::decode::{Origin, Reader};
 use crate::protobuf::special;
 use crate::protobuf::wire::{BYTES, VARINT};
 use crate::types::{IntType, Special, Struct};
@@ -108,7 +108,8 @@ impl Printer<'_> {
     }
 
     fn decoded(&self, home: &Struct, ty: Special, message: Span, out: &mut Vec<u8>) -> Option<()> {
-        write_json(&special::decode(Reader::new(home), ty, message.bytes(self.input)?).ok()?, out);
+        let reader = Reader::new(home, Origin::Storage);
+        write_json(&special::decode(reader, ty, message.bytes(self.input)?).ok()?, out);
         Some(())
     }
 

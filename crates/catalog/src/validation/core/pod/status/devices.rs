@@ -70,7 +70,7 @@ fn health(devices: &FieldValue<'_>, errors: &mut ErrorList) {
         }
         if message.is_set() && message.text().is_empty() {
             errors.push(message.required("must be non-empty if specified"));
-        } else if message.text().len() > MESSAGE_MAX {
+        } else if message.byte_len() > MESSAGE_MAX {
             errors.push(message.too_long(MESSAGE_MAX));
         }
         if !seen.add(value.text_at(&["resourceID"])) {
