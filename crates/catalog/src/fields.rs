@@ -72,6 +72,24 @@ pub(crate) fn keep_status(ty: &Struct, object: &mut Value, old: Option<&Value>) 
     set(ty, object, "status", status);
 }
 
+/// Restores annotations from `old`, and removes those that it lacks. For annotations that stand for a field of the spec or
+/// status, which a write of the other part can't change.
+pub(crate) fn keep_annotations(object: &mut Value, old: &Value, names: &[&str]) {
+    for name in names {
+        let path = ["metadata", "annotations", name];
+        let Some(kept) = old.at(&path) else {
+            object.take_at(&path);
+            continue;
+        };
+
+        if object.at(&path) != Some(kept)
+            && let Some(place) = object.entry_at(&path)
+        {
+            *place = kept.clone();
+        }
+    }
+}
+
 /// Restores the metadata that a write through a subresource can not change.
 ///
 /// Upstream: metav1.ResetObjectMetaForStatus

@@ -135,6 +135,11 @@ pub trait Strategy: Debug + Send + Sync {
     /// Converts an object of this kind between two versions. The caller sets `apiVersion`.
     fn convert(&self, _from: &str, _to: &str, _object: &mut Value) {}
 
+    /// Whether an object may change when it is converted to `version` and back.
+    fn loses_fields_in(&self, _version: &str) -> bool {
+        false
+    }
+
     /// Value of a selectable field; `None` for the value at the path of that name.
     fn selectable_field(&self, _object: &Value, _field: &str) -> Option<String> {
         None

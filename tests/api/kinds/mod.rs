@@ -7,6 +7,7 @@ mod conversions;
 mod life;
 mod metadata;
 mod paths;
+mod spec_and_status;
 
 use crate::shared;
 use life::Life;

@@ -3,7 +3,7 @@
 use super::annotations::number;
 use crate::cells::{count_at, is_set};
 use crate::feature_gates::Gate;
-use crate::fields::{at_mut, definition, set_at};
+use crate::fields::{at_mut, definition, keep_annotations, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -72,6 +72,11 @@ impl Strategy for Deployment {
         drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
         drop_gated(&FIELDS, object, Some(old), ctx.gates);
         canonical_rollback(object);
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        keep_annotations(object, old, &[ROLLBACK]);
+        self.prepare_for_update(object, old, ctx);
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

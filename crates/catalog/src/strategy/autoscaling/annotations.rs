@@ -8,6 +8,8 @@ pub(super) const CURRENT_METRICS: &str = "autoscaling.alpha.kubernetes.io/curren
 pub(super) const CONDITIONS: &str = "autoscaling.alpha.kubernetes.io/conditions";
 
 pub(super) const ALL: [&str; 4] = [METRICS, BEHAVIOR, CURRENT_METRICS, CONDITIONS];
+pub(super) const OF_SPEC: [&str; 2] = [METRICS, BEHAVIOR];
+pub(super) const OF_STATUS: [&str; 2] = [CURRENT_METRICS, CONDITIONS];
 
 /// Whether the object has one of them.
 pub(super) fn present(object: &Value) -> bool {

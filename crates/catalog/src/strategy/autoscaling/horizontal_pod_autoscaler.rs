@@ -43,11 +43,22 @@ impl Strategy for HorizontalPodAutoscaler {
     }
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        fields::keep_annotations(object, &Value::Null, &annotations::OF_STATUS);
         drop_disabled(object, None, ctx.gates);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        fields::keep_annotations(object, old, &annotations::OF_STATUS);
         drop_disabled(object, Some(old), ctx.gates);
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+        fields::keep_annotations(object, old, &annotations::OF_SPEC);
+    }
+
+    /// v1 has neither the position of the CPU metric, nor a second one, nor the types of targets.
+    fn loses_fields_in(&self, version: &str) -> bool {
+        version == "v1"
     }
 
     fn convert(&self, from: &str, to: &str, object: &mut Value) {

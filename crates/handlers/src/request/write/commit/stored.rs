@@ -41,10 +41,38 @@ pub(in crate::request::write) async fn to_stored(
     let object = object?;
     let (version, object) =
         ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
-    let object = form::to_stored(resource, storage, version, object);
+    let mut object = form::to_stored(resource, storage, version, object);
+    if let Some(live) = live
+        && resource.strategy.loses_fields_in(&version.name)
+    {
+        restore_unwritten(ctx, &mut object, live)?;
+    }
 
     let before = live.map(|live| live.stored.clone());
     Ok(Stored { charge: admitted.charge, ..Stored::encode(ctx, object, before)? })
+}
+
+/// Takes the parts that the request can't write from the stored bytes. Preparation has restored them only as far as the
+/// version of the request has them.
+fn restore_unwritten(ctx: &WriteContext, object: &mut Value, live: &LiveObject) -> Result<(), Status> {
+    let resource = &ctx.endpoint.resource;
+    let storage = ctx.storage()?;
+    let version = resource.version(&storage.kind.version);
+    let version = version.ok_or_else(|| Status::internal("the resource lacks its storage version"))?;
+    let old = form::from_stored_with_hidden_fields(resource, storage, version, &live.stored, 0)
+        .map_err(|error| stored_status(&error))?;
+
+    let unwritten: &[&str] = match (&*ctx.info.verb, ctx.subresource()) {
+        ("delete" | "deletecollection", _) => &["spec", "status"],
+        (_, "status") => &["spec"],
+        _ => &["status"],
+    };
+    if let Value::Map(members) = object {
+        for &part in unwritten {
+            decode::set_field(&storage.schema, members, part, old[part].clone());
+        }
+    }
+    Ok(())
 }
 
 impl Stored {
