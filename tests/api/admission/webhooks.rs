@@ -189,3 +189,28 @@ async fn server_starts_with_a_dead_webhook_on_everything_and_sees_changes_of_oth
     second.until("/debug/admission/webhooks", |page| page.items_at(&["webhooks"]).is_empty()).await;
     second.ok("POST", CONFIG_MAPS, &named("a")).await;
 }
+
+#[tokio::test]
+async fn list_that_a_patch_empties_gets_no_default() {
+    fn empty_policies(review: &str) -> String {
+        let operations = json!([{"op": "replace", "path": "/spec/behavior/scaleDown/policies", "value": []}]);
+        respond(review, |_| patch(&operations))
+    }
+
+    let mut cluster = start(&[]).await;
+    let emptying = Backend::start(Planned::Made(empty_policies)).await;
+    let next = Backend::start(Planned::Made(allow)).await;
+    for (name, backend) in [("a", &emptying), ("b", &next)] {
+        configure(&mut cluster, "mutating", name, backend.webhook("horizontalpodautoscalers", &json!({})))
+            .await;
+    }
+
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"});
+    let spec = json!({"scaleTargetRef": target, "maxReplicas": 3, "behavior": {}});
+    let autoscaler = json!({"metadata": {"name": "a"}, "spec": spec}).to_string();
+    let path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers";
+    let message = cluster.error(422, "POST", path, &autoscaler).await;
+    assert!(message.contains("spec.behavior.scaleDown.policies: Required value"), "{message}");
+
+    assert_eq!(next.requests()[0]["object"]["spec"]["behavior"]["scaleDown"].get("policies"), None);
+}

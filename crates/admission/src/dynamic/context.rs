@@ -32,7 +32,9 @@ pub(super) struct AdmissionContext<'a> {
     reduced_namespace: OnceLock<Value>,
     /// The objects in the version of the request, and in those that they were converted to.
     versions: Vec<Arc<VersionedAttributes>>,
-    is_patched: bool,
+    /// Result of the last patch, in the version of the request. Unlike `versions`, it has the empty lists that Go
+    /// does not print.
+    patched: Option<Value>,
 }
 
 /// The objects of a request in one version.
@@ -84,7 +86,7 @@ impl<'a> AdmissionContext<'a> {
             stored_namespace,
             reduced_namespace: OnceLock::new(),
             versions: vec![VersionedAttributes::new(request.endpoint, object, old)],
-            is_patched: false,
+            patched: None,
         }
     }
 
@@ -101,7 +103,7 @@ impl<'a> AdmissionContext<'a> {
 
     /// The object in the version of the request, if a policy or webhook has replaced it.
     pub(super) fn patched_object(&self) -> Option<&Value> {
-        if self.is_patched { Some(self.object()) } else { None }
+        self.patched.as_ref()
     }
 
     /// The Namespace that the object is in; `None` for cluster-scoped objects.
@@ -189,9 +191,10 @@ impl<'a> AdmissionContext<'a> {
         let converted =
             Box::pin(convert(self.request, &before.endpoint, &requested.endpoint, object.clone())).await?;
 
-        self.is_patched = true;
+        let converted = printed(requested.schema(), self.patched.insert(converted));
         self.versions = vec![VersionedAttributes::new(&requested.endpoint, converted, requested.old.clone())];
         if before.endpoint.version().kind != requested.endpoint.version().kind {
+            let object = printed(before.schema(), &object);
             self.versions.push(VersionedAttributes::new(&before.endpoint, object, before.old.clone()));
         }
         Ok(())
@@ -284,7 +287,7 @@ impl VersionedAttributes {
         if object.kind() != self.object.kind() || object.api_version() != self.object.api_version() {
             return Err(other_type());
         }
-        Ok((printed(schema, &object), strict))
+        Ok((object, strict))
     }
 
     /// A decoded object with its defaults.
