@@ -2,6 +2,9 @@
 
 use super::grammar::Grammar;
 use super::{Parsed, YamlError, build, text, tree};
+use crate::decode::sorted;
+use crate::patch::strict::{Shape, findings};
+use pintle_meta::value::{check_depth, parse};
 
 /// Documents of a file that are not empty.
 #[derive(Debug, Default)]
@@ -48,7 +51,24 @@ pub fn documents(bytes: &[u8]) -> Documents {
     };
     let error = read_all().err();
 
+    if error.is_some()
+        && let Some(parsed) = json_object(bytes)
+    {
+        return Documents { valid: vec![Document { line: 1, parsed }], error: None };
+    }
     Documents { valid, error }
+}
+
+/// Parses a file with one JSON object. Not all JSON is YAML 1.1, which lacks `\/` and escaped surrogate pairs.
+fn json_object(bytes: &[u8]) -> Option<Parsed> {
+    // The parser would replace invalid bytes, which would change a setting silently.
+    if !std::str::from_utf8(bytes).ok()?.trim_ascii_start().starts_with('{') {
+        return None;
+    }
+
+    check_depth(bytes).ok()?;
+    let value = parse(bytes).ok()?;
+    Some(Parsed { value: sorted(&value).unwrap_or(value), duplicates: findings(bytes, Shape::Members) })
 }
 
 /// Parses the first document that is not empty.
@@ -80,6 +100,16 @@ pub fn first_document(bytes: &[u8]) -> Result<FirstDocument, YamlError> {
 mod tests {
     use super::*;
     use pintle_meta::Value;
+
+    #[test]
+    fn json_that_is_no_yaml_is_read() {
+        let first = first_document(br#" {"a": "\ud83d\ude00\/", "b": 1, "b": 2}"#).unwrap();
+        assert_eq!(first.parsed.value.text_at(&["a"]), "\u{1f600}/");
+        assert_eq!(first.parsed.duplicates, [r#"duplicate field "b""#]);
+        assert_eq!(first.warning, None);
+
+        assert!(first_document(br#"a: "\ud83d\ude00""#).is_err());
+    }
 
     #[test]
     fn empty_documents_are_skipped_with_all_line_ends_and_encodings() {
