@@ -239,3 +239,14 @@ async fn times_keep_years_without_four_digits() {
     assert_eq!(event.text_at(&["deprecatedLastTimestamp"]), "10000-01-01T00:59:59Z");
     assert_eq!(event.text_at(&["series", "lastObservedTime"]), "10000-01-01T00:59:59.000007Z");
 }
+
+#[tokio::test]
+async fn quantities_keep_all_digits() {
+    let mut cluster = Cluster::start().await;
+    let quotas = format!("{CORE}/resourcequotas");
+    let digits = "123".repeat(400);
+
+    let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"cpu": digits}}});
+    cluster.ok("POST", &quotas, &quota.to_string()).await;
+    check_survival(&mut cluster, &quotas, &[digits.as_bytes()]).await;
+}

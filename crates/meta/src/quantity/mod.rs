@@ -278,6 +278,17 @@ mod tests {
     }
 
     #[test]
+    fn long_numbers_keep_all_digits() {
+        for length in [39, 2_000] {
+            let nines = "9".repeat(length);
+            assert_eq!(quantity(&nines).to_string(), nines);
+            assert_eq!(quantity(&format!("-{nines}.5")).to_string(), format!("-{nines}500m"));
+            assert_eq!(quantity(&format!("{nines}Ei")).value(), i64::MAX);
+            assert!(quantity(&nines) > quantity(&nines[1..]));
+        }
+    }
+
+    #[test]
     fn errors_match_kubernetes() {
         let form =
             "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";

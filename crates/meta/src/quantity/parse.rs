@@ -6,12 +6,10 @@
 
 use super::amount::Amount;
 use super::suffix::{Factor, interpret};
-use super::{Format, Quantity, Scale};
+use super::{Format, Quantity, Scale, print};
 use crate::value::Str;
 
-/// Maximum length of the text in bytes. Kubernetes has no limit. Here it limits the time that [`exact`] takes.
-const TEXT_MAX: usize = 1_000;
-/// Maximum number of digits after rounding and without trailing zeros.
+/// Maximum number of digits of an amount. A longer number is rounded for calculations, but printed in full.
 const DIGITS_MAX: usize = 38;
 /// Maximum number of decimal digits that always fit in an i64.
 const QUICK_DIGITS: i64 = 18;
@@ -22,7 +20,7 @@ pub enum QuantityError {
     /// The text is not a number followed by a suffix.
     #[error("quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'")]
     Form,
-    /// The number cannot be parsed, or has too many digits.
+    /// The number cannot be parsed, or its exponent is out of range.
     #[error("unable to parse numeric part of quantity")]
     Numeric,
     /// There is no such suffix.
@@ -48,9 +46,6 @@ pub(super) fn parse(text: &str) -> Result<Quantity, QuantityError> {
     }
     let parts = split(text)?;
     let (factor, format) = interpret(parts.suffix).ok_or(QuantityError::Suffix)?;
-    if text.len() > TEXT_MAX {
-        return Err(QuantityError::Numeric);
-    }
     match quick(text, &parts, factor, format) {
         Some(quantity) => Ok(quantity),
         None => exact(&parts, factor, format),
@@ -109,7 +104,7 @@ fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Optio
     Some(Quantity { amount: Amount::narrow(value, scale), format, text })
 }
 
-/// Parses any number, digit by digit.
+/// Parses any number, digit by digit and in linear time.
 fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, QuantityError> {
     if !parts.has_digits {
         return Err(QuantityError::Numeric);
@@ -119,7 +114,7 @@ fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, 
     let mut scale = -(parts.fraction.len() as i64);
     match factor {
         Factor::Ten(exponent) => scale += i64::from(exponent),
-        Factor::Two(bits) => (0..bits).for_each(|_| double(&mut digits)),
+        Factor::Two(bits) => multiply(&mut digits, 1 << bits),
     }
     round_up(&mut digits, &mut scale, i64::from(Scale::Nano.exponent()));
     let first = digits.iter().position(|digit| *digit != 0).unwrap_or(digits.len());
@@ -136,9 +131,17 @@ fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, 
     if format == Format::BinarySi && above_cap {
         return Ok(Quantity { amount: signed(cap, parts.negative), format, text: None });
     }
+
+    let mut text = None;
     if digits.len() > DIGITS_MAX {
-        return Err(QuantityError::Numeric);
+        let mut mantissa = String::from(if parts.negative { "-" } else { "" });
+        mantissa.extend(digits.iter().map(|digit| char::from(b'0' + digit)));
+        text = Some(print::with_suffix(mantissa, scale, format).into());
+
+        let finest = scale + (digits.len() - DIGITS_MAX) as i64;
+        round_up(&mut digits, &mut scale, finest);
     }
+
     let scale = i32::try_from(scale).map_err(|_| QuantityError::Numeric)?;
     let mantissa = digits.iter().fold(0i128, |number, digit| number * 10 + i128::from(*digit));
     let mut amount = Amount::wide(mantissa, scale);
@@ -151,23 +154,22 @@ fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, 
             format = Format::DecimalSi;
         }
     }
-    Ok(Quantity { amount: signed(amount, parts.negative), format, text: None })
+    Ok(Quantity { amount: signed(amount, parts.negative), format, text })
 }
 
 fn signed(amount: Amount, negative: bool) -> Amount {
     if negative { amount.negated() } else { amount }
 }
 
-/// Doubles a number of decimal digits, the most significant first.
-fn double(digits: &mut Vec<u8>) {
+/// Multiplies a number of decimal digits, the most significant first, by at most 2 to the power 60.
+fn multiply(digits: &mut Vec<u8>, factor: u64) {
     let mut carry = 0;
     for digit in digits.iter_mut().rev() {
-        let doubled = *digit * 2 + carry;
-        (*digit, carry) = (doubled % 10, doubled / 10);
+        let product = u64::from(*digit) * factor + carry;
+        *digit = (product % 10) as u8;
+        carry = product / 10;
     }
-    if carry > 0 {
-        digits.insert(0, carry);
-    }
+    digits.splice(..0, carry.to_string().bytes().map(|byte| byte - b'0'));
 }
 
 /// Removes the digits below ten to the power `finest`. If one of them was not zero, adds one to the remaining number.

@@ -41,9 +41,13 @@ fn binary(mut number: i128) -> String {
 }
 
 fn decimal(amount: Amount, format: Format) -> String {
-    let mut digits = amount.mantissa.to_string();
+    with_suffix(amount.mantissa.to_string(), amount.scale.into(), format)
+}
+
+/// Prints `digits`, which may have a sign, times ten to the power `scale`.
+pub(super) fn with_suffix(mut digits: String, scale: i64, format: Format) -> String {
     let kept = digits.trim_end_matches('0').len();
-    let mut exponent = i64::from(amount.scale) + (digits.len() - kept) as i64;
+    let mut exponent = scale + (digits.len() - kept) as i64;
     digits.truncate(kept);
     // Suffixes are powers of 1000.
     for _ in 0..exponent.rem_euclid(3) {
