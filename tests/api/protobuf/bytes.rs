@@ -9,6 +9,7 @@
 use super::client::enveloped;
 use super::old_objects::{put, start};
 use pintle_meta::value::parse;
+use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::{Cluster, Directory, Reply, TOKEN, member, request};
 use serde_json::{Value as Json, json};
 
@@ -249,4 +250,19 @@ async fn quantities_keep_all_digits() {
     let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"cpu": digits}}});
     cluster.ok("POST", &quotas, &quota.to_string()).await;
     check_survival(&mut cluster, &quotas, &[digits.as_bytes()]).await;
+}
+
+#[tokio::test]
+async fn name_that_is_not_utf8_is_deleted_with_its_collection() {
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
+    let role = replaced(&message("rbac.authorization.k8s.io/v1", "Role", json!({})), b"\x01a", b"\x01\xe9");
+    let key = b"/registry/roles/default/\xe9".to_vec();
+    plan.storage().txn(Txn::new().then(Op::put(key, role))).await.unwrap();
+    let mut cluster = start(&plan).await;
+
+    let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
+    assert_eq!(cluster.names(roles).await, ["\u{fffd}"]);
+    cluster.ok("DELETE", roles, "").await;
+    assert!(cluster.names(roles).await.is_empty());
 }

@@ -202,7 +202,7 @@ impl Entry {
         self.mod_revision
     }
 
-    /// Last segment of the key.
+    /// Last segment of the key, or "" if it is not UTF-8.
     pub fn name(&self) -> &str {
         self.split().1
     }
@@ -214,8 +214,11 @@ impl Entry {
 
     fn split(&self) -> (&str, &str) {
         let below = self.key.get(self.prefix as usize..).unwrap_or_default();
-        let below = std::str::from_utf8(below).unwrap_or_default();
-        below.rsplit_once('/').unwrap_or(("", below))
+        let mut segments = below
+            .rsplitn(2, |byte| *byte == b'/')
+            .map(|bytes| std::str::from_utf8(bytes).unwrap_or_default());
+        let name = segments.next().unwrap_or_default();
+        (segments.next().unwrap_or_default(), name)
     }
 
     /// Labels of the object, read on first use. Empty if the bytes are neither JSON nor built-in protobuf, or are

@@ -215,6 +215,7 @@ impl WriteContext {
             name: object.name().into(),
             user: Arc::new(USER.clone()),
             origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
+            listed_key: None,
             conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },
             negotiated: Negotiated { format: Format::Json, pretty: false, shape: As::Object },

@@ -76,6 +76,8 @@ struct WriteContext {
     namespace: Str,
     /// The name in the URL; for a create that in its body, once it is decoded.
     name: Str,
+    /// Storage key of an object from a list. kube-apiserver accepts a few names that are not UTF-8.
+    listed_key: Option<Bytes>,
     user: Arc<User>,
     origin: Origin,
     /// Further conditions of the transaction. If one fails, the write ends with 409.
@@ -141,6 +143,7 @@ fn begin(
         name: received.info.name.clone(),
         user: request.user,
         origin: Origin::Client,
+        listed_key: None,
         conditions: Vec::new(),
         info: received.info,
         server,
@@ -217,7 +220,10 @@ impl WriteContext {
 
     /// The storage key of an object of this resource.
     fn key(&self, name: &str) -> Bytes {
-        Bytes::from(self.view().key(self.namespace(), name))
+        match &self.listed_key {
+            Some(key) => key.clone(),
+            None => Bytes::from(self.view().key(self.namespace(), name)),
+        }
     }
 
     /// Encoder for the negotiated format.

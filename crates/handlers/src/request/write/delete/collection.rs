@@ -85,7 +85,11 @@ async fn delete_all(ctx: &WriteContext, listed: &ListPage, options: &DeleteOptio
 async fn delete_entry(ctx: &WriteContext, entry: Arc<Entry>, options: &DeleteOptions) -> Result<(), Status> {
     pintle_flowcontrol::cpu::check_slice();
 
-    let ctx = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
+    let ctx = WriteContext {
+        namespace: entry.namespace().into(),
+        listed_key: Some(entry.key().to_vec().into()),
+        ..ctx.clone()
+    };
     match delete::delete_object(&ctx, entry.name(), options).await {
         Err(status) if status.code != 404 => Err(status),
         _ => Ok(()),
