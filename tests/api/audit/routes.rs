@@ -16,6 +16,11 @@ async fn every_route_has_one_event_for_each_stage() {
         let id = format!("route-{at}");
         connection.send(route.request(&[("authorization", TOKEN), ("audit-id", &id)])).await.unwrap();
     }
+
+    // A stream ends without a wait for its last event. The shutdown writes all.
+    drop(connection);
+    audited.server.stop().await;
+
     let log = std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     let mut events = std::collections::HashMap::<String, Vec<_>>::new();
     for line in log.lines() {
@@ -39,5 +44,4 @@ async fn every_route_has_one_event_for_each_stage() {
             assert_eq!(reference.join("/").trim_end_matches('/'), route.resource);
         }
     }
-    audited.server.stop().await;
 }

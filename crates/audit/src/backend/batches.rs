@@ -65,20 +65,19 @@ impl Batches {
     }
 
     async fn store_all(mut self) {
-        let concurrency = match self.target {
-            // Lines of a log file keep their order.
-            Target::Log(_) => 1,
-            Target::Webhook(_) => CONCURRENT_BATCHES_MAX,
-        };
-
         let mut storing = JoinSet::new();
         while let Some(batch) = self.queue.next_batch(self.limits.bytes, self.limits.wait).await {
             if let Some(throttle) = &mut self.throttle {
                 throttle.wait().await;
             }
 
-            storing.spawn(store(self.target.clone(), batch, Arc::clone(&self.lost)));
-            while storing.len() >= concurrency {
+            let stored = store(self.target.clone(), batch, Arc::clone(&self.lost));
+            match self.target {
+                // Lines of a log file keep their order.
+                Target::Log(_) => stored.await,
+                Target::Webhook(_) => drop(storing.spawn(stored)),
+            }
+            while storing.len() >= CONCURRENT_BATCHES_MAX {
                 storing.join_next().await;
             }
         }

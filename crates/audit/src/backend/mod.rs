@@ -1,9 +1,8 @@
 //! Backends store audit events: a log file, and a webhook.
 //!
 //! ```text
-//! event > truncate -+-> log file            written by the request, if it waits for it
-//!                   +-> queue > batches -+-> log file
-//!                                        +-> webhook
+//! event > truncate > queue > batches -+-> log file, on a thread that may block
+//!                                     +-> webhook
 //! ```
 //! Queues are bounded in bytes, and in batch mode also in events. In the blocking modes, a request reserves room
 //! when it begins. A slow or dead backend delays a request by a bounded time, and loses events, which are
@@ -88,8 +87,6 @@ struct Backend {
     mode: AuditMode,
     /// Events above this size in bytes lose their objects.
     max_event_size: Option<usize>,
-    /// Log file that requests write to themselves.
-    direct: Option<Arc<LogFile>>,
     queue: Arc<Queue>,
     lost: Arc<LostEvents>,
 }
@@ -228,9 +225,7 @@ impl Backend {
             wait: if delivery.mode == AuditMode::Batch { LOG_WAIT } else { Duration::ZERO },
         };
 
-        let is_direct = delivery.mode != AuditMode::Batch && log.is_regular() && has_several_threads();
-        let direct = if is_direct { Some(Arc::clone(&log)) } else { None };
-        Ok(Backend { direct, ..Backend::start("log", delivery, limits, Target::Log(log), tasks) })
+        Ok(Backend::start("log", delivery, limits, Target::Log(log), tasks))
     }
 
     fn webhook(
@@ -276,7 +271,7 @@ impl Backend {
         drop(tasks.spawn(batches.run()));
 
         let max_event_size = delivery.truncate.map(|limits| limits.max_event_size);
-        Backend { mode: delivery.mode, max_event_size, direct: None, queue, lost }
+        Backend { mode: delivery.mode, max_event_size, queue, lost }
     }
 
     fn store(&self, events: &[Bytes], room: Room) -> Receipt {
@@ -298,17 +293,6 @@ impl Backend {
     }
 
     fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt {
-        // Events that are queued, because the disk was slow, come first.
-        if let Some(log) = &self.direct
-            && self.queue.is_idle()
-            && let Some(written) = log.try_write(events)
-        {
-            return match written {
-                Ok(()) => Receipt::Done,
-                Err(error) => self.lose(events.len(), &error.to_string()),
-            };
-        }
-
         let mut last = Receipt::Done;
         for event in events {
             let (stored, receipt) = Receipt::new(self.mode, &self.queue);
@@ -338,21 +322,53 @@ impl Backend {
     }
 }
 
-/// Whether other requests can continue while one waits for a slow disk.
-fn has_several_threads() -> bool {
-    tokio::runtime::Handle::current().metrics().num_workers() > 1
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn log_file_is_written_only_by_a_blocking_thread() {
+        let delivery = AuditDelivery {
+            mode: AuditMode::BlockingStrict,
+            buffer_size: 1,
+            max_batch_size: 1,
+            max_batch_wait: Duration::ZERO,
+            throttle: None,
+            truncate: None,
+        };
+        let path = std::env::temp_dir().join(format!("pintle-audit-thread-{}.log", std::process::id()));
+        let config = AuditLogConfig {
+            path,
+            json: true,
+            max_size: 0,
+            max_backups: 0,
+            max_age: 0,
+            compress: false,
+            delivery,
+        };
+        let mut threads = tokio::runtime::Builder::new_multi_thread();
+        let runtime = threads.worker_threads(2).max_blocking_threads(1).enable_all().build().unwrap();
+
+        runtime.block_on(async {
+            let (release, released) = tokio::sync::oneshot::channel();
+            let _only_blocking_thread = tokio::task::spawn_blocking(|| released.blocking_recv());
+            let backend = Backend::log(&config, Sources, &TaskTracker::new()).unwrap();
+
+            let log = backend.store(&[Bytes::from("{}\n")], Room::Reserved);
+            assert_eq!(std::fs::read(&config.path).unwrap(), b"");
+
+            release.send(()).unwrap();
+            Receipts { log, webhook: Receipt::Done }.wait(None).await.unwrap();
+            assert_eq!(std::fs::read(&config.path).unwrap(), b"{}\n");
+        });
+        std::fs::remove_file(&config.path).unwrap();
+    }
 
     #[tokio::test]
     async fn large_events_lose_their_objects_before_any_event_is_lost() {
         let backend = Backend {
             mode: AuditMode::Batch,
             max_event_size: None,
-            direct: None,
             queue: Arc::new(Queue::new(100, 10 * SMALL_EVENT, 100)),
             lost: Arc::new(LostEvents::new("webhook")),
         };

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
+use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
 
 /// Queue of one backend. Only one task reads it.
@@ -130,11 +131,6 @@ impl Queue {
         self.is_late.store(true, Ordering::Relaxed);
     }
 
-    /// Whether all events are stored.
-    pub(super) fn is_idle(&self) -> bool {
-        self.unfinished() == 0
-    }
-
     /// Number of events that are not stored.
     pub(super) fn unfinished(&self) -> usize {
         self.state.lock().events
@@ -152,9 +148,13 @@ impl Queue {
         self.until(|state| !state.waiting.is_empty()).await;
 
         let waited = self.state.lock().waiting.front()?.queued.elapsed();
-        // A batch that is not full after this time is not an error.
-        let _full_or_late =
-            timeout(wait.saturating_sub(waited), self.until(|state| self.has_batch(state))).await;
+        if waited < wait {
+            // A batch that is not full after this time is not an error.
+            let _full_or_late = timeout(wait - waited, self.until(|state| self.has_batch(state))).await;
+        } else {
+            // Requests that are ready to run add their events. The shortest timer would take a millisecond.
+            yield_now().await;
+        }
 
         let mut state = self.state.lock();
         let mut events = Vec::new();
@@ -321,10 +321,10 @@ mod tests {
 
         let sending = queue.next_batch(100, MINUTE).await.unwrap();
         assert!(!push(&queue, "1"));
-        assert!(!queue.is_idle());
+        assert_ne!(queue.unfinished(), 0);
 
         drop(sending);
-        assert!(queue.is_idle());
+        assert_eq!(queue.unfinished(), 0);
         assert!(push(&queue, "1"));
         assert!(push(&queue, "2"));
         assert!(push(&queue, "3"));

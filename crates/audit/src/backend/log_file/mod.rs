@@ -13,12 +13,7 @@ use rotation::RotatingFile;
 use std::borrow::Cow;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tokio_util::task::TaskTracker;
-
-/// Maximum time for which a request waits for another one that writes. Its event is queued then, because the
-/// disk is slow.
-const LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// Log file, or standard output.
 #[derive(Debug)]
@@ -61,18 +56,7 @@ impl LogFile {
         Ok(LogFile { is_json: config.json, output: Mutex::new(output) })
     }
 
-    /// Whether this is a file on a disk. Writing to a pipe may block forever.
-    pub(super) fn is_regular(&self) -> bool {
-        matches!(&*self.output.lock(), Output::File(file) if file.is_regular())
-    }
-
-    /// Writes events, unless the file is busy.
-    pub(super) fn try_write(&self, events: &[Bytes]) -> Option<io::Result<()>> {
-        let mut output = self.output.try_lock_for(LOCK_TIMEOUT)?;
-        Some(output.write(&self.lines(events)))
-    }
-
-    /// Writes events. Blocks for as long as the file is busy.
+    /// Writes events. Blocks for as long as the disk, or the reader of a pipe, needs.
     pub(super) fn write(&self, events: &[Bytes]) -> io::Result<()> {
         let lines = self.lines(events);
         self.output.lock().write(&lines)

@@ -57,10 +57,6 @@ impl RotatingFile {
         Ok(opened)
     }
 
-    pub(super) fn is_regular(&self) -> bool {
-        self.is_regular
-    }
-
     /// Appends lines. No line is split between two files; one that is larger than a file gets its own.
     pub(super) fn write(&mut self, mut lines: &[Bytes]) -> io::Result<()> {
         while !lines.is_empty() {
