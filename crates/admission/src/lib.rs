@@ -32,7 +32,7 @@ mod watched_resources;
 
 pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
-pub use dynamic::{ManifestError, ManifestLoad, ManifestNames, WebhookState, type_warnings};
+pub use dynamic::{ManifestError, ManifestLoad, ManifestNames, WebhookState, run_expressions, type_warnings};
 pub use lister::{Call, CallResult, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};

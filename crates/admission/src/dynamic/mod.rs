@@ -26,11 +26,13 @@ mod printed;
 mod reinvocation;
 mod source;
 mod webhook;
+mod workload;
 
 pub use manifests::{ManifestError, ManifestLoad, ManifestNames};
 pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
 pub use webhook::WebhookState;
+pub use workload::run_expressions;
 
 use super::configuration_file::ConfigurationFile;
 use super::{AdmissionConfigError, AdmissionRequest, Operation};

@@ -44,9 +44,19 @@ impl<'a> Context<'a> {
         Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
     }
 
+    /// Lowers the number of steps, before the first one is taken.
+    pub(super) fn limit_steps(&mut self, steps: u64) {
+        self.steps_max = self.steps_max.min(steps);
+        self.steps.set(self.steps_max);
+    }
+
+    pub(super) fn steps_taken(&self) -> u64 {
+        self.steps_max - self.steps.get()
+    }
+
     /// Cost that the steps so far count for.
     pub(super) fn cost_of_steps(&self) -> u64 {
-        (self.steps_max - self.steps.get()) / STEPS_PER_COST
+        self.steps_taken() / STEPS_PER_COST
     }
 
     /// Whether no steps are left.

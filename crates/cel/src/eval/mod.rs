@@ -6,10 +6,12 @@ mod comprehension;
 mod context;
 mod dispatch;
 mod error;
+mod trial;
 
 pub(crate) use context::Context;
 pub(crate) use dispatch::dispatch;
 pub use error::EvalError;
+pub use trial::try_within;
 
 use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
@@ -56,14 +58,22 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         variables: &'v dyn Variables<'a>,
         limit: u64,
     ) -> (Evaluated<'a>, Usage) {
-        let context = Context::new(&program.checked.patterns, limit);
+        let mut context = Context::new(&program.checked.patterns, limit);
+        let trial_steps = trial::steps_left();
+        if let Some(steps) = trial_steps {
+            context.limit_steps(steps);
+        }
+
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
+        let is_stopped = matches!(result, Err(EvalError::CostLimit));
+        trial::spend(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
 
         let usage = Usage {
             cost: evaluation.cost,
             cost_of_steps: evaluation.context.cost_of_steps(),
-            is_out_of_steps: matches!(result, Err(EvalError::CostLimit))
+            is_out_of_steps: trial_steps.is_none()
+                && matches!(result, Err(EvalError::CostLimit))
                 && evaluation.context.is_out_of_steps(),
         };
         (result, usage)

@@ -11,6 +11,7 @@
 //!
 //! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each.
 //! - Code that computes for milliseconds without an `await` first awaits [`expect_long_polls`].
+//! - CEL on objects runs in `pintle_admission::run_expressions`, which does that if it is expensive.
 //! - A write awaits [`yield_to_cohort`] between its stages.
 //! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
 //!
@@ -38,7 +39,9 @@ pub use body::BodyCpu;
 pub use cohort::yield_to_cohort;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, count_sent, expect_long_polls, spawn_blocking, yield_while_busy};
+pub use slice::{
+    are_long_polls_expected, check_slice, count_sent, expect_long_polls, spawn_blocking, yield_while_busy,
+};
 
 use std::time::Duration;
 

@@ -180,6 +180,11 @@ pub(super) fn end_stage() -> bool {
     has_to_yield == Some(true)
 }
 
+/// Whether [`expect_long_polls`] would return at once.
+pub fn are_long_polls_expected() -> bool {
+    CURRENT.get().is_none_or(|slice| slice.expects_long_polls)
+}
+
 /// Announces that the rest of the request has long polls. Returns when it may block its thread.
 pub async fn expect_long_polls() {
     poll_fn(|context| {

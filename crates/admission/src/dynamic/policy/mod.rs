@@ -24,7 +24,7 @@ use pintle_resources::{ResourceEndpoint, Step, Verdict};
 use std::sync::Arc;
 
 /// Cost from which an evaluation takes so long that other requests get the thread afterwards.
-const YIELD_COST: u64 = 50_000;
+const YIELD_COST: u64 = 10_000;
 
 /// Policy of either kind.
 #[derive(Debug)]

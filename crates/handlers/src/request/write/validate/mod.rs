@@ -9,6 +9,7 @@ mod resource_claims;
 use super::WriteContext;
 use super::live::LiveObject;
 use super::prepare::Prepared;
+use pintle_admission::run_expressions;
 use pintle_meta::{FieldError, Object, Status, Value};
 use pintle_schema::resource::Storage;
 use pintle_schema::validation::object_meta;
@@ -103,22 +104,26 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
 
     let storage = ctx.storage()?;
     let metadata_errors = object_meta::common_errors(&object, None, ctx.endpoint.is_namespaced());
-    let mut errors = ErrorList::new();
-    errors.extend(denied.always);
-    {
-        let converted = Validated::new(ctx, storage, &object);
-        let root = converted.root(metadata_errors.is_empty());
-        ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+    let converted = Validated::new(ctx, storage, &object);
+    let has_valid_metadata = metadata_errors.is_empty();
 
-        if errors.is_empty() {
-            errors.extend(denied.if_valid);
-        }
-        if errors.is_empty() {
-            errors.extend(metadata_errors);
-        }
-        if errors.is_empty() {
-            warn(ctx, &root, None);
-        }
+    let validate = || {
+        let mut errors = ErrorList::new();
+        errors.extend(denied.always.iter().cloned());
+        let root = converted.root(has_valid_metadata);
+        ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+        errors
+    };
+    let mut errors = run_expressions(validate).await;
+
+    if errors.is_empty() {
+        errors.extend(denied.if_valid);
+    }
+    if errors.is_empty() {
+        errors.extend(metadata_errors);
+    }
+    if errors.is_empty() {
+        warn(ctx, &converted.root(has_valid_metadata), None);
     }
     accept(ctx, object, &errors)
 }
@@ -134,23 +139,26 @@ pub(super) async fn update(
     let denied = denied(ctx, &object, Some(old)).await?;
 
     let storage = ctx.storage()?;
-    let mut errors = ErrorList::new();
-    errors.extend(object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced()));
-    let metadata_errors = errors.len();
-    errors.extend(denied.always);
-    {
-        let converted = Validated::new(ctx, storage, &object);
-        let old_converted = Validated::new(ctx, storage, old);
-        let root = converted.root(metadata_errors == 0);
-        let old = old_converted.root(metadata_errors == 0);
+    let metadata_errors = object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced());
+    let converted = Validated::new(ctx, storage, &object);
+    let old_converted = Validated::new(ctx, storage, old);
+    let has_valid_metadata = metadata_errors.is_empty();
 
+    let validate = || {
+        let mut errors = ErrorList::new();
+        errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
+        let root = converted.root(has_valid_metadata);
+        let old = old_converted.root(has_valid_metadata);
         ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
-        if errors.len() == metadata_errors {
-            errors.extend(denied.if_valid);
-        }
-        if errors.is_empty() {
-            warn(ctx, &root, Some(&old));
-        }
+        errors
+    };
+    let mut errors = run_expressions(validate).await;
+
+    if errors.len() == metadata_errors.len() {
+        errors.extend(denied.if_valid);
+    }
+    if errors.is_empty() {
+        warn(ctx, &converted.root(has_valid_metadata), Some(&old_converted.root(has_valid_metadata)));
     }
     accept(ctx, object, &errors)
 }
