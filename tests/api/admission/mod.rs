@@ -14,6 +14,7 @@ mod policies;
 mod quota;
 mod requests;
 mod responses;
+mod stream_limit;
 mod trace;
 mod webhooks;
 

@@ -2,7 +2,8 @@
 //! within a timeout. Error texts are those of Go's net package.
 
 use super::egress::{self, Tunnel};
-use super::{Proxies, black_hole};
+use super::stream_limit::{SettingsReader, StreamLimit};
+use super::{Proxies, black_hole, lookup_host};
 use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -21,7 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_util::either::Either;
 use tower_service::Service;
@@ -42,6 +43,8 @@ pub struct Dialer {
     resolver: Option<Arc<dyn Resolver>>,
     proxies: Arc<Proxies>,
     egress: Egress,
+    offers_http2: bool,
+    stream_limit: StreamLimit,
 }
 
 /// Chooses the server for each new connection, in place of the host and port of the URL.
@@ -74,6 +77,8 @@ pub struct Stream {
     io: Either<Either<TcpStream, Tunnel>, Box<pintle_tls::Stream<Stream>>>,
     /// Whether a proxy reads the requests.
     is_to_proxy: bool,
+    /// `None` unless the server has chosen HTTP/2.
+    http2: Option<SettingsReader>,
 }
 
 /// Whether a connection has had a response. Each of its responses and errors has a clone.
@@ -101,6 +106,8 @@ impl Dialer {
             resolver: None,
             proxies: Proxies::of_environment(),
             egress: Egress::Direct,
+            offers_http2: false,
+            stream_limit: StreamLimit::unknown(),
         }
     }
 
@@ -111,7 +118,16 @@ impl Dialer {
         if std::env::var_os("DISABLE_HTTP2").is_some_and(|value| !value.is_empty()) {
             return self;
         }
-        Dialer { tls: self.tls.with_protocols(&["h2", "http/1.1"]), ..self }
+        Dialer { tls: self.tls.with_protocols(&["h2", "http/1.1"]), offers_http2: true, ..self }
+    }
+
+    /// A copy of the dialer, and the limit that its connections report.
+    pub(super) fn with_own_stream_limit(&self) -> (Dialer, StreamLimit) {
+        let limit = StreamLimit::unknown();
+        if !self.offers_http2 {
+            limit.remove();
+        }
+        (Dialer { stream_limit: limit.clone(), ..self.clone() }, limit)
     }
 
     /// Uses these proxies instead of those of the environment.
@@ -168,7 +184,12 @@ impl Dialer {
                 Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
                 None => (host, port),
             };
-            self.open(&url, address).await.map(TokioIo::new)
+
+            let stream = self.open(&url, address).await?;
+            if stream.http2.is_none() {
+                self.stream_limit.remove();
+            }
+            Ok(TokioIo::new(stream))
         };
 
         let opened = timeout(self.dial_timeout, open).await;
@@ -217,7 +238,9 @@ impl Dialer {
 
         let (host, _) = host_and_port(url);
         let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), stream).await?;
-        Ok(Stream { io: Either::Right(Box::new(tls)), is_to_proxy: false })
+        let is_http2 = tls.get_ref().1.alpn_protocol() == Some(b"h2");
+        let http2 = if is_http2 { Some(SettingsReader::new(self.stream_limit.clone())) } else { None };
+        Ok(Stream { io: Either::Right(Box::new(tls)), is_to_proxy: false, http2 })
     }
 
     async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
@@ -230,7 +253,7 @@ impl Dialer {
             }
             Egress::Grpc(socket) => Either::Right(egress::grpc(socket, &address).await?),
         };
-        Ok(Stream { io: Either::Left(io), is_to_proxy: false })
+        Ok(Stream { io: Either::Left(io), is_to_proxy: false, http2: None })
     }
 
     /// Dialer for the connection to a proxy. As in Go, the same certificates are used for its TLS.
@@ -263,8 +286,7 @@ impl AllowedAddresses {
 
     /// The addresses of `host`. Fails if any is not allowed.
     async fn look_up(self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        let addresses: Vec<SocketAddr> =
-            lookup_host((host, port)).await.map_err(|_| unknown_host(host))?.collect();
+        let addresses = lookup_host(host, port).await.map_err(|_| unknown_host(host))?;
         if !addresses.iter().all(|address| self.allows(address.ip())) {
             return Err(io::Error::other("address not allowed"));
         }
@@ -338,10 +360,7 @@ impl Service<Uri> for Dialer {
 impl Connection for Stream {
     fn connected(&self) -> Connected {
         let connected = Connected::new().proxy(self.is_to_proxy).extra(Reused::default());
-        match &self.io {
-            Either::Right(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2") => connected.negotiated_h2(),
-            _ => connected,
-        }
+        if self.http2.is_some() { connected.negotiated_h2() } else { connected }
     }
 }
 
@@ -351,7 +370,14 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match Pin::new(&mut self.get_mut().io).poll_read(cx, buffer) {
+        let stream = self.get_mut();
+        let filled = buffer.filled().len();
+        let polled = Pin::new(&mut stream.io).poll_read(cx, buffer);
+        if let Some(settings) = &mut stream.http2 {
+            settings.read(&buffer.filled()[filled..]);
+        }
+
+        match polled {
             // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has
             // a length.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),

@@ -11,12 +11,16 @@ mod black_hole;
 mod dialer;
 mod egress;
 mod fetch;
+mod lookup;
+mod pool;
 mod proxy;
 mod redirect;
+mod stream_limit;
 
 pub use black_hole::black_hole_outgoing_connections;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
+pub use lookup::lookup_host;
 pub(crate) use proxy::{Proxies, Proxy, ProxyUrlError, UserInfo, basic_authorization, is_local_host};
 pub use redirect::clean_path;
 
@@ -31,6 +35,7 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
+use pool::{Pool, Reservation};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,13 +69,6 @@ pub struct HttpOptions {
     pub idle_connections_max: Option<usize>,
     /// Reads response headers of up to 10 MiB instead of 400 KiB. The buffer of a stream may then grow as much.
     pub large_headers: bool,
-}
-
-/// Connections that were opened with the same certificates.
-#[derive(Debug)]
-struct Pool {
-    tls_generation: u64,
-    client: Client<Dialer, Body>,
 }
 
 impl HttpClient {
@@ -115,8 +113,11 @@ impl HttpClient {
     async fn attempt(&self, mut request: Request<Body>) -> Result<Response<Incoming>, legacy::Error> {
         self.dialer.authenticate_to_proxy(&mut request);
         let tls_generation = self.dialer.tls.generation().await;
-        let response = self.start(request, tls_generation).await?;
+        let (responding, reservation) = self.start(request, tls_generation);
+        let mut response = responding.await?;
 
+        // The stream is in use until the body is read, and `fetch` keeps the head for that long.
+        response.extensions_mut().insert(reservation);
         if let Some(reused) = response.extensions().get::<Reused>() {
             reused.set();
         }
@@ -127,14 +128,16 @@ impl HttpClient {
     /// with it.
     ///
     /// Upstream: transport.dynamicClientCert.loadClientCert
-    fn start(&self, request: Request<Body>, tls_generation: u64) -> legacy::ResponseFuture {
+    fn start(&self, request: Request<Body>, tls_generation: u64) -> (legacy::ResponseFuture, Reservation) {
         let mut pool = self.pool.lock();
         pool.take_if(|pool| pool.tls_generation < tls_generation);
-        let pool = pool.get_or_insert_with(|| Pool { tls_generation, client: self.new_client() });
-        pool.client.request(request)
+        let pool = pool.get_or_insert_with(|| Pool::new(tls_generation));
+
+        let (client, reservation) = pool.reserve(&self.dialer, |dialer| self.new_client(dialer));
+        (client.request(request), reservation)
     }
 
-    fn new_client(&self) -> Client<Dialer, Body> {
+    fn new_client(&self, dialer: Dialer) -> Client<Dialer, Body> {
         let mut builder = Client::builder(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
@@ -154,7 +157,7 @@ impl HttpClient {
         if self.options.large_headers {
             builder.http1_max_buf_size(HEADER_BYTES_MAX as usize);
         }
-        builder.build(self.dialer.clone())
+        builder.build(dialer)
     }
 }
 

@@ -6,9 +6,8 @@ mod links;
 
 use super::{Connect, headers};
 use pintle_meta::{Status, Value};
-use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable};
+use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable, lookup_host};
 use std::net::IpAddr;
-use tokio::net::lookup_host;
 
 /// Backend of a proxy request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +76,7 @@ impl Connect {
         let parts = self.scheme_name_port("node")?;
         let kubelet = self.kubelet(parts.name).await?;
 
-        let addresses = lookup_host((kubelet.host.as_str(), kubelet.port)).await;
+        let addresses = lookup_host(&kubelet.host, kubelet.port).await;
         let addresses =
             addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", kubelet.host)))?;
         for address in addresses {
