@@ -3,7 +3,6 @@
 
 use crate::certificate::Certificate;
 use crate::names;
-use rustls::pki_types::ServerName;
 
 /// Client certificates to accept, of those that the CA bundle verifies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,8 +23,7 @@ impl AllowedClients {
             AllowedClients::CommonNames(names) => names.contains(&certificate.subject().common_name),
             AllowedClients::Hosts(hosts) => {
                 let names = certificate.parsed.extensions.names.as_ref();
-                let mut hosts = hosts.iter().filter_map(|host| ServerName::try_from(host.as_str()).ok());
-                hosts.any(|host| names::check_server(names, "", &host).is_ok())
+                hosts.iter().any(|host| names::check_server(names, "", host).is_ok())
             }
         }
     }

@@ -15,8 +15,9 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use std::io;
+use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
@@ -48,11 +49,17 @@ pub enum DefaultTrust {
 /// TLS configuration of a client. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ClientTls {
-    config: Arc<Reloaded<ClientConfig>>,
+    config: Arc<Reloaded<Loaded>>,
     /// ALPN names in place of the one that it was loaded with.
     protocols: Option<&'static [&'static str]>,
     /// In place of the client certificate of the files.
     identity: Option<Arc<Identity>>,
+}
+
+/// What follows from the files.
+struct Loaded {
+    config: ClientConfig,
+    verifier: Arc<ServerVerifier>,
 }
 
 /// Client certificate that does not come from files.
@@ -106,17 +113,17 @@ impl ClientTls {
             let (of_ca, of_pair) = contents.split_at(usize::from(ca.is_some()));
             let provider = Arc::new(aws_lc_rs::default_provider());
             let authorities = match (&ca, of_ca, default_trust) {
-                (Some(source), [text], _) => Some(authorities(source, text)?),
+                (Some(source), [text], _) => Some(Arc::new(authorities(source, text)?)),
                 (_, _, DefaultTrust::SystemRoots) => Some(system()?),
                 (_, _, DefaultTrust::SkipVerify) => None,
             };
             let schemes = provider.signature_verification_algorithms.supported_schemes();
-            let verifier = Arc::new(ServerVerifier { authorities, rules, schemes });
+            let verifier = Arc::new(ServerVerifier { authorities, rules, schemes, name: None });
             let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
                 .with_safe_default_protocol_versions()
                 .map_err(|error| TlsError::Config(error.to_string()))?
                 .dangerous()
-                .with_custom_certificate_verifier(verifier);
+                .with_custom_certificate_verifier(Arc::<ServerVerifier>::clone(&verifier));
             let mut config = match (&pair, of_pair) {
                 (Some((certificate, key)), [of_certificate, of_key]) => {
                     let own =
@@ -129,7 +136,7 @@ impl ClientTls {
             // As in Go. A resumed session has the certificates of the first connection, and some servers that
             // verify clients with OpenSSL abort the handshake.
             config.resumption = Resumption::disabled();
-            Ok(config)
+            Ok(Loaded { config, verifier })
         };
         Ok(ClientTls { config: Reloaded::load(sources, make)?, protocols: None, identity: None })
     }
@@ -173,14 +180,13 @@ impl ClientTls {
         self.config.generation() + self.identity.as_ref().map_or(0, |identity| identity.0.lock().generation)
     }
 
-    async fn current(&self) -> Arc<ClientConfig> {
-        let mut config = self.config.current().await;
+    fn config_of(&self, loaded: &Loaded) -> ClientConfig {
+        let mut config = loaded.config.clone();
         if let Some(protocols) = self.protocols {
-            Arc::make_mut(&mut config).alpn_protocols =
-                protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+            config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
         }
         if let Some(identity) = &self.identity {
-            Arc::make_mut(&mut config).client_auth_cert_resolver = Arc::<Identity>::clone(identity);
+            config.client_auth_cert_resolver = Arc::<Identity>::clone(identity);
         }
         config
     }
@@ -193,9 +199,19 @@ impl ClientTls {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let name = ServerName::try_from(host.to_owned())
-            .map_err(|_| io::Error::other(format!("tls: {host:?} can't be the name of a server")))?;
-        let connector = TlsConnector::from(self.current().await);
+        let loaded = self.config.current().await;
+        let mut config = self.config_of(&loaded);
+
+        let name = if let Ok(name) = ServerName::try_from(host.to_owned()) {
+            name
+        } else {
+            // Go takes any text, such as a name with a port. rustls gets an address, for which it sends no SNI.
+            let verifier = ServerVerifier { name: Some(host.to_owned()), ..(*loaded.verifier).clone() };
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+            ServerName::from(Ipv4Addr::UNSPECIFIED)
+        };
+
+        let connector = TlsConnector::from(Arc::new(config));
         match connector.connect(name, FirstBytes::new(stream)).into_fallible().await {
             Ok(stream) => Ok(stream),
             Err((_, stream)) if stream.is_http() => {
@@ -232,7 +248,13 @@ fn authorities(source: &Pem, text: &[u8]) -> Result<CaBundle, TlsError> {
 }
 
 /// Root certificates of the operating system. Those that cannot be parsed are skipped, as in other clients.
-fn system() -> Result<CaBundle, TlsError> {
+/// As in Go, they are read once: requests make the clients of webhooks, and there are hundreds of files.
+fn system() -> Result<Arc<CaBundle>, TlsError> {
+    static ROOTS: OnceLock<Arc<CaBundle>> = OnceLock::new();
+    if let Some(roots) = ROOTS.get() {
+        return Ok(Arc::clone(roots));
+    }
+
     let found = rustls_native_certs::load_native_certs().certs;
     let authorities =
         CaBundle::new(found.into_iter().filter_map(|der| Certificate::parse(der).ok()).collect());
@@ -241,13 +263,15 @@ fn system() -> Result<CaBundle, TlsError> {
             "no CA file is given, and the operating system has no trusted certificates".to_owned(),
         ));
     }
-    Ok(authorities)
+    Ok(Arc::clone(ROOTS.get_or_init(|| Arc::new(authorities))))
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ServerVerifier {
     /// `None` accepts all server certificates.
-    authorities: Option<CaBundle>,
+    authorities: Option<Arc<CaBundle>>,
+    /// Verified in place of the name that rustls has.
+    name: Option<String>,
     rules: PeerRules,
     schemes: Vec<SignatureScheme>,
 }
@@ -264,6 +288,8 @@ impl ServerCertVerifier for ServerVerifier {
         if let Some(authorities) = &self.authorities {
             let certificate = self.rules.parse(certificate)?;
             let now = Duration::from_secs(now.as_secs());
+            let name = name.to_str();
+            let name = self.name.as_deref().unwrap_or(&name);
             authorities.verify_server(&certificate, &self.rules.parse_all(intermediates)?, name, now)?;
         }
         Ok(ServerCertVerified::assertion())

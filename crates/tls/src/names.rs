@@ -2,7 +2,7 @@
 
 use crate::invalid_certificate::InvalidCertificate;
 use pintle_x509::{AltNames, NameConstraints, Network, Subtrees, is_domain};
-use rustls::pki_types::ServerName;
+use rustls::pki_types::DnsName;
 use std::net::IpAddr;
 
 /// Errors list the names of a certificate up to this number.
@@ -16,27 +16,20 @@ const COMPARISONS_MAX: usize = 250_000;
 pub(crate) fn check_server(
     names: Option<&AltNames>,
     common_name: &str,
-    server: &ServerName<'_>,
+    server: &str,
 ) -> Result<(), InvalidCertificate> {
     let none = AltNames::default();
     let has_names = names.is_some();
     let names = names.unwrap_or(&none);
-    let (server, is_listed, listed) = match server {
-        ServerName::IpAddress(address) => {
-            let address = IpAddr::from(*address).to_canonical();
-            let addresses: Vec<IpAddr> = names.addresses.iter().map(IpAddr::to_canonical).collect();
-            let listed: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-            (address.to_string(), addresses.contains(&address), listed)
-        }
-        ServerName::DnsName(name) => {
-            let name = name.as_ref();
-            (name.to_owned(), names.dns.iter().any(|pattern| matches(pattern, name)), names.dns.clone())
-        }
-        _ => {
-            return Err(InvalidCertificate::Name(
-                "x509: a server has neither a DNS name nor an IP address".to_owned(),
-            ));
-        }
+    let unbracketed = server.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(server);
+
+    let (server, is_listed, listed) = if let Ok(address) = unbracketed.parse::<IpAddr>() {
+        let address = address.to_canonical();
+        let addresses: Vec<IpAddr> = names.addresses.iter().map(IpAddr::to_canonical).collect();
+        let listed: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        (address.to_string(), addresses.contains(&address), listed)
+    } else {
+        (server.to_owned(), names.dns.iter().any(|pattern| matches(pattern, server)), names.dns.clone())
     };
     if is_listed {
         return Ok(());
@@ -56,12 +49,14 @@ pub(crate) fn check_server(
     }))
 }
 
-/// Whether the name of a certificate matches `host`. `*` matches exactly the first label.
+/// Whether the name of a certificate matches `host`. `*` matches exactly the first label. What is no DNS
+/// name, such as one with a port, only matches itself.
 fn matches(pattern: &str, host: &str) -> bool {
-    let host = host.strip_suffix('.').unwrap_or(host);
-    if host.is_empty() || pattern.is_empty() || host.starts_with('.') {
-        return false;
+    if DnsName::try_from(host).is_err() {
+        return !matches!(host, "" | ".") && pattern.eq_ignore_ascii_case(host);
     }
+
+    let host = host.strip_suffix('.').unwrap_or(host);
     match pattern.strip_prefix("*.") {
         Some(parent) if !parent.is_empty() && !parent.contains('*') => {
             host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(parent))

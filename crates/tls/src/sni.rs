@@ -3,7 +3,6 @@
 use crate::TlsError;
 use crate::certificate::Certificate;
 use crate::names::check_server;
-use rustls::pki_types::ServerName;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use std::collections::HashMap;
@@ -79,9 +78,8 @@ impl Certificates {
         if let Some(pair) = self.by_name.get(&name).or_else(|| self.by_name.get(&wildcard?)) {
             return pair;
         }
-        let Ok(server) = ServerName::try_from(name) else { return &self.default };
         let is_valid = |leaf: &Certificate| {
-            check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, &server).is_ok()
+            check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, &name).is_ok()
         };
         self.all.iter().find(|(leaf, _)| is_valid(leaf)).map_or(&self.default, |(_, pair)| pair)
     }

@@ -7,7 +7,6 @@ use crate::invalid_certificate::InvalidCertificate;
 use crate::names;
 use pintle_x509::PublicKey;
 use rustls::DistinguishedName;
-use rustls::pki_types::ServerName;
 use std::time::Duration;
 
 /// Most signatures to verify per chain, as clients choose which certificates they send.
@@ -66,7 +65,7 @@ impl CaBundle {
         &self,
         leaf: &Certificate,
         intermediates: &[Certificate],
-        name: &ServerName<'_>,
+        name: &str,
         now: Duration,
     ) -> Result<(), InvalidCertificate> {
         check_part(leaf, now)?;

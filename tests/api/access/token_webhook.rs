@@ -1,7 +1,9 @@
 //! Webhook that reviews tokens.
+#![allow(clippy::disallowed_methods, reason = "`json!` uses another JSON library than the server")]
 
 use super::{ready, user};
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
+use serde_json::json;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -82,4 +84,27 @@ async fn webhook_without_a_response_delays_no_other_credentials() {
     assert_eq!(user(&server, "while-down").await, "");
     assert_eq!(server.get("/api/v1/namespaces").await.status, 200);
     server.stop().await;
+}
+
+#[tokio::test]
+async fn server_name_with_a_port_is_only_compared_with_the_certificate() {
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(review("v1beta1", JANE), directory.path()).await;
+
+    for (authority, expected) in [("", "jane"), ("ca.crt", "")] {
+        let cluster = json!({
+            "server": format!("https://{}", webhook.address()), "tls-server-name": "webhook.local:443",
+            "certificate-authority": authority, "insecure-skip-tls-verify": authority.is_empty(),
+        });
+        let kubeconfig = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "c",
+            "contexts": [{"name": "c", "context": {"cluster": "a"}}],
+            "clusters": [{"name": "a", "cluster": cluster}],
+        });
+        let path = directory.write("kubeconfig", &kubeconfig.to_string());
+        let server =
+            ready(&[&format!("--authentication-token-webhook-config-file={}", path.display())]).await;
+
+        assert_eq!(user(&server, "good").await, expected);
+    }
 }

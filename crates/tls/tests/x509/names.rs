@@ -2,13 +2,11 @@
 
 use crate::generate::{Identity, NOW, SERVER, Template};
 use pintle_tls::{CaBundle, Certificate};
-use rustls::pki_types::ServerName;
 use std::time::Duration;
 
 fn verify(roots: Vec<Certificate>, leaf: &Certificate, server: &str) -> String {
-    let server = ServerName::try_from(server).unwrap();
     let now = Duration::from_secs(NOW as u64);
-    let verified = CaBundle::new(roots).verify_server(leaf, &[], &server, now);
+    let verified = CaBundle::new(roots).verify_server(leaf, &[], server, now);
     verified.map_or_else(|invalid| invalid.to_string(), |()| String::new())
 }
 
@@ -23,12 +21,17 @@ fn server_must_match_subject_alternative_names() {
         ..Template::client()
     };
     let only_names = Template { addresses: &[], ..named.clone() };
+    let with_port = Template { names: &["node-1:443", "*.b:443"], ..named.clone() };
     let nameless = Template { names: &[], ..only_names.clone() };
     for (template, name, expected) in [
         (&named, "node-1", ""),
         (&named, "NODE-1", ""),
         (&named, "a.nodes.example", ""),
         (&named, "10.0.0.1", ""),
+        (&named, "[10.0.0.1]", ""),
+        (&with_port, "Node-1:443", ""),
+        (&with_port, "a.b:443", "x509: certificate is valid for node-1:443, *.b:443, not a.b:443"),
+        (&named, "node-1:443", "x509: certificate is valid for node-1, *.nodes.example, not node-1:443"),
         (
             &named,
             "a.b.nodes.example",
