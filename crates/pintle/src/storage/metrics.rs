@@ -4,7 +4,7 @@ use super::{failed, health};
 use crate::failure::Failure;
 use crate::telemetry;
 use axum::Router;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use pintle_raftstore::node::{self, Node};
@@ -62,6 +62,11 @@ fn routes(node: Node) -> Router {
 }
 
 async fn metrics() -> Response {
-    let text = telemetry::exporter().render(|_| true);
+    // Some gauges are measured on the disk.
+    let rendering = tokio::task::spawn_blocking(|| telemetry::exporter().render(|_| true));
+    let text = match rendering.await {
+        Ok(text) => text,
+        Err(error) => return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    };
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
 }

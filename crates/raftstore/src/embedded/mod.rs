@@ -62,10 +62,13 @@ impl Embedded {
         Ok(Lease { id, ttl: seconds(ttl) })
     }
 
-    fn current_status(&self) -> Status {
+    async fn current_status(&self) -> Status {
         let store = self.node.store();
         // If the size can't be measured, use the size in use.
-        let size = store.size().unwrap_or_else(|_| store.size_in_use());
+        let size = match self.node.run_blocking(|store| store.size()).await {
+            Ok(Ok(size)) => size,
+            Ok(Err(_)) | Err(_) => store.size_in_use(),
+        };
         Status {
             version: Cow::Borrowed(ETCD_VERSION),
             revision: Revision::new(self.node.revision()),
@@ -170,7 +173,7 @@ impl Storage for Embedded {
     }
 
     fn status(&self) -> StorageFuture<'_, Status> {
-        Box::pin(async move { Ok(self.current_status()) })
+        Box::pin(async move { Ok(self.current_status().await) })
     }
 }
 

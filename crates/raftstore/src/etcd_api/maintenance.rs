@@ -74,7 +74,7 @@ impl Maintenance for Service {
                 .map(|alarm| format!("memberID:{} alarm:{} ", alarm.member_id, alarm.alarm().as_str_name())),
         );
         let in_use = store.size_in_use();
-        let size = store.size().unwrap_or_else(|error| {
+        let size = self.node.run_blocking(|store| store.size()).await?.unwrap_or_else(|error| {
             errors.push(error.to_string());
             in_use
         });

@@ -40,6 +40,11 @@ impl LogReader {
         lengths.map(|length| length as u64 + ENTRY_OVERHEAD).sum()
     }
 
+    /// Whether a read from this entry on needs the disk. Only the newest entries are in memory.
+    pub fn needs_disk(&self, from: u64) -> bool {
+        matches!(self.index.read().find(from), Some(FoundEntry::OnDisk(..)))
+    }
+
     /// Reads the existing entries of `range` in order, up to about `bytes_max` bytes of payload, but at least one.
     ///
     /// # Errors

@@ -111,7 +111,7 @@ impl Node {
             self.inner.disk_quota.set_over_quota(0);
         }
         loop {
-            self.inner.measure_space();
+            self.inner.measure_space().await;
             self.inner.exchange_space_reports().await;
             if !self.alarms().contains(&alarm) {
                 break;

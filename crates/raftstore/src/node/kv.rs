@@ -160,7 +160,7 @@ impl Node {
     }
 
     /// Runs a read on a blocking thread, because it may take long.
-    pub(super) async fn run_blocking<T: Send + 'static>(
+    pub(crate) async fn run_blocking<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Arc<Store>) -> T + Send + 'static,
     ) -> Result<T> {

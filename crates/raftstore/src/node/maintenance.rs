@@ -187,7 +187,7 @@ pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
             tracing::warn!(%error, "can't measure or reserve disk space; trying again");
         }
         is_measured = measured.is_ok();
-        inner.measure_space();
+        inner.measure_space().await;
         tokio::time::sleep(SPACE_TICK).await;
     }
 }
@@ -195,7 +195,7 @@ pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
 impl Inner {
     /// Adapts the reserved disk space to the free space.
     async fn set_reserve(&self, held: &mut ReservedSpace) -> io::Result<()> {
-        let reserve = held.target(self.bounds.reserve_bytes, self.data_dir.free()?);
+        let reserve = held.target(self.bounds.reserve_bytes, self.free_space().await?);
         if reserve != held.bytes {
             let data_dir = Arc::clone(&self.data_dir);
             let reserving = executor::blocking(move || data_dir.set_reserve(reserve));
@@ -204,9 +204,15 @@ impl Inner {
         Ok(())
     }
 
+    /// Free disk space in bytes. A network file system may take long to tell.
+    async fn free_space(&self) -> io::Result<u64> {
+        let data_dir = Arc::clone(&self.data_dir);
+        executor::blocking(move || data_dir.free()).await.map_err(io::Error::other)?
+    }
+
     /// Records the free space on the disk and in the quota.
-    pub(super) fn measure_space(&self) {
-        if let Ok(free) = self.data_dir.free() {
+    pub(super) async fn measure_space(&self) {
+        if let Ok(free) = self.free_space().await {
             self.disk_quota.note_free(self.bounds.reserve_bytes, free);
             if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
                 self.decide_growth();

@@ -2,6 +2,7 @@
 
 use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
 use super::types::{Config, Entry, LogId, Vote};
+use crate::executor;
 use crate::log::{self, Log, LogError, LogReader, Purged};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
@@ -45,6 +46,18 @@ fn durable() -> (log::Callback, impl Future<Output = io::Result<()>>) {
     (done, wait)
 }
 
+impl LogStoreReader {
+    /// Old entries for a follower that lags come from the disk, which must not delay heartbeats.
+    async fn read(&self, range: Range<u64>) -> io::Result<Vec<log::Entry>> {
+        if !self.reader.needs_disk(range.start) {
+            return self.reader.read(range, READ_MAX);
+        }
+
+        let reader = self.reader.clone();
+        executor::blocking(move || reader.read(range, READ_MAX)).await.map_err(io::Error::other)?
+    }
+}
+
 impl RaftLogReader<Config> for LogStoreReader {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
@@ -54,7 +67,7 @@ impl RaftLogReader<Config> for LogStoreReader {
         let mut entries = Vec::new();
         let mut from = range.start;
         while from < range.end {
-            let read = self.reader.read(from..range.end, READ_MAX)?;
+            let read = self.read(from..range.end).await?;
             let Some(last) = read.last() else { break };
             from = last.index + 1;
             for entry in read {
@@ -69,7 +82,7 @@ impl RaftLogReader<Config> for LogStoreReader {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let read = self.reader.read(start..end, READ_MAX)?;
+        let read = self.read(start..end).await?;
         read.into_iter().map(|entry| decode_entry(entry.payload)).collect()
     }
 }
