@@ -1,7 +1,7 @@
 //! Logs of running processes.
 //!
-//! A process writes to its file itself, so a test sees each line that was logged before a response. With a pipe,
-//! the reader could be behind, and the server would drop lines while it is.
+//! A process writes to its file itself, and waits for each line, so a test sees what was logged before a response.
+//! With a pipe, the reader could be behind, and the server would drop lines while it is.
 
 use std::fs::File;
 use std::path::Path;

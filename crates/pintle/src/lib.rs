@@ -44,6 +44,7 @@ mod top;
 mod trace;
 mod umask;
 mod version;
+mod watchdog;
 
 use cli::CliCommand;
 use failure::Failure;
@@ -53,7 +54,10 @@ pub use dev::in_process::{InProcess, serve_in_process};
 
 /// Runs the command in the arguments of the process.
 pub fn main() -> ExitCode {
-    match cli::read(std::env::args_os()).and_then(run) {
+    let outcome = cli::read(std::env::args_os()).and_then(run);
+    log_output::flush();
+
+    match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {failure}");

@@ -1,117 +1,163 @@
-//! Output of the log: standard error. If its reader stops reading, such as a hanging log collector or a terminal after
-//! Ctrl-S, lines are dropped after a short wait. Otherwise each thread that logs would stop, and soon the whole server.
+//! Output of the log. A thread of its own writes it, because a write can hang: on a disk, a log collector, or a
+//! terminal after Ctrl-S.
+//!
+//! Who logs a line waits briefly until it is written, so that a crash does not lose it. If the output is slower,
+//! lines are queued without a wait, and dropped when the queue is full.
 
-use parking_lot::Mutex;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use std::io::{self, Stderr, Write};
-use std::os::fd::AsFd;
-use std::sync::LazyLock;
+use parking_lot::{Condvar, Mutex};
+use std::io::{self, Write};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::block_in_place;
 use tokio::time::Instant;
 
-/// Maximum wait for a slow reader. If it is exceeded, lines are dropped without a wait until the reader continues.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+/// Wait for a line after which the other tasks of the thread move to a new one.
+const INLINE_WAIT: Duration = Duration::from_millis(5);
+/// Maximum wait for a line. It is well below the election timeout of storage.
+const WAIT_MAX: Duration = Duration::from_millis(250);
+/// Maximum wait for the queued lines when the process ends.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time after which blocked output is a failure, as in kube-apiserver.
 const BLOCKED_MAX: Duration = Duration::from_secs(120);
-/// Number of bytes that a pipe takes without blocking when it is writable (`PIPE_BUF` of Linux).
-const CHUNK_MAX: usize = 4096;
+/// Size at which the queue is full, in bytes.
+const QUEUE_BYTES: usize = 1024 * 1024;
 
-static STDERR: LazyLock<LogOutput<Stderr>> = LazyLock::new(|| LogOutput::new(io::stderr()));
+static STDERR: OnceLock<Arc<LogOutput>> = OnceLock::new();
+static STDOUT: OnceLock<Arc<LogOutput>> = OnceLock::new();
 
-/// Writer for one line of the log.
-pub(crate) fn writer() -> impl Write {
-    &*STDERR
+/// Writer of whole lines to standard error.
+pub(crate) fn stderr() -> &'static LogOutput {
+    STDERR.get_or_init(|| LogOutput::start(io::stderr()))
 }
 
-/// Whether the output has been blocked for two minutes.
+/// Writer of whole lines to standard output.
+pub(crate) fn stdout() -> &'static LogOutput {
+    STDOUT.get_or_init(|| LogOutput::start(io::stdout()))
+}
+
+/// Whether a write has been blocked for two minutes.
 pub(crate) fn is_blocked() -> bool {
-    STDERR.blocked_for().is_some_and(|time| time >= BLOCKED_MAX)
+    started()
+        .any(|output| output.state.lock().writing_since.is_some_and(|since| since.elapsed() >= BLOCKED_MAX))
 }
 
-/// Output that drops lines while it is blocked.
-#[derive(Debug)]
-struct LogOutput<W> {
-    output: Mutex<Output<W>>,
-    /// Time at which the pending write started, or at which the output was first found blocked.
-    blocked_since: Mutex<Option<Instant>>,
-}
-
-#[derive(Debug)]
-struct Output<W> {
-    file: W,
-    /// Lines that were dropped since the last one that was written.
-    dropped: u64,
-    /// Whether the last line was only written in part.
-    is_mid_line: bool,
-}
-
-impl<W: Write + AsFd> LogOutput<W> {
-    fn new(file: W) -> LogOutput<W> {
-        let output = Output { file, dropped: 0, is_mid_line: false };
-        LogOutput { output: Mutex::new(output), blocked_since: Mutex::new(None) }
-    }
-
-    /// Time since which the output has been blocked; `None` if it is not.
-    fn blocked_for(&self) -> Option<Duration> {
-        // Nothing may have been logged since the reader stopped or continued. A locked output is being written to.
-        if let Some(output) = self.output.try_lock() {
-            self.set_blocked(!output.is_writable(Duration::ZERO));
-        }
-        self.blocked_since.lock().map(|since| since.elapsed())
-    }
-
-    fn set_blocked(&self, is_blocked: bool) {
-        let mut since = self.blocked_since.lock();
-        *since = if is_blocked { since.or_else(|| Some(Instant::now())) } else { None };
-    }
-
-    fn write_line(&self, line: &[u8]) -> io::Result<()> {
-        let mut output = self.output.lock();
-        let wait = if self.blocked_since.lock().is_some() { Duration::ZERO } else { WAIT_MAX };
-        self.set_blocked(true);
-        let written = output.write_line(line, wait);
-        self.set_blocked(matches!(written, Ok(false)));
-        written.map(drop)
+/// Gives a slow output the time to take the queued lines. Call this before the process ends.
+pub(crate) fn flush() {
+    for output in started() {
+        let last = output.state.lock().queued;
+        output.wait_for(last, FLUSH_TIMEOUT);
     }
 }
 
-impl<W: Write + AsFd> Output<W> {
-    /// Waits until a chunk can be written without blocking. Errors are left to the write.
-    fn is_writable(&self, wait: Duration) -> bool {
-        let wait = Timespec { tv_sec: wait.as_secs().cast_signed(), tv_nsec: wait.subsec_nanos().into() };
-        let mut files = [PollFd::new(&self.file, PollFlags::OUT)];
-        !matches!(poll(&mut files, Some(&wait)), Ok(0))
-    }
+fn started() -> impl Iterator<Item = &'static Arc<LogOutput>> {
+    STDERR.get().into_iter().chain(STDOUT.get())
+}
 
-    /// Writes a line; `false` if it was dropped.
-    fn write_line(&mut self, line: &[u8], wait: Duration) -> io::Result<bool> {
-        if !self.is_writable(wait) {
-            self.dropped += 1;
-            return Ok(false);
-        }
-        if self.dropped > 0 {
-            let start = if std::mem::take(&mut self.is_mid_line) { "\n" } else { "" };
-            let notice = format!("{start}log output was blocked; lines dropped: {}\n", self.dropped);
-            self.file.write_all(notice.as_bytes())?;
-            self.dropped = 0;
-        }
-        for chunk in line.chunks(CHUNK_MAX) {
-            if !self.is_writable(wait) {
-                self.dropped += 1;
-                return Ok(false);
+/// Queue of the thread that writes to one file.
+#[derive(Debug, Default)]
+pub(crate) struct LogOutput {
+    state: Mutex<State>,
+    has_queued: Condvar,
+    has_written: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    queue: Vec<u8>,
+    /// Number of the last entry that was queued.
+    queued: u64,
+    /// Number of the last entry that was written.
+    written: u64,
+    /// Lines that were dropped after those in the queue.
+    dropped: usize,
+    writing_since: Option<Instant>,
+    /// Whether somebody has waited in vain since the output last caught up.
+    is_late: bool,
+}
+
+impl LogOutput {
+    fn start(mut file: impl Write + Send + 'static) -> Arc<LogOutput> {
+        let output = Arc::<LogOutput>::default();
+        let shared = Arc::clone(&output);
+        std::thread::spawn(move || {
+            loop {
+                shared.write_next(&mut file);
             }
-            self.file.write_all(chunk)?;
-            self.is_mid_line = !chunk.ends_with(b"\n");
+        });
+        output
+    }
+
+    /// Waits for lines, and writes all that are queued.
+    fn write_next(&self, file: &mut impl Write) {
+        let mut state = self.state.lock();
+        self.has_queued.wait_while(&mut state, |state| state.written == state.queued);
+        let mut lines = std::mem::take(&mut state.queue);
+        let dropped = std::mem::take(&mut state.dropped);
+        let last = state.queued;
+        state.writing_since = Some(Instant::now());
+        drop(state);
+
+        if dropped > 0 {
+            lines.extend(format!("log output was blocked; lines dropped: {dropped}\n").bytes());
         }
-        Ok(true)
+        // An error of the log can't be reported anywhere.
+        let _ = file.write_all(&lines);
+
+        let mut state = self.state.lock();
+        state.written = last;
+        state.writing_since = None;
+        if state.queue.is_empty() {
+            state.is_late = false;
+        }
+        self.has_written.notify_all();
+    }
+
+    /// Queues or drops lines. Returns the number of their entry if the caller should wait for it.
+    fn push(&self, lines: &[u8]) -> Option<u64> {
+        let mut state = self.state.lock();
+        if state.queue.len() >= QUEUE_BYTES {
+            state.dropped += lines.split_inclusive(|byte| *byte == b'\n').count();
+            return None;
+        }
+
+        state.queue.extend_from_slice(lines);
+        state.queued += 1;
+        self.has_queued.notify_one();
+        if state.is_late { None } else { Some(state.queued) }
+    }
+
+    /// Returns whether the entry was written in time.
+    fn wait_for(&self, entry: u64, timeout: Duration) -> bool {
+        let mut state = self.state.lock();
+        self.has_written.wait_while_for(&mut state, |state| state.written < entry, timeout);
+        state.written >= entry
+    }
+
+    fn wait_for_slow_write(&self, entry: u64) {
+        let has_workers =
+            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+        if has_workers {
+            block_in_place(|| self.wait_for(entry, WAIT_MAX));
+        } else {
+            self.wait_for(entry, WAIT_MAX);
+        }
+
+        let mut state = self.state.lock();
+        if state.written < entry {
+            state.is_late = true;
+        }
     }
 }
 
-impl<W: Write + AsFd> Write for &LogOutput<W> {
-    /// Takes one line, as the log's formatter writes it.
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.write_line(line)?;
-        Ok(line.len())
+impl Write for &LogOutput {
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        if let Some(entry) = self.push(lines)
+            && !self.wait_for(entry, INLINE_WAIT)
+        {
+            self.wait_for_slow_write(entry);
+        }
+        Ok(lines.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -122,32 +168,26 @@ impl<W: Write + AsFd> Write for &LogOutput<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::Read;
 
     #[test]
-    fn lines_are_dropped_while_the_reader_is_stopped() {
-        let (mut reader, writer) = io::pipe().unwrap();
-        let log = LogOutput::new(writer);
-        assert_eq!(log.blocked_for(), None);
-        let line = [b"x".repeat(3 * CHUNK_MAX), b"\n".to_vec()].concat();
-        while log.blocked_for().is_none() {
-            (&log).write_all(&line).unwrap();
+    fn lines_are_queued_and_then_dropped_while_nothing_is_written() {
+        let log = LogOutput::default();
+        let line = format!("{}\n", "x".repeat(1023));
+        let fitting = QUEUE_BYTES / line.len();
+
+        (&log).write_all(line.as_bytes()).unwrap();
+        for _ in 1..fitting + 7 {
+            assert_eq!(log.push(line.as_bytes()), None, "only the first line waits");
         }
-        // Nothing waits any more.
-        for _ in 0..1000 {
-            (&log).write_all(b"dropped\n").unwrap();
-        }
-        let dropped = log.output.lock().dropped;
-        assert!((1000..=1001).contains(&dropped), "{dropped}");
-        let mut text = vec![0; 64 * 1024];
-        reader.read_exact(&mut text[..40 * 1024]).unwrap();
-        assert_eq!(log.blocked_for(), None, "the reader continues");
-        (&log).write_all(b"last\n").unwrap();
-        drop(log);
-        text.clear();
-        reader.read_to_end(&mut text).unwrap();
-        let text = String::from_utf8(text).unwrap();
-        let end = format!("\nlog output was blocked; lines dropped: {dropped}\nlast\n");
-        assert!(text.ends_with(&end), "{}", &text[text.len().saturating_sub(200)..]);
+
+        let mut file = Vec::new();
+        log.write_next(&mut file);
+        let notice = file.strip_prefix(line.repeat(fitting).as_bytes()).unwrap();
+        assert_eq!(notice, b"log output was blocked; lines dropped: 7\n");
+
+        let entry = log.push(b"last\n").expect("lines wait again");
+        log.write_next(&mut file);
+        assert!(log.wait_for(entry, Duration::ZERO));
+        assert!(file.ends_with(b"7\nlast\n"));
     }
 }

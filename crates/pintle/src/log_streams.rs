@@ -1,10 +1,10 @@
 //! Split log (`--log-json-split-stream`, `--log-text-split-stream`): errors on standard error, all other lines on standard
 //! output, optionally through a buffer.
 
-use crate::log_output;
+use crate::log_output::{self, LogOutput};
 use crate::options::InfoStream;
 use parking_lot::Mutex;
-use std::io::{self, BufWriter, Stdout, Write};
+use std::io::{self, BufWriter, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
 use tracing::Level;
@@ -14,15 +14,15 @@ use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt};
 const FLUSH_MIN: Duration = Duration::from_millis(100);
 
 /// Buffer of standard output.
-static BUFFER: OnceLock<Mutex<BufWriter<Stdout>>> = OnceLock::new();
+static BUFFER: OnceLock<Mutex<BufWriter<&LogOutput>>> = OnceLock::new();
 
 /// Writer for a split log.
 pub(crate) fn split(info: InfoStream) -> BoxMakeWriter {
-    let errors = log_output::writer.with_max_level(Level::ERROR);
+    let errors = log_output::stderr.with_max_level(Level::ERROR);
     if info.buffer_bytes == 0 {
-        return BoxMakeWriter::new(errors.or_else(io::stdout));
+        return BoxMakeWriter::new(errors.or_else(log_output::stdout));
     }
-    BUFFER.get_or_init(|| Mutex::new(BufWriter::with_capacity(info.buffer_bytes, io::stdout())));
+    BUFFER.get_or_init(|| Mutex::new(BufWriter::with_capacity(info.buffer_bytes, log_output::stdout())));
     std::thread::spawn(move || {
         loop {
             std::thread::sleep(info.flush_interval.max(FLUSH_MIN));

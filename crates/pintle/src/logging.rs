@@ -22,14 +22,14 @@ static SET_LEVEL: Mutex<Option<SetLevel>> = Mutex::new(None);
 pub(crate) fn start(log: &LogOptions, spans: Option<&SpanExport>) {
     let modules = log.modules.iter().map(|(pattern, verbosity)| (pattern.clone(), level(*verbosity)));
     let filter = LogFilter { level: level(log.level), modules: modules.collect() };
-    let writer = log.info_stream.map_or_else(|| BoxMakeWriter::new(log_output::writer), log_streams::split);
+    let writer = log.info_stream.map_or_else(|| BoxMakeWriter::new(log_output::stderr), log_streams::split);
     initialize(log.json, filter, writer, spans);
 }
 
 /// Same as [`start`], with the minimum level.
 pub(crate) fn start_at(json: bool, lowest: Level, spans: Option<&SpanExport>) {
     let filter = LogFilter { level: lowest, modules: Vec::new() };
-    initialize(json, filter, BoxMakeWriter::new(log_output::writer), spans);
+    initialize(json, filter, BoxMakeWriter::new(log_output::stderr), spans);
 }
 
 fn initialize(json: bool, filter: LogFilter, writer: BoxMakeWriter, spans: Option<&SpanExport>) {

@@ -1,12 +1,33 @@
 //! tokio runtime of a process.
 
 use crate::failure::Failure;
+use crate::watchdog;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::num::NonZero;
+use std::thread::available_parallelism;
 use std::time::Duration;
 use tokio::runtime::Builder;
 
 /// Timeout for blocking threads to finish after the main future.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Variable with which tokio sets the number of its threads.
+pub(crate) const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS";
+
+/// Settings of a runtime with a thread for each processor, but at least two: while a task occupies one, the other
+/// polls sockets and timers.
+pub(crate) fn multi_thread() -> Builder {
+    let workers = match std::env::var(WORKER_THREADS) {
+        Ok(text) => text.parse().ok(),
+        Err(_) => Some(available_parallelism().map_or(1, NonZero::get)),
+    };
+
+    let mut threads = Builder::new_multi_thread();
+    if workers == Some(1) {
+        threads.worker_threads(2);
+    }
+    threads
+}
 
 /// Runs a future on a new runtime.
 ///
@@ -17,8 +38,10 @@ pub(crate) fn block_on(
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
     raise_open_file_limit();
-    let runtime = threads.enable_all().build();
-    let runtime = runtime.map_err(|source| Failure::System { what: "can't start threads", source })?;
+    let built = watchdog::build(threads.enable_all());
+    let (runtime, _watchdog) =
+        built.map_err(|source| Failure::System { what: "can't start threads", source })?;
+
     let done = runtime.block_on(work);
     // A thread may block on a hanging disk; it must not prevent the process from ending.
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);

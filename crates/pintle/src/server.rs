@@ -16,7 +16,6 @@ use pintle_meta::value::STACK_SIZE;
 use pintle_telemetry::Exporter;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 /// Timeout for open requests after the storage has failed, and then for closing the storage.
@@ -27,7 +26,7 @@ const STORAGE_FAILURE_TIMEOUT: Duration = Duration::from_secs(5);
 /// # Errors
 /// Error of the future, or of the system if it can't start threads.
 pub(crate) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let mut threads = Builder::new_multi_thread();
+    let mut threads = runtime::multi_thread();
     runtime::block_on(threads.thread_stack_size(STACK_SIZE), work)
 }
 

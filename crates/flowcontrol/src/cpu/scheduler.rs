@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::task::Waker;
+use std::thread::available_parallelism;
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::yield_now;
@@ -74,6 +75,8 @@ impl CpuScheduler {
     pub fn for_current_runtime() -> CpuScheduler {
         let runtime = Handle::current();
         let threads = runtime.metrics().num_workers();
+        // A single processor has two threads.
+        let processors = available_parallelism().map_or(threads, |count| count.get().min(threads));
         let queue = FairQueue::new();
         let clock = AtomicU64::new(queue.clock());
         let free_blocking = [threads.max(2) - 1; 2];
@@ -83,7 +86,7 @@ impl CpuScheduler {
             runtime,
             threads,
             started: Instant::now(),
-            load: Load::new(threads),
+            load: Load::new(processors),
             clock,
             waiting_since: AtomicU64::new(NEVER),
             allowance: AtomicI64::new(0),

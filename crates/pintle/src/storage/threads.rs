@@ -10,19 +10,16 @@ use tokio::runtime::Builder;
 /// more than a second thread gains, and the log and the state use the other processor.
 const FEW: usize = 2;
 
-/// Variable with which tokio sets the number of its threads. It also applies to a machine with few processors.
-const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS";
-
 /// Runs the member on its runtime.
 ///
 /// # Errors
 /// Error of the member, or of the system if it can't start threads.
 pub(super) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     let is_small = available_parallelism().map_or(FEW, NonZero::get) <= FEW;
-    let mut threads = if is_small && std::env::var_os(WORKER_THREADS).is_none() {
+    let mut threads = if is_small && std::env::var_os(runtime::WORKER_THREADS).is_none() {
         Builder::new_current_thread()
     } else {
-        Builder::new_multi_thread()
+        runtime::multi_thread()
     };
 
     runtime::block_on(&mut threads, work)
