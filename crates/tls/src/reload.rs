@@ -5,10 +5,13 @@ use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
 
 /// Shortest interval between reads of the files.
 const READ_EVERY: Duration = Duration::from_secs(1);
+/// Maximum wait for the files. The read goes on, and no other begins until it ends.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Parses the texts, which are in the order of their sources.
 type Make<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, TlsError> + Send + Sync>;
@@ -18,6 +21,8 @@ pub(crate) struct Reloaded<T> {
     sources: Vec<Pem>,
     make: Make<T>,
     state: Mutex<State<T>>,
+    /// Held by the thread that reads, so that a hanging disk takes only one.
+    reading: Arc<Semaphore>,
 }
 
 struct State<T> {
@@ -39,7 +44,12 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         let contents = read(&sources)?;
         let value = Arc::new(make(&contents)?);
         let state = State { contents, value, generation: 0, read: Instant::now(), failure: None };
-        Ok(Arc::new(Reloaded { sources, make: Box::new(make), state: Mutex::new(state) }))
+        Ok(Arc::new(Reloaded {
+            sources,
+            make: Box::new(make),
+            state: Mutex::new(state),
+            reading: Arc::new(Semaphore::new(1)),
+        }))
     }
 
     /// The last value, without reading the files.
@@ -63,9 +73,20 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
             }
             state.read = Instant::now();
         }
+
+        let Ok(permit) = Arc::clone(&self.reading).try_acquire_owned() else { return self.last() };
         let this = Arc::clone(self);
-        if let Err(error) = tokio::task::spawn_blocking(move || this.reload()).await {
-            tracing::warn!(%error, "TLS files were not read");
+        let reloading = tokio::task::spawn_blocking(move || {
+            this.reload();
+            drop(permit);
+        });
+
+        match timeout(READ_TIMEOUT, reloading).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::warn!(%error, "TLS files were not read"),
+            Err(_) => {
+                tracing::warn!(files = ?self.sources, "reading TLS files hangs; keeping what was read before")
+            }
         }
         self.last()
     }

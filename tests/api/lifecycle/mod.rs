@@ -1,5 +1,6 @@
 //! Life of an API server: health checks from its start to its end, and graceful shutdown under load.
 
+mod hanging_files;
 mod health;
 mod shutdown;
 mod takeover;

@@ -74,7 +74,10 @@ pub(super) async fn update(server: &Arc<Server>) {
 async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("", "configmaps") else { return Ok(()) };
 
-    let wanted = settings::authentication(&server.config);
+    let shared = Arc::clone(server);
+    let reading = tokio::task::spawn_blocking(move || settings::authentication(&shared.config));
+    let wanted = reading.await.map_err(|error| Status::internal(error.to_string()))?;
+
     let Some(mut found) = loopback::get_stored(server, &endpoint, &wanted).await? else {
         loopback::create(server, &endpoint, wanted).await?;
         return Ok(());

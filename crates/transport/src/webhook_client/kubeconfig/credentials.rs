@@ -7,15 +7,16 @@ use super::error::{ControlCharacters, SettingError};
 use super::exec::{ExecError, ExecPlugin};
 use super::file::User;
 use super::oidc::{OidcError, OidcProvider};
+use super::token_file::{TokenFile, TokenFileError};
 use crate::http_client::basic_authorization;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_meta::Value;
 use pintle_tls::ClientTls;
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 
 /// Characters that are escaped in the name of a header.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
@@ -33,11 +34,7 @@ pub(super) enum Authorization {
     #[default]
     None,
     Fixed(HeaderValue),
-    /// The file is read for each request, because it may be replaced. `last` is sent while it is unreadable.
-    TokenFile {
-        path: PathBuf,
-        last: Mutex<Option<HeaderValue>>,
-    },
+    TokenFile(Arc<TokenFile>),
     Exec(Box<ExecPlugin>),
     Oidc(Box<OidcProvider>),
 }
@@ -54,16 +51,6 @@ pub(in crate::webhook_client) enum CredentialError {
     Oidc(#[from] OidcError),
 }
 
-#[derive(Debug, thiserror::Error)]
-pub(in crate::webhook_client) enum TokenFileError {
-    #[error(transparent)]
-    Unreadable(#[from] std::io::Error),
-    #[error("the file is empty")]
-    Empty,
-    #[error(transparent)]
-    Invalid(#[from] ControlCharacters),
-}
-
 impl Credentials {
     /// Credentials of a user in a file in `directory`. `cluster` describes the server to a plugin.
     pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, SettingError> {
@@ -73,7 +60,7 @@ impl Credentials {
         let token = if user.token.is_empty() { None } else { Some(bearer(&user.token)?) };
 
         let authorization = if !user.token_file.is_empty() {
-            Authorization::TokenFile { path: directory.join(&user.token_file), last: Mutex::new(token) }
+            Authorization::TokenFile(TokenFile::new(directory.join(&user.token_file), token))
         } else if let Some(token) = token {
             Authorization::Fixed(token)
         } else if !user.username.is_empty() {
@@ -99,7 +86,7 @@ impl Credentials {
         let authorization = match &self.authorization {
             Authorization::None => None,
             Authorization::Fixed(value) => Some(value.clone()),
-            Authorization::TokenFile { path, last } => Some(token_of_file(path, last).await?),
+            Authorization::TokenFile(file) => Some(file.authorization().await?),
             Authorization::Exec(plugin) => plugin.authenticate(tls).await?,
             Authorization::Oidc(provider) => Some(provider.authenticate().await?),
         };
@@ -125,7 +112,7 @@ impl fmt::Debug for Authorization {
         f.write_str(match self {
             Authorization::None => "None",
             Authorization::Fixed(_) => "Fixed",
-            Authorization::TokenFile { .. } => "TokenFile",
+            Authorization::TokenFile(_) => "TokenFile",
             Authorization::Exec(_) => "Exec",
             Authorization::Oidc(_) => "Oidc",
         })
@@ -141,29 +128,6 @@ fn sensitive(text: &str) -> Result<HeaderValue, ControlCharacters> {
     let mut value = HeaderValue::from_str(text).map_err(|_| ControlCharacters)?;
     value.set_sensitive(true);
     Ok(value)
-}
-
-/// Upstream: transport.bearerAuthRoundTripper.RoundTrip
-async fn token_of_file(
-    path: &Path,
-    last: &Mutex<Option<HeaderValue>>,
-) -> Result<HeaderValue, TokenFileError> {
-    let read = read_token(path).await;
-
-    let mut last = last.lock();
-    match read {
-        Ok(value) => Ok(last.insert(value).clone()),
-        Err(error) => last.clone().ok_or(error),
-    }
-}
-
-async fn read_token(path: &Path) -> Result<HeaderValue, TokenFileError> {
-    let text = tokio::fs::read_to_string(path).await?;
-    let token = text.trim();
-    if token.is_empty() {
-        return Err(TokenFileError::Empty);
-    }
-    Ok(bearer(token)?)
 }
 
 /// Upstream: transport.impersonatingRoundTripper.RoundTrip

@@ -245,7 +245,7 @@ impl ApiEndpoint {
         let headers = self.credentials.headers(&self.dialer.tls).await;
         let headers = headers.map_err(|error| EndpointError::Invalid(error.to_string()))?;
 
-        if matches!(self.credentials.authorization, Authorization::TokenFile { .. }) {
+        if matches!(self.credentials.authorization, Authorization::TokenFile(_)) {
             *self.of_token_file.lock() =
                 Some(CachedHeaders { headers: headers.clone(), read_at: Instant::now() });
         }

@@ -9,6 +9,7 @@ mod file;
 mod merged;
 mod oidc;
 mod saved_tokens;
+mod token_file;
 
 pub(super) use credentials::Credentials;
 pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};
