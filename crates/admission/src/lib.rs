@@ -32,7 +32,10 @@ mod watched_resources;
 
 pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
-pub use dynamic::{ManifestError, ManifestLoad, ManifestNames, WebhookState, run_expressions, type_warnings};
+pub use dynamic::{
+    CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, run_expressions,
+    type_warnings,
+};
 pub use lister::{Call, CallResult, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};

@@ -10,6 +10,7 @@ use pintle_config::ConditionMetrics;
 use pintle_meta::field::aggregate;
 use pintle_meta::{Str, Value};
 use std::cell::{Cell, RefCell};
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -24,9 +25,18 @@ const CONDITIONS_BUDGET: u64 = 2_500_000;
 /// stack.
 const VARIABLE_DEPTH_MAX: usize = 32;
 
-/// Expression of a stored object. It may not compile, if a newer server has accepted it.
+/// Expression of a stored object. It may not compile, if another server has accepted it.
 #[derive(Debug)]
 pub(super) struct Expression(pub(super) Result<Program, String>);
+
+/// Expression that does not compile.
+#[derive(Debug)]
+pub struct CompileError {
+    /// Its field, such as `spec.validations[0].expression`.
+    pub field: String,
+    /// Text of the compiler, which quotes the expression.
+    pub reason: String,
+}
 
 /// The expressions have cost more than their budget.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -87,6 +97,21 @@ impl Expression {
             Expression::new(compiler, condition.text_at(&["expression"]), Purpose::Condition)
         };
         holder.items_at(&["matchConditions"]).iter().map(compile).collect()
+    }
+
+    /// Its error, if it does not compile.
+    pub(super) fn error(&self, field: fmt::Arguments<'_>) -> Option<CompileError> {
+        let reason = self.0.as_ref().err()?.clone();
+        Some(CompileError { field: field.to_string(), reason })
+    }
+
+    /// Errors of the `matchConditions` in the field `holder`.
+    pub(super) fn condition_errors(conditions: &[Expression], holder: &str) -> Vec<CompileError> {
+        let mut errors = Vec::new();
+        for (at, condition) in conditions.iter().enumerate() {
+            errors.extend(condition.error(format_args!("{holder}.matchConditions[{at}].expression")));
+        }
+        errors
     }
 }
 

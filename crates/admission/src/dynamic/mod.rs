@@ -16,6 +16,7 @@
 //! custom object stay through both phases, and are not stored.
 
 mod authorizer;
+mod compile_errors;
 mod configurations;
 mod context;
 mod expression;
@@ -28,6 +29,8 @@ mod source;
 mod webhook;
 mod workload;
 
+pub use compile_errors::compile_errors;
+pub use expression::CompileError;
 pub use manifests::{ManifestError, ManifestLoad, ManifestNames};
 pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;

@@ -2,10 +2,12 @@
 //! change compiles what has changed. Those of manifests are compiled when they are loaded, and come first.
 
 use super::configurations::{BoundPolicy, Configurations};
+use super::expression::CompileError;
 use super::manifests::{ManifestDirectory, ManifestLoad};
 use super::policy::{Binding, Policy};
 use super::webhook::{Clients, Webhook};
-use super::{GROUP, PhaseNames};
+use super::{GROUP, PhaseNames, compile_errors};
+use metrics::gauge;
 use parking_lot::{Mutex, RwLock};
 use pintle_config::AdmissionPhase;
 use pintle_meta::{Object, Status, Str, Value};
@@ -180,12 +182,18 @@ impl Source {
         let [policies, bindings, webhooks] = &self.resources;
         let [policy_written, binding_written, webhook_written] = inputs.written;
         if self.has_policies {
-            compiled.policies = compile(policies, policy_written, &compiled.policies, Policy::new).await?;
+            let current = compile(policies, policy_written, &compiled.policies, Policy::new).await?;
+            report_errors(policies, &compiled.policies, &current, Policy::compile_errors);
+            compiled.policies = current;
             compiled.bindings = compile(bindings, binding_written, &compiled.bindings, Binding::new).await?;
         }
         if let Some(clients) = &self.clients {
             let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
-            compiled.webhooks = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
+            let current = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
+            report_errors(webhooks, &compiled.webhooks, &current, |configuration| {
+                compile_errors::of_webhooks(configuration.iter().map(|webhook| &webhook.conditions))
+            });
+            compiled.webhooks = current;
         }
 
         let configurations = Arc::new(compiled.configurations(self.phase).after(&self.of_manifests()));
@@ -253,4 +261,33 @@ async fn compile<T>(
         compiled.insert(entry.name().into(), CompiledObject { revision, value });
     }
     Ok(compiled)
+}
+
+/// Counts the expressions that do not compile, and logs those of objects that have changed since `known`.
+fn report_errors<T>(
+    resource: &CachedResource,
+    known: &ByName<T>,
+    current: &ByName<T>,
+    errors_of: impl Fn(&T) -> Vec<CompileError>,
+) {
+    let resource = &resource.resource().names.plural;
+
+    let mut count = 0_u32;
+    for (name, object) in current {
+        let is_logged = known.get(name).is_some_and(|known| known.revision == object.revision);
+        for CompileError { field, reason } in errors_of(&object.value) {
+            count += 1;
+            if !is_logged {
+                // The other lines quote the expression.
+                let error = reason.lines().next().unwrap_or_default();
+                tracing::warn!(
+                    %resource, %name, %field, error,
+                    "admission expression does not compile, and fails for each request; with failurePolicy Ignore, \
+                     requests are admitted without it"
+                );
+            }
+        }
+    }
+
+    gauge!("pintle_admission_compilation_errors", "resource" => resource.to_string()).set(count);
 }

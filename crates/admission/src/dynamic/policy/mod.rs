@@ -13,7 +13,7 @@ pub(super) use validating::validate;
 
 use super::configurations::{BindingCandidate, PolicyCandidate};
 use super::context::{AdmissionContext, VersionedAttributes};
-use super::expression::{Expression, Inputs};
+use super::expression::{CompileError, Expression, Inputs};
 use super::matching::MatchResources;
 use crate::AdmissionRequest;
 use params::{ParamEndpoint, ParamKind, ParamRef};
@@ -134,6 +134,29 @@ impl Policy {
             mutations: spec.items_at(&["mutations"]).iter().map(mutation).collect(),
             is_reinvocable: spec.text_at(&["reinvocationPolicy"]) == "IfNeeded",
         }
+    }
+
+    pub(super) fn compile_errors(&self) -> Vec<CompileError> {
+        let mut errors = Expression::condition_errors(&self.conditions, "spec");
+        for (at, (_, variable)) in self.variables.iter().enumerate() {
+            errors.extend(variable.error(format_args!("spec.variables[{at}].expression")));
+        }
+
+        for (at, validation) in self.validations.iter().enumerate() {
+            errors.extend(validation.expression.error(format_args!("spec.validations[{at}].expression")));
+            if let Some(message) = &validation.message_expression {
+                errors.extend(message.error(format_args!("spec.validations[{at}].messageExpression")));
+            }
+        }
+        for (at, annotation) in self.annotations.iter().enumerate() {
+            errors
+                .extend(annotation.value.error(format_args!("spec.auditAnnotations[{at}].valueExpression")));
+        }
+
+        for (at, mutation) in self.mutations.iter().enumerate() {
+            errors.extend(mutation.expression.error(format_args!("spec.mutations[{at}]")));
+        }
+        errors
     }
 }
 

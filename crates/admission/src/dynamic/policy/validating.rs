@@ -27,8 +27,8 @@ const ANNOTATION_MAX: usize = 10 * 1024;
 /// One of the `validations` of a policy.
 #[derive(Debug)]
 pub(super) struct Validation {
-    expression: Expression,
-    message_expression: Option<Expression>,
+    pub(super) expression: Expression,
+    pub(super) message_expression: Option<Expression>,
     /// Message if there is no `messageExpression`, or it fails.
     message: String,
     reason: Reason,

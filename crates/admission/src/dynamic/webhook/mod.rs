@@ -36,7 +36,7 @@ pub(super) struct Webhook {
     pub(super) configuration: Str,
     is_mutating: bool,
     pub(super) resources: MatchResources,
-    conditions: Vec<Expression>,
+    pub(super) conditions: Vec<Expression>,
     ignores_failures: bool,
     supports_dry_run: bool,
     is_reinvocable: bool,

@@ -118,6 +118,12 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     )
     .with_labels(&["enforcement_action", "error_type", "policy", "policy_binding"]),
     ours(
+        "pintle_admission_compilation_errors",
+        Gauge,
+        "Expressions in stored admission policies and webhook configurations that do not compile.",
+    )
+    .with_labels(&["resource"]),
+    ours(
         "pintle_admission_webhook_circuit_breaker_open",
         Gauge,
         "Whether requests have stopped waiting for an admission webhook that does not answer.",
