@@ -34,7 +34,7 @@ pub(crate) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Resul
 /// selects another port, for error messages.
 ///
 /// # Errors
-/// If a file can't be read, the address can't be listened on, or the embedded storage fails.
+/// If a file can't be read, the address can't be listened on, or the storage can't be used.
 pub(crate) async fn serve(
     options: Options,
     port_flag: &str,
@@ -68,7 +68,7 @@ pub(crate) async fn serve(
     }
 }
 
-/// Failure of the embedded storage.
+/// Failure of the storage, with which the server can't go on.
 struct StorageFailed(Failure);
 
 /// Runs the API server until shutdown or until the storage fails.

@@ -3,6 +3,14 @@
 use crate::failure::Failure;
 use crate::options::EtcdServers;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
+use std::time::Duration;
+
+/// Error for endpoints that lead to kine.
+pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: it lacks transactions and leases that Pintle needs\n\
+    help: move the cluster to etcd first, or keep kube-apiserver";
+
+/// Delay before storage that has not responded is asked again whether it is kine.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Largest request, in bytes. Members reject what exceeds their own `--max-request-bytes`, which may be above
 /// the default.
@@ -16,6 +24,18 @@ const REQUEST_BYTES: usize = 2 << 20;
 /// If a URL or a TLS file is invalid.
 pub(crate) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
     Etcd::new(options(servers, prefix)).map_err(Failure::Etcd)
+}
+
+/// Returns if the storage turns out to be kine, and never otherwise. Storage may start after the server.
+pub(super) async fn reject_kine(client: &Etcd, endpoints: &[String]) -> Failure {
+    loop {
+        match client.is_kine().await {
+            Ok(true) => return Failure::Permanent(format!("{}: {KINE}", endpoints.join(","))),
+            Ok(false) => return std::future::pending().await,
+            // The client logs why it can't connect.
+            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
+        }
+    }
 }
 
 /// Options of a client for the objects below `prefix`.

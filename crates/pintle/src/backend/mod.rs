@@ -14,6 +14,8 @@ pub(crate) mod etcd;
 use crate::failure::Failure;
 use crate::options::{StorageBackend, StorageOptions};
 use embedded::EmbeddedNode;
+use futures_util::FutureExt;
+use futures_util::future::{pending, select_all};
 use pintle_storage::StorageClusters;
 use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
@@ -23,6 +25,8 @@ use std::sync::Arc;
 pub(crate) struct Backend {
     storage: StorageClusters,
     node: Option<EmbeddedNode>,
+    /// Clients of the remote clusters that store objects, with their endpoints.
+    clients: Vec<(Arc<Etcd>, Vec<String>)>,
 }
 
 impl Backend {
@@ -31,18 +35,28 @@ impl Backend {
     /// # Errors
     /// If the data directory can't be opened, or a URL or TLS file is invalid.
     pub(crate) async fn open(options: &StorageOptions) -> Result<Backend, Failure> {
+        let mut clients = Vec::new();
+
         // First, so that no error follows the start of an embedded node.
         let mut overrides = Vec::new();
         for cluster in &options.overrides {
             let client =
                 Etcd::new(etcd::options(&cluster.servers, &options.prefix)).map_err(invalid_override)?;
-            overrides.push((Arc::new(client), &cluster.prefixes));
+            let client = Arc::new(client);
+            if !cluster.prefixes.is_empty() {
+                clients.push((Arc::clone(&client), cluster.servers.servers.clone()));
+            }
+            overrides.push((client, &cluster.prefixes));
         }
 
         let mut node = None;
         let mut storage = match &options.backend {
             StorageBackend::Memory => StorageClusters::from(Arc::new(Memory::new())),
-            StorageBackend::Etcd(servers) => Arc::new(etcd::client(servers, &options.prefix)?).into(),
+            StorageBackend::Etcd(servers) => {
+                let client = Arc::new(etcd::client(servers, &options.prefix)?);
+                clients.push((Arc::clone(&client), servers.servers.clone()));
+                client.into()
+            }
             StorageBackend::Directory(embedded) => {
                 node.insert(EmbeddedNode::open(embedded).await?).storage().into()
             }
@@ -51,7 +65,7 @@ impl Backend {
         for (client, prefixes) in overrides {
             storage = storage.with_override(client, prefixes);
         }
-        Ok(Backend { storage, node })
+        Ok(Backend { storage, node, clients })
     }
 
     /// Storage interface for the API server.
@@ -59,12 +73,18 @@ impl Backend {
         self.storage.clone()
     }
 
-    /// Waits until the embedded storage has failed; for ever with other backends.
+    /// Waits until the embedded storage has failed, or a remote one turns out to be kine.
     pub(crate) async fn failure(&self) -> Failure {
-        match &self.node {
-            Some(node) => node.failure().await,
-            None => std::future::pending().await,
+        let mut failures = match &self.node {
+            Some(node) => vec![node.failure().boxed()],
+            None => vec![pending().boxed()],
+        };
+        for (client, endpoints) in &self.clients {
+            failures.push(etcd::reject_kine(client, endpoints).boxed());
         }
+
+        let (failure, ..) = select_all(failures).await;
+        failure
     }
 
     /// Closes the backend, which must not be in use anymore.

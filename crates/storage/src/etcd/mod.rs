@@ -30,6 +30,7 @@ mod client;
 mod connection;
 mod features;
 mod keep_alive;
+mod kine;
 mod kv;
 mod leases;
 mod maintenance;
