@@ -3,7 +3,7 @@
 mod files;
 #[path = "../../api/grpc.rs"]
 #[allow(dead_code, reason = "other stand-ins use more of it")]
-mod grpc;
+pub(crate) mod grpc;
 mod kms;
 #[allow(dead_code, reason = "the tests of the crate use more of it")]
 mod kms_plugin;

@@ -1,5 +1,9 @@
 //! `pintle preflight` with a real etcd that requires TLS. `peers::runbook` runs it on a cluster of kubeadm.
+#![allow(clippy::disallowed_types, reason = "tests write documents of any shape")]
 
+mod expressions;
+mod kine;
+mod manifests;
 mod settings;
 mod values;
 
@@ -9,6 +13,7 @@ use pintle_storage::etcd::{Etcd as Client, Options, TlsFiles};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Etcd, issue, pintle};
+use serde_json::json;
 use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -18,6 +23,9 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Text that is in files and stored values, and must be in no output.
 const SECRET: &str = "hunter2";
+
+/// File with the Pod of kube-apiserver.
+const MANIFEST: &str = "kube-apiserver.json";
 
 /// etcd with one object, and the files of an API server.
 struct Installation {
@@ -72,11 +80,36 @@ impl Installation {
 
     /// Runs `pintle preflight` with these arguments, for a kube-apiserver with these further flags.
     async fn preflight(&self, arguments: &[&str], flags: &[&str]) -> Ended {
+        self.write_manifest(flags, &json!({}));
+        self.run(&[&[MANIFEST], arguments].concat()).await
+    }
+
+    /// Command line of a kube-apiserver with these further flags.
+    fn command(&self, flags: &[&str]) -> Vec<String> {
+        let words = [
+            "kube-apiserver",
+            "--advertise-address=192.0.2.1",
+            "--authorization-mode=RBAC",
+            "--tls-cert-file=server.crt",
+            "--tls-private-key-file=server.key",
+        ];
+        let mut command = Vec::from(words.map(str::to_owned));
+        command.extend(self.etcd_flags());
+        command.extend(flags.iter().map(ToString::to_string));
+        command
+    }
+
+    /// Writes [`MANIFEST`], with further flags and further fields of the container.
+    fn write_manifest(&self, flags: &[&str], fields: &serde_json::Value) {
+        let mut container = json!({"image": "kube-apiserver:v1.36.2", "command": self.command(flags)});
+        container.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        self.files.write(MANIFEST, &json!({"kind": "Pod", "spec": {"containers": [container]}}).to_string());
+    }
+
+    /// Runs `pintle preflight` with only these arguments.
+    async fn run(&self, arguments: &[&str]) -> Ended {
         let mut command = Command::new(pintle());
         command.current_dir(self.files.path()).arg("preflight").args(arguments);
-        command.args(["--", "kube-apiserver", "--advertise-address=192.0.2.1", "--authorization-mode=RBAC"]);
-        command.args(["--tls-cert-file=server.crt", "--tls-private-key-file=server.key"]);
-        command.args(self.etcd_flags()).args(flags);
 
         let ended = program::run(command, "", TIMEOUT).await;
         assert!(!ended.stdout.contains(SECRET) && !ended.stderr.contains(SECRET), "{ended:#?}");

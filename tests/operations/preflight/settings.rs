@@ -1,6 +1,6 @@
 //! Flags and files of kube-apiserver and etcd, and users of etcd.
 
-use super::{Installation, SECRET, assert_messages, report};
+use super::{Installation, MANIFEST, SECRET, assert_messages, report};
 use pintle_storage::Storage;
 use pintle_tests::member::{fails, good};
 use pintle_tests::{Etcd, Planned, WebhookServer, pintle};
@@ -8,6 +8,9 @@ use std::path::PathBuf;
 use tokio::process::Command;
 
 const AUDIT_EVERYTHING: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
+
+/// Of the client certificate; etcd takes it for the name of the user.
+const COMMON_NAME: &str = "rcgen self signed cert";
 
 const ETCD_POD: &str = "{kind: Pod, spec: {containers: [{
     command: [etcd, --data-dir=/var/lib/etcd, --wal-dir=/wal, --auto-tls=true]
@@ -43,6 +46,7 @@ async fn nothing_is_written_or_sent(installation: &Installation) {
     let files = || {
         let entries = installation.files.path().read_dir().unwrap();
         let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
+        paths.retain(|path| !path.ends_with(MANIFEST));
         paths.sort();
         paths
     };
@@ -68,7 +72,14 @@ async fn nothing_is_written_or_sent(installation: &Installation) {
 
 async fn warnings_must_be_allowed(installation: &Installation) {
     installation.files.write("tokens.csv", &format!("{SECRET},first,1\n{SECRET},second,2\n"));
-    let flags = ["--kubelet-read-only-port=1", "--token-auth-file=tokens.csv"];
+    let flags = [
+        "--kubelet-read-only-port=1",
+        "--token-auth-file=tokens.csv",
+        // These are the defaults.
+        "--watch-cache",
+        "--contention-profiling=false",
+        "--storage-initialization-timeout=60s",
+    ];
 
     let ended = installation.preflight(&["--output=json"], &flags).await;
     fails(&ended, "--allow-warnings");
@@ -131,4 +142,24 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     let ended = installation.preflight(&["--allow-warnings"], &[]).await;
     fails(&ended, "the move is not safe");
     assert!(ended.stdout.contains("can't read the stored values"), "{ended:#?}");
+
+    // A tenant may move its API server, but can't tell what a move of the storage would break.
+    etcdctl(&format!("--user=root:{SECRET} auth disable")).await;
+    etcdctl("role add tenant").await;
+    etcdctl("role grant-permission tenant --prefix readwrite /registry/").await;
+    for (verb, line) in [("add", "--no-password"), ("grant-role", "tenant")] {
+        let mut command = Command::new("etcdctl");
+        command.env("ETCDCTL_API", "3").args(["user", verb, COMMON_NAME]);
+        installation.ctl(command, line).await;
+    }
+    etcdctl("auth enable").await;
+
+    let text = good(installation.preflight(&["--allow-warnings"], &[]).await);
+    assert!(text.contains("that of the storage was not checked"), "{text}");
+
+    installation
+        .files
+        .write("etcd.yaml", "{kind: Pod, spec: {containers: [{command: [etcd, --data-dir=/data]}]}}");
+    let ended = installation.preflight(&["etcd.yaml", "--allow-warnings", "--output=json"], &[]).await;
+    assert_messages(&super::report(&ended), "error", &["can't count the keys"]);
 }

@@ -1,8 +1,8 @@
 //! Stored values, in a running etcd and in its snapshot.
 
 use super::{Installation, SECRET, assert_messages, config_map, messages, report};
-use pintle_tests::member::fails;
-use pintle_tests::{Cluster, Etcd};
+use pintle_tests::member::{fails, good, one};
+use pintle_tests::{Cluster, Directory, Etcd};
 
 /// More than a page of etcd.
 const CONFIG_MAPS: usize = 600;
@@ -40,6 +40,7 @@ fn unusual_values() -> Vec<(String, String)> {
         ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints", "")),
         ("/registry/minions/current", node("v1.36.0")),
         ("/registry/minions/old", node("v1.32.0")),
+        ("/registry/minions/unknown", node("devel")),
         ("/registry/podsecuritypolicy/left", object("policy/v1beta1", "PodSecurityPolicy", "")),
         ("/registry/secrets/default/encrypted", format!("k8s:enc:aescbc:v1:lost:{SECRET}")),
         // The error of the decoder quotes this value.
@@ -82,8 +83,7 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             "keys outside of /registry/: 1",
             "/registry/podsecuritypolicy (1): no built-in resource or CRD",
             "nodes (1): the kubelet is 1.32",
-            // A command line does not tell whether kube-apiserver is newer.
-            "services (1): fields that",
+            "nodes (1): the version of the kubelet is not known",
         ];
         assert_messages(&report, "warning", &warnings);
         let notes = [
@@ -91,7 +91,8 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             // As in kube-apiserver, their storage version is v1beta1.
             "customresourcedefinitions.apiextensions.k8s.io (1): stored as apiextensions.k8s.io/v1",
             "widgets.acme.io (1): stored as acme.io/v1",
-            "the version of kube-apiserver is not known",
+            "services (1): fields that",
+            "kube-apiserver runs as the user of its image",
             "the flags of etcd were not checked",
         ];
         assert_messages(&report, "note", &notes);
@@ -154,4 +155,39 @@ async fn encrypted_values_need_their_key() {
     let dropped = check(&configuration("dropped.yaml", &['b'])).await;
     assert_messages(&dropped, "error", &["secrets (1): can't be decrypted"]);
     assert!(messages(&dropped, "error")[0].contains("key-a"), "{dropped:?}");
+}
+
+#[tokio::test]
+async fn objects_that_an_override_leaves_behind_are_listed() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let installation = Installation::start().await;
+    let directory = Directory::new();
+    let (second, _member) = one(&directory).await;
+    good(second.ctl(&format!("put /registry/configmaps/default/served {}", config_map("served"))).await);
+    good(second.ctl(&format!("put /registry/secrets/default/a {}", object("v1", "Secret", ""))).await);
+    installation.save_snapshot("main.db").await;
+    good(second.ctl(&format!("snapshot save {}", installation.path("second.db"))).await);
+
+    let flag = format!("--etcd-servers-overrides=/configmaps#{}", second.clients[0]);
+    for arguments in
+        [&["--output=json"][..], &["--output=json", "--snapshot=main.db", "--snapshot=second.db"]]
+    {
+        let report = report(&installation.preflight(arguments, &[&flag]).await);
+        assert_messages(&report, "warning", &["left behind (1)"; 2]);
+
+        let keys: Vec<&str> =
+            report.items_at(&["findings"]).iter().flat_map(|finding| finding.texts_at(&["keys"])).collect();
+        assert_eq!(keys, ["/registry/configmaps/default/first", "/registry/secrets/default/a"]);
+    }
+
+    let twice = installation
+        .preflight(&["--output=json", "--snapshot=main.db", "--snapshot=main.db"], &[&flag])
+        .await;
+    assert_messages(&report(&twice), "error", &["main.db is the snapshot of two clusters"]);
+
+    // Another list of servers for the main cluster.
+    let url = installation.etcd.url();
+    good(installation.preflight(&[], &[&format!("--etcd-servers-overrides=/configmaps#{url};{url}")]).await);
 }

@@ -2,6 +2,8 @@
 //! `pintle preflight`. Remarks never quote a value, which may be a secret. So they leave out the texts of
 //! decoding errors.
 
+mod uncompiled;
+
 use crate::StartError;
 use bytes::Bytes;
 use pintle_catalog::catalog;
@@ -48,6 +50,8 @@ pub enum ValueRemark {
     Undecryptable(String),
     /// It is no object of its resource, for this reason.
     Undecodable(String),
+    /// The CEL expression, pattern or schema in this field does not compile.
+    Uncompiled(String),
     /// Its key belongs to no resource.
     NoResource,
     /// It is a Node, whose kubelet has this version.
@@ -118,6 +122,7 @@ impl ValueInspector {
         };
 
         let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
+        remarks.extend(uncompiled::fields(resource, &object).into_iter().map(ValueRemark::Uncompiled));
         if resource.group.is_empty() && resource.names.plural == "nodes" {
             let version = object.text_at(&["status", "nodeInfo", "kubeletVersion"]);
             remarks.push(ValueRemark::KubeletVersion(version.to_owned()));

@@ -118,7 +118,12 @@ pub(crate) fn support(name: &str) -> Support {
 /// A warning for each flag on the command line that has no effect.
 pub(crate) fn warnings(values: &FlagValues) -> Vec<String> {
     let ignored = values.names().filter(|name| !support(name).is_implemented());
-    ignored.map(|name| format!("--{name} has no effect: {}", support(name).description())).collect()
+    ignored.map(warning).collect()
+}
+
+/// The warning for a flag that is not implemented.
+pub(crate) fn warning(name: &str) -> String {
+    format!("--{name} has no effect: {}", support(name).description())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Flags of kube-apiserver, read as `pintle apiserver` reads them.
 
 use super::report::{Area, Report};
-use crate::flags::{FlagError, FlagTable, FlagValues, normalize, support};
+use crate::flags::{FlagError, FlagTable, FlagValues, flagz, normalize, support};
 use crate::options::{self, Options};
 
 const ERROR_HELP: &str = "Pintle would not start; change or remove the flag";
@@ -23,10 +23,19 @@ pub(super) fn check(arguments: &[String], report: &mut Report) -> Option<Options
             (None, support::warnings(&flags))
         }
     };
-    for warning in warnings {
+
+    let needless: Vec<String> = at_their_defaults(&flags).into_iter().map(support::warning).collect();
+    for warning in warnings.iter().filter(|warning| !needless.contains(warning)) {
         report.warning(Area::Flags, warning, WARNING_HELP);
     }
     options
+}
+
+/// Flags on the command line that change nothing in kube-apiserver either.
+fn at_their_defaults(flags: &FlagValues) -> Vec<&'static str> {
+    let values = flagz::values(flags);
+    let defaults = flagz::values(&FlagValues::from_words(&[]).expect("no flag is malformed"));
+    flags.names().filter(|name| values.get(name) == defaults.get(name)).collect()
 }
 
 /// Returns the well-formed flags as `--name=value`, and reports all others. The server stops at the first of these.

@@ -10,6 +10,7 @@ mod dry_run;
 mod etcd_auth;
 mod etcd_flags;
 mod flags;
+mod left_behind;
 mod logged;
 mod manifest;
 mod progress;
@@ -36,8 +37,8 @@ Examples:
       /etc/kubernetes/manifests/etcd.yaml
   pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
       --snapshot etcd.db
-  pintle preflight -- kube-apiserver --etcd-servers=https://10.0.0.1:2379 \\
-      --etcd-cafile=ca.crt ...";
+  pintle preflight --kubernetes-version 1.36 -- kube-apiserver \\
+      --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...";
 
 /// Arguments of `pintle preflight`.
 #[derive(Debug, Args)]
@@ -45,9 +46,12 @@ pub(crate) struct PreflightArgs {
     /// Static Pod manifests of kube-apiserver and, to check its flags too, of etcd
     #[arg(value_name = "MANIFEST", required_unless_present = "command")]
     manifests: Vec<PathBuf>,
-    /// Snapshot to read instead of the running etcd; repeat it for each cluster of --etcd-servers-overrides
+    /// Snapshot to read instead of the running etcd; repeat it for each cluster of --etcd-servers-overrides, in their order
     #[arg(long = "snapshot", value_name = "FILE")]
     snapshots: Vec<PathBuf>,
+    /// Version of kube-apiserver, such as 1.36, if the tag of its image does not tell it
+    #[arg(long = "kubernetes-version", value_name = "VERSION", value_parser = skew::parse_flag)]
+    minor_version: Option<u32>,
     /// Exit with 0 if there are warnings, but no errors
     #[arg(long)]
     allow_warnings: bool,
@@ -73,7 +77,7 @@ enum Format {
 /// If a manifest can't be read, or the move is not safe.
 pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
     let commands = commands(args)?;
-    let report = on_large_stack(|| check(&commands, &args.snapshots))?;
+    let report = on_large_stack(|| check(&commands, args))?;
 
     print(&match args.output {
         Format::Text => report.text(args.allow_warnings),
@@ -112,17 +116,18 @@ fn commands(args: &PreflightArgs) -> Result<Vec<ContainerCommand>, Failure> {
     Ok(commands)
 }
 
-fn check(commands: &[ContainerCommand], snapshots: &[PathBuf]) -> Result<Report, Failure> {
-    let mut report = Report::default();
+fn check(commands: &[ContainerCommand], args: &PreflightArgs) -> Result<Report, Failure> {
+    let covers_etcd = commands.iter().any(|command| command.component == Component::Etcd);
+    let mut report = Report { covers_etcd, ..Report::default() };
     for command in commands {
-        command.check_program(&mut report);
+        command.check_container(&mut report);
         match command.component {
-            Component::Apiserver => check_apiserver(command, snapshots, &mut report)?,
+            Component::Apiserver => check_apiserver(command, args, &mut report)?,
             Component::Etcd => etcd_flags::check(command, &mut report),
         }
     }
 
-    if commands.iter().all(|command| command.component != Component::Etcd) {
+    if !covers_etcd {
         report.note(Area::Flags, "the flags of etcd were not checked", "pass its static Pod manifest too");
     }
     Ok(report)
@@ -130,10 +135,11 @@ fn check(commands: &[ContainerCommand], snapshots: &[PathBuf]) -> Result<Report,
 
 fn check_apiserver(
     command: &ContainerCommand,
-    snapshots: &[PathBuf],
+    args: &PreflightArgs,
     report: &mut Report,
 ) -> Result<(), Failure> {
-    let is_version_known = skew::check_apiserver(&command.image, report);
+    let minor_version = args.minor_version.or_else(|| skew::of_image(&command.image));
+    skew::check_apiserver(minor_version, report);
 
     let Some(options) = flags::check(&command.arguments, report) else {
         report.not_checked("files and stored values");
@@ -145,7 +151,7 @@ fn check_apiserver(
         report.not_checked("stored values");
         return Ok(());
     };
-    values::check(&config, &storage, snapshots, is_version_known, report)
+    values::check(&config, &storage, &args.snapshots, report)
 }
 
 /// Runs `work` with the stack that the threads of a server have for deeply nested objects.

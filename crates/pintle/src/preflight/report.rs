@@ -16,7 +16,7 @@ pub(super) enum Severity {
     Note,
     /// Pintle runs, but behaves differently. The operator decides.
     Warning,
-    /// Pintle would not start or can't read a value, or a check could not run.
+    /// Pintle would not start, or can't read or compile a stored object, or a check could not run.
     Error,
 }
 
@@ -32,7 +32,7 @@ pub(super) enum Area {
 }
 
 /// One difference, and what to do about it.
-#[derive(Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
     pub(super) severity: Severity,
     pub(super) area: Area,
@@ -50,6 +50,8 @@ pub(super) struct Report {
     pub(super) findings: Vec<Finding>,
     /// Number of stored values that were read.
     pub(super) values: u64,
+    /// Whether the verdict is also about the replacement of etcd.
+    pub(super) covers_etcd: bool,
 }
 
 #[derive(Serialize)]
@@ -118,8 +120,12 @@ impl Report {
         );
 
         if self.verdict(allow_warnings).is_ok() {
+            text.push_str("The move is safe");
+            if !self.covers_etcd {
+                text.push_str(" for the API server; that of the storage was not checked");
+            }
             text.push_str(
-                "The move is safe. docs/reference/compatibility.md has the differences that apply to every cluster.\n",
+                ". docs/reference/compatibility.md has the differences that apply to every cluster.\n",
             );
         }
         text

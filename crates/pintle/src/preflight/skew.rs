@@ -6,16 +6,26 @@ use crate::version::KUBERNETES_VERSION;
 /// Number of minor versions by which a kubelet may be older than the API server.
 const KUBELET_SKEW: u32 = 3;
 
-/// Compares the version of kube-apiserver with Pintle's. Only the tag of its image tells it; false if not.
-pub(super) fn check_apiserver(image: &str, report: &mut Report) -> bool {
+/// Minor version in the tag of an image.
+pub(super) fn of_image(image: &str) -> Option<u32> {
+    let name = image.split('@').next()?;
+    let (_, tag) = name.rsplit_once(':')?;
+    minor_version(tag)
+}
+
+/// Minor version in the value of `--kubernetes-version`.
+pub(super) fn parse_flag(text: &str) -> Result<u32, &'static str> {
+    minor_version(text).ok_or("expected a version such as 1.36 or v1.36.2")
+}
+
+/// Compares the minor version of kube-apiserver with Pintle's.
+pub(super) fn check_apiserver(minor: Option<u32>, report: &mut Report) {
     let own = own_minor_version();
     let supported = format!("1.{} or 1.{own}", own - 1);
 
-    let name = image.split('@').next().unwrap_or_default();
-    let Some(minor) = name.rsplit_once(':').and_then(|(_, tag)| minor_version(tag)) else {
-        let help = format!("make sure that it is {supported}");
-        report.note(Area::Manifest, "the version of kube-apiserver is not known", &help);
-        return false;
+    let Some(minor) = minor else {
+        let help = "pass the server version that `kubectl version` prints with --kubernetes-version";
+        return report.error(Area::Manifest, "the version of kube-apiserver is not known", help);
     };
 
     let message = format!("kube-apiserver is 1.{minor}, and Pintle is {KUBERNETES_VERSION}");
@@ -30,12 +40,13 @@ pub(super) fn check_apiserver(image: &str, report: &mut Report) -> bool {
         let help = format!("the move is also an upgrade; read the release notes of Kubernetes 1.{own}");
         report.note(Area::Manifest, message, &help);
     }
-    true
 }
 
-/// Why a kubelet of this version is not supported; `None` if it is, or if the text is no version.
+/// Why a kubelet of this version may not be supported; `None` if it is.
 pub(super) fn kubelet_problem(version: &str) -> Option<String> {
-    let minor = minor_version(version)?;
+    let Some(minor) = minor_version(version) else {
+        return Some("the version of the kubelet is not known".to_owned());
+    };
     let own = own_minor_version();
     let oldest = own - KUBELET_SKEW;
 
@@ -47,9 +58,9 @@ fn own_minor_version() -> u32 {
     minor_version(KUBERNETES_VERSION).expect("the version of this program is valid")
 }
 
-/// 36 for `v1.36.2` and `1.36.2`.
+/// 36 for `v1.36.2`, `1.36.2` and `1.36`.
 fn minor_version(version: &str) -> Option<u32> {
-    let (minor, _patch) = version.trim_start_matches('v').strip_prefix("1.")?.split_once('.')?;
+    let minor = version.trim_start_matches('v').strip_prefix("1.")?.split('.').next()?;
     minor.parse().ok()
 }
 
@@ -67,21 +78,22 @@ mod tests {
             ("kube-apiserver:v1.34.9", Some(Severity::Warning)),
             ("kube-apiserver:1.30.2", Some(Severity::Warning)),
             ("kube-apiserver:v1.37.0-rc.1", Some(Severity::Error)),
-            ("kube-apiserver@sha256:00", Some(Severity::Note)),
+            ("kube-apiserver@sha256:00", Some(Severity::Error)),
+            ("kube-apiserver:latest", Some(Severity::Error)),
         ];
         for (image, expected) in cases {
             let mut report = Report::default();
-            check_apiserver(image, &mut report);
+            check_apiserver(of_image(image), &mut report);
             assert_eq!(report.findings.first().map(|finding| finding.severity), expected, "{image}");
         }
     }
 
     #[test]
     fn kubelet_is_at_most_three_versions_older() {
-        for version in ["v1.33.0", "v1.36.9+k3s1", ""] {
+        for version in ["v1.33.0", "v1.36.9+k3s1"] {
             assert_eq!(kubelet_problem(version), None, "{version}");
         }
-        for version in ["v1.32.11", "v1.37.0"] {
+        for version in ["v1.32.11", "v1.37.0", "v2.0.0", "devel"] {
             assert!(kubelet_problem(version).is_some(), "{version}");
         }
     }

@@ -8,6 +8,7 @@ use pintle_raftstore::backup::BackupKeys;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::key::successor;
 use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -25,6 +26,12 @@ pub(super) fn etcd_clusters(storage: &StorageOptions) -> Vec<&EtcdServers> {
     let StorageBackend::Etcd(main) = &storage.backend else { return Vec::new() };
     let overrides = storage.overrides.iter().map(|cluster| &cluster.servers);
     std::iter::once(main).chain(overrides).collect()
+}
+
+/// Storage cluster or snapshot, with its name for the report.
+pub(super) struct NamedSource {
+    pub(super) name: String,
+    pub(super) source: Source,
 }
 
 /// Origin of stored values. Its functions block, and return errors as texts for the report.
@@ -47,6 +54,10 @@ impl Source {
         // This request has a shorter timeout than those for ranges.
         let _bar = progress::waiting("connecting");
         runtime.block_on(client.revision()).map_err(|error| error.to_string())?;
+        if runtime.block_on(client.is_kine()).map_err(|error| error.to_string())? {
+            return Err(backend::etcd::KINE.to_owned());
+        }
+
         Ok(Source::Etcd { client: Box::new(client), servers: servers.clone(), runtime: runtime.clone() })
     }
 
@@ -74,7 +85,9 @@ impl Source {
     pub(super) fn visit(&self, prefix: &str, visit: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), String> {
         let range = KeyRange::prefix(prefix.to_owned());
         match self {
-            Source::Etcd { client, runtime, .. } => visit_pages(client, runtime, range, visit),
+            Source::Etcd { client, runtime, .. } => {
+                visit_pages(client, runtime, RangeRequest::new(range), visit)
+            }
             Source::Snapshot(keys) => {
                 let visited = keys.visit(&mut |key, value| {
                     if range.contains(key) {
@@ -84,6 +97,37 @@ impl Source {
                 visited.map_err(|error| error.to_string())
             }
         }
+    }
+
+    /// The keys that begin with `prefix`.
+    pub(super) fn keys(&self, prefix: &str) -> Result<BTreeSet<Vec<u8>>, String> {
+        let range = KeyRange::prefix(prefix.to_owned());
+        match self {
+            Source::Etcd { client, runtime, .. } => {
+                let mut keys = BTreeSet::new();
+                visit_pages(client, runtime, RangeRequest::new(range).keys_only(), &mut |key, _| {
+                    keys.insert(key.to_vec());
+                })?;
+                Ok(keys)
+            }
+            Source::Snapshot(keys) => {
+                Ok(keys.keys().filter(|key| range.contains(key)).map(<[u8]>::to_vec).collect())
+            }
+        }
+    }
+
+    /// Errors of the endpoints that Pintle's client can't use. All other reads succeed as long as one is left.
+    pub(super) fn endpoint_errors(&self, prefix: &str) -> Vec<String> {
+        let Source::Etcd { servers, runtime, .. } = self else { return Vec::new() };
+
+        let mut errors = Vec::new();
+        for endpoint in &servers.servers {
+            let alone = EtcdServers { servers: vec![endpoint.clone()], ..servers.clone() };
+            if let Err(error) = Source::etcd(&alone, prefix, runtime) {
+                errors.push(format!("can't read from the endpoint {endpoint}: {error}"));
+            }
+        }
+        errors
     }
 
     /// Whether the etcd has users and roles.
@@ -99,18 +143,18 @@ impl Source {
 fn visit_pages(
     client: &Etcd,
     runtime: &Handle,
-    mut range: KeyRange,
+    mut request: RangeRequest,
     visit: &mut dyn FnMut(&[u8], &[u8]),
 ) -> Result<(), String> {
-    let (_, end) = range.to_etcd();
+    let (_, end) = request.range.to_etcd();
     loop {
-        let page = read(client, runtime, RangeRequest::new(range).limit(PAGE_SIZE))?;
+        let page = read(client, runtime, request.clone().limit(PAGE_SIZE))?;
         for entry in &page.kvs {
             visit(&entry.key, entry.bytes()?);
         }
 
         match page.kvs.last() {
-            Some(last) if page.more => range = KeyRange::from_etcd(successor(&last.key), end.clone()),
+            Some(last) if page.more => request.range = KeyRange::from_etcd(successor(&last.key), end.clone()),
             _ => return Ok(()),
         }
     }

@@ -1,27 +1,21 @@
 //! Stored values, read as the API server would read them, and what else a storage cluster holds.
 
 use super::report::{Area, Finding, Report, Severity};
-use super::source::{Source, etcd_clusters};
-use super::{no_threads, progress, skew};
+use super::source::{NamedSource, Source, etcd_clusters};
+use super::{left_behind, no_threads, progress, skew};
 use crate::failure::Failure;
 use crate::options::StorageOptions;
 use pintle_apiserver::{ValueInspector, ValueRemark};
 use pintle_config::Config;
 use pintle_storage::KeyRange;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use tokio::runtime::{Builder, Handle};
 
 /// The only key that API servers write outside of their prefix.
 const COMPACT_REV_KEY: &str = "compact_rev_key";
 
-/// Storage cluster or snapshot, with its name for the report.
-struct NamedSource {
-    name: String,
-    source: Source,
-}
-
-/// Reads all values of all storage clusters, or of their snapshots. `is_version_known` is about kube-apiserver.
+/// Reads all values of all storage clusters, or of their snapshots.
 ///
 /// # Errors
 /// If no runtime can be created.
@@ -29,7 +23,6 @@ pub(super) fn check(
     config: &Config,
     storage: &StorageOptions,
     snapshots: &[PathBuf],
-    is_version_known: bool,
     report: &mut Report,
 ) -> Result<(), Failure> {
     // Its thread keeps the connections alive while this one decodes.
@@ -44,12 +37,20 @@ pub(super) fn check(
 
     let scanned = open(storage, snapshots, runtime.handle()).and_then(|sources| {
         scan.read_all(&sources, &storage.prefix)?;
+        left_behind::check(&sources, storage, report)?;
         Ok(sources)
     });
     match scanned {
         Ok(sources) => {
             for source in &sources {
                 check_other_content(source, &storage.prefix, report);
+                for error in source.source.endpoint_errors(&storage.prefix) {
+                    report.warning(
+                        Area::Storage,
+                        error,
+                        "Pintle would only use the other endpoints; repair or remove it",
+                    );
+                }
             }
             if scan.values == 0 {
                 let message = format!("no key begins with {}", storage.prefix);
@@ -67,7 +68,7 @@ pub(super) fn check(
         }
     }
 
-    scan.report(is_version_known, report);
+    scan.report(report);
     Ok(())
 }
 
@@ -90,6 +91,15 @@ fn open(
             sources.push(NamedSource { name, source });
         }
     } else if snapshots.len() == clusters.len() {
+        // The cluster of an override without resources may be the main one.
+        let overrides = snapshots[1..].iter().zip(&storage.overrides);
+        let mut seen = BTreeSet::from([&snapshots[0]]);
+        for (path, _) in overrides.filter(|(_, cluster)| !cluster.prefixes.is_empty()) {
+            if !seen.insert(path) {
+                return Err(format!("{} is the snapshot of two clusters", path.display()));
+            }
+        }
+
         for path in snapshots {
             sources.push(NamedSource { name: path.display().to_string(), source: Source::snapshot(path)? });
         }
@@ -109,12 +119,14 @@ fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
     const ASK_ADMINISTRATOR: &str =
         "let an administrator of etcd save a snapshot, and pass it with --snapshot";
     let NamedSource { name, source } = named;
+    // These checks only matter for a move of the storage. A tenant of a shared etcd can't run them.
+    let unchecked = if report.covers_etcd { Severity::Error } else { Severity::Warning };
 
     match source.auth() {
         Ok(auth) => auth.report(name, report),
         Err(error) => {
             let message = format!("can't list the users of {name}: {error}");
-            report.warning(Area::Storage, message, ASK_ADMINISTRATOR);
+            report.add(Finding::new(unchecked, Area::Storage, &message, ASK_ADMINISTRATOR));
         }
     }
 
@@ -128,7 +140,7 @@ fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
         ),
         Err(error) => {
             let message = format!("can't count the keys of {name} outside of {prefix}: {error}");
-            report.warning(Area::Storage, message, ASK_ADMINISTRATOR);
+            report.add(Finding::new(unchecked, Area::Storage, &message, ASK_ADMINISTRATOR));
         }
     }
 }
@@ -186,10 +198,10 @@ impl Scan<'_> {
         }
     }
 
-    fn report(self, is_version_known: bool, report: &mut Report) {
+    fn report(self, report: &mut Report) {
         report.values = self.values;
         for ((resource, remark), mut keys) in self.remarks {
-            let Some((severity, what, help)) = explain(&remark, is_version_known) else { continue };
+            let Some((severity, what, help)) = explain(&remark) else { continue };
             let message = format!("{resource} ({}): {what}", keys.len());
             keys.sort();
             report.add(Finding { keys, ..Finding::new(severity, Area::Values, &message, help) });
@@ -198,10 +210,9 @@ impl Scan<'_> {
 }
 
 /// Severity, text and hint of a remark; `None` if it makes no difference.
-fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, String, &'static str)> {
+fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
     const REWRITE: &str = "rewrite the objects with kube-apiserver (`kubectl get ... -o json | kubectl \
                            replace -f -`), or delete their keys if it can't read them either";
-    const UNKNOWN_FIELDS: &str = "fields that this version of Kubernetes does not have";
 
     Some(match remark {
         ValueRemark::Undecryptable(key) => (
@@ -211,6 +222,12 @@ fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, St
              wrote the values; a KMS plugin must be running. If that is so, the values are damaged",
         ),
         ValueRemark::Undecodable(reason) => (Severity::Error, format!("can't be decoded: {reason}"), REWRITE),
+        ValueRemark::Uncompiled(field) => (
+            Severity::Error,
+            format!("Pintle can't compile {field}"),
+            "requests that need it would fail, or pass without its check. Rewrite it; to see the error, create the \
+             object on a server of `pintle dev`",
+        ),
         ValueRemark::NoResource => (
             Severity::Warning,
             "no built-in resource or CRD has these keys; they are kept, but not served".to_owned(),
@@ -221,21 +238,21 @@ fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, St
             format!("stored as {version}"),
             "nothing to do: they are converted when they are read, and the next write uses the storage version",
         ),
+        ValueRemark::KubeletVersion(version) if version.is_empty() => (
+            Severity::Note,
+            "no kubelet has reported its version".to_owned(),
+            "nothing to do: a kubelet reports it when it registers",
+        ),
         ValueRemark::KubeletVersion(version) => (
             Severity::Warning,
             skew::kubelet_problem(version)?,
             "upgrade older kubelets first. If they are newer, so is the cluster, and it needs a newer Pintle",
         ),
         // Old objects have fields that Kubernetes has removed since.
-        ValueRemark::UnknownFields if is_version_known => (
-            Severity::Note,
-            UNKNOWN_FIELDS.to_owned(),
-            "nothing to do, unless a modified kube-apiserver wrote them: the next write drops them",
-        ),
         ValueRemark::UnknownFields => (
-            Severity::Warning,
-            UNKNOWN_FIELDS.to_owned(),
-            "the next write drops them. That is harmless unless kube-apiserver is newer than Pintle, or modified",
+            Severity::Note,
+            "fields that this version of Kubernetes does not have".to_owned(),
+            "nothing to do, unless a newer or modified kube-apiserver wrote them: the next write drops them",
         ),
         ValueRemark::StaleEncryption => (
             Severity::Note,

@@ -114,6 +114,36 @@ impl ValidationRules {
         Some(&self.properties[at].1)
     }
 
+    /// Fields of the rules and message expressions that do not compile. `path` is the field of this schema.
+    pub fn uncompiled(&self, path: &str) -> Vec<String> {
+        let mut fields = Vec::new();
+        if self.has_untyped_rules {
+            fields.push(format!("{path}.x-kubernetes-validations"));
+        }
+        for (at, rule) in self.rules.iter().enumerate() {
+            if matches!(rule.program, Some(Err(_))) {
+                fields.push(format!("{path}.x-kubernetes-validations[{at}].rule"));
+            }
+            if matches!(rule.message_expression, Some(Err(_))) {
+                fields.push(format!("{path}.x-kubernetes-validations[{at}].messageExpression"));
+            }
+        }
+
+        if let Some(items) = &self.items {
+            fields.extend(items.uncompiled(&format!("{path}.items")));
+        }
+        if let Some(values) = &self.values {
+            fields.extend(values.uncompiled(&format!("{path}.additionalProperties")));
+        }
+        for (name, property) in &self.properties {
+            fields.extend(property.uncompiled(&format!("{path}.properties[{name}]")));
+        }
+        for rules in &self.all_of {
+            fields.extend(rules.uncompiled(&format!("{path}.allOf[*]")));
+        }
+        fields
+    }
+
     /// What errors of expressions show instead of the value.
     fn type_name(&self) -> Value {
         Value::from(self.schema.ty.map_or("", SchemaType::name))

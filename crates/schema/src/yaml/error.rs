@@ -6,6 +6,18 @@
 pub struct YamlError(String);
 
 impl YamlError {
+    /// The text up to where it would quote the document, for files with secrets. Errors with a line number quote
+    /// nothing.
+    pub fn without_content(&self) -> String {
+        if self.0.starts_with("yaml: line ") {
+            return self.0.clone();
+        }
+
+        let problem = self.0.strip_prefix("yaml: ").unwrap_or(&self.0);
+        let problem = problem.split([':', '\'', '"', '`']).next().unwrap_or_default();
+        format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
+    }
+
     /// A fault that has no place.
     pub(super) fn new(problem: impl std::fmt::Display) -> YamlError {
         YamlError(format!("yaml: {problem}"))

@@ -26,6 +26,11 @@ impl Variables {
         self.0.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)))
     }
 
+    /// Names of the variables whose values only the kubelet knows.
+    pub(super) fn unknown(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| name.as_str())
+    }
+
     /// Replaces `$(NAME)` by the value of a variable, and `$$` by `$`. Names that the container lacks stay.
     ///
     /// Upstream: expansion.Expand

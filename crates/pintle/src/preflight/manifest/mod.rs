@@ -1,10 +1,11 @@
 //! Commands of kube-apiserver and etcd in a static Pod manifest, as they would run on this node.
 
 mod expand;
+mod image;
 #[cfg(test)]
 mod tests;
 
-use super::report::{Area, Report};
+use super::report::{Area, Finding, Report, Severity};
 use crate::failure::Failure;
 use expand::{Mounts, Variables};
 use pintle_meta::{Object, Value};
@@ -28,8 +29,8 @@ pub(super) struct ContainerCommand {
     pub(super) environment: Vec<(String, String)>,
     /// Image of the container; empty without a manifest.
     pub(super) image: String,
-    /// Program that the container starts, which may be a wrapper. `None` without a manifest.
-    program: Option<String>,
+    /// What the container needs besides its flags, and would not get.
+    findings: Vec<Finding>,
 }
 
 /// Reads the commands of all containers that run a component.
@@ -50,7 +51,9 @@ pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
 /// `outside` has the values of variables that the kubelet would look up.
 fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
     // The parser's error may quote the file, which could be one with secrets.
-    let pod = yaml::parse(text).map_err(|_| "it is neither YAML nor JSON")?.value;
+    let pod = yaml::parse(text)
+        .map_err(|error| format!("it is neither YAML nor JSON: {}", error.without_content()))?
+        .value;
     if pod.kind() != "Pod" {
         return Err("it is not a Pod".to_owned());
     }
@@ -94,7 +97,7 @@ impl ContainerCommand {
             component: Component::Apiserver,
             arguments: arguments.to_vec(),
             environment: Vec::new(),
-            program: None,
+            findings: Vec::new(),
             image: String::new(),
         }
     }
@@ -118,27 +121,46 @@ impl ContainerCommand {
         }
         let environment = variables.known().map(|(name, value)| (name.to_owned(), mounts.on_node(value)));
 
+        let mut findings = image::check(pod, container, component, words[0]);
+        findings.extend(unknown_environment(container, component, &variables, &arguments));
+
         Ok(Some(ContainerCommand {
             component,
             arguments,
             environment: environment.collect(),
-            program: Some(words[0].to_owned()),
+            findings,
             image: container.text_at(&["image"]).to_owned(),
         }))
     }
 
-    /// Checks that Pintle's image has the program that the container starts.
-    pub(super) fn check_program(&self, report: &mut Report) {
-        let name = self.component.name();
-        let Some(program) = &self.program else { return };
-        if program.strip_prefix("/usr/bin/").unwrap_or(program) != name {
-            report.warning(
-                Area::Manifest,
-                format!("the container starts {program}, which Pintle's image does not have"),
-                &format!(
-                    "when you change the image, let the command begin with {name}, followed by its flags"
-                ),
-            );
+    /// Reports what would keep the container from running Pintle.
+    pub(super) fn check_container(&self, report: &mut Report) {
+        for finding in &self.findings {
+            report.add(finding.clone());
         }
     }
+}
+
+/// Error if settings may come from variables that only the kubelet knows. etcd reads each flag from one, too.
+fn unknown_environment(
+    container: &Value,
+    component: Component,
+    variables: &Variables,
+    arguments: &[String],
+) -> Option<Finding> {
+    let is_etcd = component == Component::Etcd;
+    let mut unknown: Vec<&str> =
+        variables.unknown().filter(|name| is_etcd && name.starts_with("ETCD_")).collect();
+
+    let has_references = arguments.iter().any(|argument| argument.contains("$("));
+    if !container.items_at(&["envFrom"]).is_empty() && (is_etcd || has_references) {
+        unknown.push("envFrom");
+    }
+    if unknown.is_empty() {
+        return None;
+    }
+
+    let message = format!("{}: settings from {} were not checked", component.name(), unknown.join(", "));
+    let help = "check a copy of the manifest that has their values in env";
+    Some(Finding::new(Severity::Error, Area::Manifest, &message, help))
 }

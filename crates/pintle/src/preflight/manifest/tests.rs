@@ -3,6 +3,7 @@ use super::*;
 const POD: &str = "
 kind: Pod
 spec:
+  securityContext: {runAsUser: 0}
   containers:
   - name: sidecar
     command: [/healthcheck, --log-file=/var/log/etcd]
@@ -58,7 +59,10 @@ fn manifests_without_a_known_command_are_errors() {
         (POD, "only the kubelet knows $(POD_IP); set POD_IP in the environment"),
         (shell, "no container has kube-apiserver or etcd as a word of its command"),
         ("kind: Secret", "it is not a Pod"),
-        ("token: [secret", "it is neither YAML nor JSON"),
+        (
+            "a: b\ntoken: secret: c",
+            "it is neither YAML nor JSON: yaml: line 2: mapping values are not allowed in this context",
+        ),
     ];
     for (text, expected) in cases {
         assert_eq!(parse(text.as_bytes(), &|_| None).unwrap_err(), expected);
@@ -67,15 +71,11 @@ fn manifests_without_a_known_command_are_errors() {
 
 #[test]
 fn program_must_be_in_the_image() {
-    let mut command = parse(POD.as_bytes(), &with_address).unwrap().remove(0);
-    let mut report = Report::default();
-    command.check_program(&mut report);
-    assert!(report.findings[0].message.contains("starts /go-runner"), "{report:?}");
+    let findings = |text: &str| parse(text.as_bytes(), &with_address).unwrap().remove(0).findings;
+    assert!(findings(POD)[0].message.contains("starts /go-runner"), "{:?}", findings(POD));
 
     for program in ["kube-apiserver", "/usr/bin/kube-apiserver"] {
-        command.program = Some(program.to_owned());
-        let mut report = Report::default();
-        command.check_program(&mut report);
-        assert_eq!(report.findings, []);
+        let pod = POD.replace("/go-runner, --also-stdout, /usr/local/bin/kube-apiserver", program);
+        assert_eq!(findings(&pod), []);
     }
 }

@@ -4,7 +4,7 @@
 use super::error::SettingError;
 use pintle_config::{unknown_fields, warn_ignored};
 use pintle_meta::Value;
-use pintle_schema::yaml::{self, YamlError};
+use pintle_schema::yaml;
 use std::collections::HashMap;
 use std::fmt;
 use std::path::Path;
@@ -112,7 +112,7 @@ impl File {
     /// Adds the parts that have no effect to `ignored`, up to the first error.
     pub(super) fn parse(text: &[u8], ignored: &mut Vec<String>) -> Result<File, SettingError> {
         let first =
-            yaml::first_document(text).map_err(|error| SettingError::Yaml(without_content(&error)))?;
+            yaml::first_document(text).map_err(|error| SettingError::Yaml(error.without_content()))?;
         let document = first.parsed.value;
 
         ignored.extend(first.parsed.duplicates.into_iter().map(without_malformed_key));
@@ -201,18 +201,6 @@ fn exec(mut fields: Fields<'_>) -> Result<Exec, SettingError> {
 fn texts(items: &[Value], path: &str) -> Result<Vec<String>, SettingError> {
     let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
     texts.ok_or_else(|| SettingError::NotStrings(path.to_owned()))
-}
-
-/// Text of a YAML error up to where it would quote the document. Errors with a line number quote nothing.
-fn without_content(error: &YamlError) -> String {
-    let text = error.to_string();
-    if text.starts_with("yaml: line ") {
-        return text;
-    }
-
-    let problem = text.strip_prefix("yaml: ").unwrap_or(&text);
-    let problem = problem.split([':', '\'', '"', '`']).next().unwrap_or_default();
-    format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
 }
 
 /// Removes a key that may hold a secret from the text of a duplicate. Without a space after the colon,
