@@ -6,6 +6,7 @@ mod backups;
 mod certs;
 mod checks;
 mod etcdctl;
+mod incomplete;
 mod keys;
 mod members;
 mod purge;

@@ -9,7 +9,7 @@ use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
-use pintle_wire::etcdserverpb::{MemberListRequest, MemberListResponse};
+use pintle_wire::etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,6 +50,39 @@ pub(super) enum WithoutQuorum {
     UseLocalList,
 }
 
+/// Members that a command is for.
+pub(super) struct Targets {
+    pub(super) addresses: Vec<Endpoint>,
+    /// Members without client URLs, which they publish at their first start.
+    unstarted: Vec<Member>,
+}
+
+impl Targets {
+    /// Fails if a voting member could not be asked. A learner is added before it can start, and counts for no quorum.
+    pub(super) fn require_all_voters(&self) -> Result<(), Failure> {
+        let mut voters = Vec::new();
+        for member in &self.unstarted {
+            if member.is_learner {
+                eprintln!(
+                    "warning: the learner {:x} has published no client URLs, and was skipped",
+                    member.id
+                );
+            } else {
+                voters.push(format!("{:x}", member.id));
+            }
+        }
+
+        if voters.is_empty() {
+            return Ok(());
+        }
+        Err(failed(format!(
+            "voting members have published no client URLs, and were skipped: {}\n\
+             help: start or remove them; `pintle ctl member list` shows their peer URLs",
+            voters.join(", ")
+        )))
+    }
+}
+
 impl Cluster {
     /// Reads the connection flags.
     pub(super) fn of(reach: &ConnectionArgs) -> Result<Cluster, Failure> {
@@ -73,13 +106,10 @@ impl Cluster {
     }
 
     /// Endpoints of the flags or, if `all`, the client URLs of all members.
-    pub(super) async fn addresses(
-        &self,
-        all: bool,
-        without_quorum: WithoutQuorum,
-    ) -> Result<Vec<Endpoint>, Failure> {
+    pub(super) async fn targets(&self, all: bool, without_quorum: WithoutQuorum) -> Result<Targets, Failure> {
+        let of_flags = Targets { addresses: self.addresses.clone(), unstarted: Vec::new() };
         if !all {
-            return Ok(self.addresses.clone());
+            return Ok(of_flags);
         }
 
         let mut connection = self.connect_any().await?;
@@ -90,14 +120,16 @@ impl Cluster {
         let addresses: Vec<Endpoint> = urls.map(|url| address(url, secure)).collect::<Result<_, _>>()?;
         // Embedded storage does not publish its Unix socket.
         if addresses.is_empty() && members.len() == 1 {
-            return Ok(self.addresses.clone());
+            return Ok(of_flags);
         }
         if addresses.is_empty() {
             return Err(failed(
                 "no member has published its client URLs\nhelp: list the members in --endpoints, without --cluster",
             ));
         }
-        Ok(addresses)
+
+        let unstarted = members.into_iter().filter(|member| member.client_ur_ls.is_empty()).collect();
+        Ok(Targets { addresses, unstarted })
     }
 
     /// Connects to the first endpoint that accepts a connection.
@@ -148,6 +180,13 @@ impl Connection {
     /// Timeout of requests.
     pub(super) fn timeout(&self) -> Duration {
         self.limit
+    }
+
+    /// Revision of a linearizable read, which a member only serves if it has all acknowledged writes.
+    pub(super) async fn current_revision(&mut self) -> Result<i64, String> {
+        let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
+        let response = within(self.limit, self.kv.range(read)).await?;
+        Ok(response.header.ok_or("the response has no header")?.revision)
     }
 
     /// Members of the cluster.

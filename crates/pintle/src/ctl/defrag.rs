@@ -19,9 +19,10 @@ const DEFRAG_MAX: Duration = Duration::from_secs(600);
 /// Defragments the members one after the other.
 pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
     let mut failures = 0;
-    for address in cluster.addresses(args.all.cluster, WithoutQuorum::Fail).await? {
+    let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
+    for address in &targets.addresses {
         let begun = Instant::now();
-        let outcome = defragment(cluster, &address, args.purge_log).await;
+        let outcome = defragment(cluster, address, args.purge_log).await;
         let took = took(begun.elapsed());
         match outcome {
             Ok(()) => println!("Finished defragmenting etcd member[{address}]. took {took}"),
@@ -32,7 +33,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
         }
     }
     match failures {
-        0 => Ok(()),
+        0 => targets.require_all_voters(),
         count => Err(failed(format!("defragmentation failed on {count} members"))),
     }
 }

@@ -8,7 +8,7 @@ use super::print::{Fields, Format, Header, Table, bytes, json};
 use crate::failure::Failure;
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
-use pintle_wire::etcdserverpb::{AlarmRequest, RangeRequest, StatusRequest, StatusResponse};
+use pintle_wire::etcdserverpb::{AlarmRequest, StatusRequest, StatusResponse};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -64,8 +64,9 @@ struct MemberStatus {
 /// Prints the status of each member.
 pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
     let (mut statuses, mut missing) = (Vec::new(), 0);
-    for address in cluster.addresses(all.cluster, WithoutQuorum::UseLocalList).await? {
-        match member_status(cluster, &address).await {
+    let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
+    for address in &targets.addresses {
+        match member_status(cluster, address).await {
             Ok(status) => statuses.push(status),
             Err(error) => {
                 missing += 1;
@@ -79,7 +80,7 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
         _ => table(&statuses, format).print(format),
     }
     match missing {
-        0 => Ok(()),
+        0 => targets.require_all_voters(),
         missing => Err(failed(format!("{missing} members returned no status"))),
     }
 }
@@ -218,9 +219,10 @@ struct Health {
 /// Prints the health of each member.
 pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
     let mut found = Vec::new();
-    for address in cluster.addresses(all.cluster, WithoutQuorum::UseLocalList).await? {
+    let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
+    for address in &targets.addresses {
         let begun = Instant::now();
-        let error = match cluster.connect(&address).await {
+        let error = match cluster.connect(address).await {
             Ok(connection) => check_health(connection).await.err(),
             Err(error) => Some(error),
         };
@@ -254,7 +256,7 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
         }
     }
     match found.iter().filter(|health| !health.health).count() {
-        0 => Ok(()),
+        0 => targets.require_all_voters(),
         _ => Err(failed(
             "unhealthy cluster\nhelp: `pintle ctl endpoint status` shows details of the members that respond",
         )),
@@ -273,8 +275,7 @@ fn print_health(health: &Health) {
 /// Checks that a member serves a linearizable read and has no active alarm.
 async fn check_health(mut connection: Connection) -> Result<(), String> {
     let limit = connection.timeout();
-    let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
-    within(limit, connection.kv.range(read)).await?;
+    connection.current_revision().await?;
     let request = connection.maintenance.alarm(AlarmRequest::default());
     let alarms = within(limit, request).await?.alarms;
     if alarms.is_empty() {

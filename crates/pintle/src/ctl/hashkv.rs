@@ -27,15 +27,16 @@ struct HashBody {
     hash_revision: i64,
 }
 
-/// Prints the hash of each member at one revision. Fails if two comparable hashes differ.
+/// Prints the hash of each member at one revision. Succeeds only if all were compared, and are equal.
 pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format) -> Result<(), Failure> {
-    let addresses = cluster.addresses(args.all.cluster, WithoutQuorum::Fail).await?;
+    let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
+    let addresses = &targets.addresses;
     let revision = match args.rev {
-        0 if addresses.len() > 1 => shared_revision(cluster, &addresses).await,
+        0 if addresses.len() > 1 => shared_revision(cluster, addresses).await,
         revision => revision,
     };
     let (mut hashes, mut missing) = (Vec::new(), 0);
-    for address in &addresses {
+    for address in addresses {
         match hash_of(cluster, address, revision).await {
             Ok(hash) => hashes.push((address.to_string(), hash)),
             Err(error) => {
@@ -45,6 +46,7 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
         }
     }
     let differ = differ(&hashes);
+    let is_compared = hashes.windows(2).all(|pair| are_comparable(&pair[0].1, &pair[1].1));
     match format {
         Format::Json => json(&hashes.into_iter().map(EndpointHash::from).collect::<Vec<_>>()),
         Format::Fields => {
@@ -68,7 +70,16 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
              correct, remove the other with `pintle ctl member remove` and add it again with an empty data directory"
         )));
     }
-    if missing > 0 { Err(failed(format!("{missing} members returned no hash"))) } else { Ok(()) }
+    if missing > 0 {
+        return Err(failed(format!("{missing} members returned no hash")));
+    }
+    if !is_compared {
+        return Err(failed(
+            "the hashes can't be compared, because the members are compacted at different revisions\n\
+             help: run this command again; if that stays so, check that the members belong to one cluster",
+        ));
+    }
+    targets.require_all_voters()
 }
 
 /// Latest revision that all responding members have; 0 if none responds.
@@ -90,13 +101,16 @@ async fn hash_of(cluster: &Cluster, address: &Endpoint, revision: i64) -> Result
     within(connection.timeout(), connection.maintenance.hash_kv(HashKvRequest { revision })).await
 }
 
+/// Whether two hashes are of the same part of the history.
+fn are_comparable(one: &HashKvResponse, other: &HashKvResponse) -> bool {
+    one.hash_revision == other.hash_revision && one.compact_revision == other.compact_revision
+}
+
 /// Finds two members with different hashes at the same revision and compact revision.
 fn differ(hashes: &[(String, HashKvResponse)]) -> Option<(String, String)> {
-    let alike = |one: &HashKvResponse, other: &HashKvResponse| {
-        one.hash_revision == other.hash_revision && one.compact_revision == other.compact_revision
-    };
     hashes.iter().enumerate().find_map(|(at, (endpoint, hash))| {
-        let other = hashes[..at].iter().find(|(_, other)| alike(hash, other) && hash.hash != other.hash);
+        let other =
+            hashes[..at].iter().find(|(_, other)| are_comparable(hash, other) && hash.hash != other.hash);
         other.map(|(other, _)| (other.clone(), endpoint.clone()))
     })
 }

@@ -29,7 +29,7 @@ pub(super) async fn move_leader(cluster: &Cluster, to: u64, format: Format) -> R
 /// Connection to the leader, and its ID. If none of the endpoints is the leader, all members are tried.
 async fn leader(cluster: &Cluster) -> Result<(Connection, u64), Failure> {
     for all in [false, true] {
-        for address in cluster.addresses(all, WithoutQuorum::Fail).await? {
+        for address in cluster.targets(all, WithoutQuorum::Fail).await?.addresses {
             let Ok(mut connection) = cluster.connect(&address).await else { continue };
             let status = within(connection.timeout(), connection.maintenance.status(StatusRequest {})).await;
             let Ok(status) = status else { continue };

@@ -3,13 +3,12 @@
 //! Nobody watches such a run, so it never lets a stale or incomplete backup, or one with a lower revision, push out a
 //! good one.
 
-use super::cluster::{Cluster, Connection, WithoutQuorum, within};
+use super::cluster::{Cluster, Connection, WithoutQuorum};
 use super::{failed, snapshot};
 use crate::clock;
 use crate::failure::Failure;
 use crate::pki::make_directory;
 use pintle_storage::dial::Endpoint;
-use pintle_wire::etcdserverpb::RangeRequest;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
@@ -108,7 +107,7 @@ fn lock(directory: &Path) -> Result<File, Failure> {
 /// off from the majority would send the same old data for ever.
 async fn connect_current(cluster: &Cluster) -> Result<(Connection, i64), Failure> {
     let mut errors = Vec::new();
-    for address in cluster.addresses(false, WithoutQuorum::Fail).await? {
+    for address in cluster.targets(false, WithoutQuorum::Fail).await?.addresses {
         match connect_and_read(cluster, &address).await {
             Ok(current) => return Ok(current),
             Err(error) => errors.push(format!("{address}: {error}")),
@@ -124,12 +123,8 @@ async fn connect_current(cluster: &Cluster) -> Result<(Connection, i64), Failure
 
 async fn connect_and_read(cluster: &Cluster, address: &Endpoint) -> Result<(Connection, i64), String> {
     let mut connection = cluster.connect(address).await?;
-    let limit = connection.timeout();
-    let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
-    let response = within(limit, connection.kv.range(read)).await?;
-
-    let header = response.header.ok_or("the response has no header")?;
-    Ok((connection, header.revision))
+    let revision = connection.current_revision().await?;
+    Ok((connection, revision))
 }
 
 /// Sorted names in a directory. Those that are not UTF-8 are no backups, and are left out.

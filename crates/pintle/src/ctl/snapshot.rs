@@ -25,9 +25,18 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 /// Version of the storage schema, as numbered by etcd.
 const STORAGE_VERSION: &str = "3.6.0";
 
-/// Saves a backup of any member.
+/// Saves a backup of any member, also without a quorum: the recovery from its loss begins with one.
 pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> {
-    save_from(cluster.connect_any().await?, file).await
+    let mut connection = cluster.connect_any().await?;
+    let current = connection.current_revision().await;
+    save_from(connection, file).await?;
+
+    if let Err(error) = current {
+        eprintln!(
+            "warning: the backup may lack acknowledged writes, because the member served no linearizable read: {error}"
+        );
+    }
+    Ok(())
 }
 
 /// Saves a backup of this member. The file gets its name only when it is complete, verified and synced.
@@ -57,7 +66,7 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
         backup::status(&path, &mut |stage, done, total| progress.show_stage(stage, done, total))
     });
     let verified = verified.await.map_err(failed)?;
-    verified.map_err(|error| match error {
+    let status = verified.map_err(|error| match error {
         BackupError::NotABackup(_) => {
             failed(format!("{endpoint} sent neither a Pintle backup nor an etcd snapshot; nothing was saved"))
         }
@@ -65,6 +74,12 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
             "the backup from {endpoint} is damaged; nothing was saved: {error}\nhelp: retry, or use another member"
         )),
     })?;
+    if !status.hashed {
+        return Err(failed(format!(
+            "the backup from {endpoint} ends before its hash; nothing was saved\nhelp: retry, or use another member"
+        )));
+    }
+
     fs::rename(part, file).map_err(|error| unwritable(file, &error))?;
     let directory =
         file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -137,6 +152,10 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
     let Status { hash, revision, compacted, keys, records, leases, size, hashed, position, .. } =
         *status.as_ref().map_err(|error| failed(error.to_string()))?;
     let status = status.map_err(failed)?;
+    if !hashed {
+        warn_of_missing_hash(&args.file);
+    }
+
     let members: BTreeMap<String, Vec<String>> =
         status.members.into_values().map(|member| (member.name, member.peer_urls)).collect();
     if format == Format::Json {
@@ -190,6 +209,14 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
     Ok(())
 }
 
+/// No error, because the file in the data directory of a member that no longer runs has none.
+fn warn_of_missing_hash(file: &Path) {
+    eprintln!(
+        "warning: {} has no hash, so damage may go unnoticed; it was copied from a data directory, or is cut off",
+        file.display()
+    );
+}
+
 /// Summary of a restore in JSON.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -226,6 +253,9 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
     let restored = backup::restore(&what, &mut |stage, done, total| progress.show_stage(stage, done, total));
     drop(progress);
     let restored = restored.map_err(failed)?;
+    if !restored.hashed {
+        warn_of_missing_hash(&args.file);
+    }
 
     let EtcdAuth { users, roles, .. } = restored.discarded_auth;
     if users > 0 || roles > 0 {

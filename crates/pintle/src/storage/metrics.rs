@@ -7,6 +7,8 @@ use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures_util::FutureExt;
+use metrics::Label;
 use pintle_raftstore::node::{self, Node};
 use pintle_telemetry::ScrapeHook;
 use tokio::net::TcpListener;
@@ -18,7 +20,20 @@ pub(crate) fn export(node: &Node) -> ScrapeHook {
     describe();
 
     let node = node.clone();
-    exporter.before_scrape(move || node.observe())
+    exporter.before_scrape(move || {
+        node.observe();
+        forget_removed_members(&node);
+    })
+}
+
+/// Alerts count the members by these series, and a corrupt member that was replaced must end its alert.
+fn forget_removed_members(node: &Node) {
+    // The local list is read without waiting.
+    let Some(Ok(members)) = node.members(false).now_or_never() else { return };
+    let ids: Vec<String> = members.iter().map(|member| format!("{:x}", member.id)).collect();
+
+    let is_member = |label: &Label| ids.iter().any(|id| id == label.value());
+    telemetry::exporter().retain(|key| key.name() != "pintle_storage_corrupt" || key.labels().any(is_member));
 }
 
 /// Gives the exporter the types and help texts of a member's metrics.

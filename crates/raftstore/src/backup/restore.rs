@@ -61,6 +61,8 @@ pub struct Restored {
     pub leases: u64,
     /// Users and roles of etcd that were not restored.
     pub discarded_auth: EtcdAuth,
+    /// Whether the backup ends with a hash of its contents, which was verified.
+    pub hashed: bool,
 }
 
 /// Creates the data directory of one member. Blocks while the backup is read three times and written once. A
@@ -126,6 +128,7 @@ impl NewMember {
             records: kept.count,
             leases: header.leases.len() as u64,
             discarded_auth: auth,
+            hashed: content.hashed,
         };
         // The time since the backup is unknown, so each lease gets its whole TTL again.
         let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();

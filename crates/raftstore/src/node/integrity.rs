@@ -61,6 +61,10 @@ impl Inner {
         self.counters.comparisons.fetch_add(1, Ordering::Relaxed);
         let own = self.identity.member;
         match compare_hashes(members, &hashes) {
+            Comparison::Equal if hashes.len() < members => {
+                let missing = members - hashes.len();
+                tracing::warn!(revision, missing, "the states of some members were not compared");
+            }
             Comparison::Equal => {
                 tracing::info!(revision, members = hashes.len(), "the members' states are identical");
             }

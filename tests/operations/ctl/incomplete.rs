@@ -1,0 +1,104 @@
+//! Commands whose check could not run, or not on all members, must say so.
+
+use super::backups::parsed;
+use super::member::{Plan, ctl, fails, good, one};
+use crate::encryption::grpc::{self, Call, Message};
+use pintle_tests::{Connection, Directory, Protocol};
+
+/// Size of the hash at the end of a snapshot.
+const SHA256_BYTES: usize = 32;
+
+#[tokio::test]
+async fn voter_that_has_never_started_fails_commands_for_the_cluster() {
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
+    good(plan.ctl(&format!("member add b --peer-urls {}", Plan::new(1, "voter").peers[0])).await);
+
+    for command in ["endpoint health", "endpoint status", "hashkv", "defrag"] {
+        fails(
+            &plan.ctl(&format!("{command} --cluster")).await,
+            "voting members have published no client URLs",
+        );
+    }
+}
+
+#[tokio::test]
+async fn new_learner_is_a_warning_and_has_a_series_until_it_is_removed() {
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
+    let count_series = async || {
+        let mut connection = Connection::plain(&plan.clients[0], Protocol::H1).await.unwrap();
+        connection.get("/metrics", &[]).await.text().matches("pintle_storage_corrupt{").count()
+    };
+
+    let peer = Plan::new(1, "learner").peers.remove(0);
+    let added = parsed(&good(plan.ctl(&format!("member add b --learner --peer-urls {peer} -w json")).await));
+    let health = plan.ctl("endpoint health --cluster").await;
+    assert_eq!(count_series().await, 2);
+
+    good(plan.ctl(&format!("member remove {:x}", added["member"]["ID"].as_u64().unwrap())).await);
+    assert_eq!(count_series().await, 1);
+    assert!(health.stderr.contains("warning: the learner"), "{health:#?}");
+    good(health);
+}
+
+#[tokio::test]
+async fn hashes_of_different_parts_of_the_history_are_not_equal() {
+    let directories = [Directory::new(), Directory::new()];
+    let (first, _first) = one(&directories[0]).await;
+    let (second, _second) = one(&directories[1]).await;
+    for _ in 0..2 {
+        good(first.ctl("put key first").await);
+        good(second.ctl("put key second").await);
+    }
+    good(second.ctl("compact 2").await);
+
+    let endpoints = format!("--endpoints={},{}", first.clients[0], second.clients[0]);
+    fails(&ctl(&[&endpoints, "hashkv"]).await, "the hashes can't be compared");
+}
+
+#[tokio::test]
+async fn snapshots_without_a_hash_or_a_quorum_are_reported() {
+    let directory = Directory::new();
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    let (plan, _member) = one(&directory).await;
+    assert_eq!(plan.ctl(&format!("snapshot save {}", path("own.db"))).await.stderr, "");
+    good(ctl(&["snapshot", "export", &path("own.db"), &path("etcd.db")]).await);
+    assert_eq!(ctl(&["snapshot", "status", &path("etcd.db")]).await.stderr, "");
+
+    let whole = std::fs::read(path("etcd.db")).unwrap();
+    let cut = whole[..whole.len() - SHA256_BYTES].to_vec();
+    std::fs::write(path("cut.db"), &cut).unwrap();
+    let status = ctl(&["snapshot", "status", &path("cut.db")]).await;
+    let restore = ctl(&["snapshot", "restore", &path("cut.db"), "--data-dir", &path("restored")]).await;
+    for ended in [status, restore] {
+        assert!(ended.stderr.contains("cut.db has no hash"), "{ended:#?}");
+        good(ended);
+    }
+
+    fails(&save_without_leader(cut).await, "ends before its hash; nothing was saved");
+    let saved = save_without_leader(whole).await;
+    assert!(saved.stderr.contains("may lack acknowledged writes"), "{saved:#?}");
+    good(saved);
+}
+
+/// Runs `snapshot save` on a stand-in that sends these bytes, and rejects all else.
+async fn save_without_leader(snapshot: Vec<u8>) -> pintle_tests::program::Ended {
+    let directory = Directory::new();
+    let socket = directory.path().join("member.sock");
+    let _server = grpc::serve(&socket, move |mut call: Call| {
+        let response = Message::default().bytes(3, &snapshot);
+        async move {
+            call.receive().await;
+            if call.method != "/etcdserverpb.Maintenance/Snapshot" {
+                return call.finish(14, "etcdserver: no leader");
+            }
+            call.send(response);
+            call.finish(0, "");
+        }
+    });
+
+    let file = directory.path().join("saved.db");
+    ctl(&[&format!("--endpoints=unix://{}", socket.display()), "snapshot", "save", file.to_str().unwrap()])
+        .await
+}
