@@ -182,14 +182,31 @@ require_stopped() {
     fi
 }
 
+apiserver_endpoint() {
+    field kube-apiserver '.metadata.annotations.kubeadm\.kubernetes\.io/kube-apiserver\.advertise-address\.endpoint'
+}
+
+# is_ready ENDPOINT
+is_ready() {
+    kubectl --kubeconfig="$kubernetes/admin.conf" --server="https://$1" --request-timeout=10s get --raw=/readyz
+}
+
+# Another runtime lists no container. The old API server would seem to have stopped, and then pass for the new one.
+require_visible_apiserver() {
+    local endpoint
+    endpoint=$(apiserver_endpoint)
+    if has_ended kube-apiserver && is_ready "$endpoint" > /dev/null 2>&1; then
+        fail "crictl lists no container of kube-apiserver, although it responds" \
+            "set the kubelet's runtime in /etc/crictl.yaml or CONTAINER_RUNTIME_ENDPOINT"
+    fi
+}
+
 start_apiserver() {
     local endpoint
-    endpoint=$(field kube-apiserver \
-        '.metadata.annotations.kubeadm\.kubernetes\.io/kube-apiserver\.advertise-address\.endpoint')
+    endpoint=$(apiserver_endpoint)
 
     start kube-apiserver
-    wait_until "the API server at $endpoint is ready" kubectl --kubeconfig="$kubernetes/admin.conf" \
-        --server="https://$endpoint" --request-timeout=10s get --raw=/readyz
+    wait_until "the API server at $endpoint is ready" is_ready "$endpoint"
 }
 
 # Storage.
@@ -203,8 +220,10 @@ ctl() {
         --cert="${ca%/*}/healthcheck-client.crt" --key="${ca%/*}/healthcheck-client.key" "$@"
 }
 
+# An empty revision would count as 0, which every snapshot has reached.
 revision_of_output() {
-    sed -n 's/^"Revision" : //p'
+    sed -n 's/^"Revision" : //p' | grep -Ex '[0-9]+' ||
+        fail "pintle ctl has printed no revision" "fix its error, and repeat this step"
 }
 
 current_revision() {
@@ -269,6 +288,7 @@ step_apiserver() {
     current=$(implementation kube-apiserver)
     if [ "$current" != "$target" ]; then
         require_switch kube-apiserver "$target"
+        require_visible_apiserver
         stop kube-apiserver
         switch_to kube-apiserver "$target"
     fi

@@ -37,10 +37,11 @@ const SHARED_FILES: [&str; 8] = [
 /// Flags that kubeadm writes, and that Debian's etcd 3.4 lacks.
 const NEWER_ETCD_FLAGS: [&str; 2] = ["--feature-gates=", "--watch-progress-notify-interval="];
 
-/// Has all images, and lists the running container whose name matches the last argument. Another runtime has
-/// neither.
+/// Has all images, and lists the running container whose name matches the last argument. The runtime `other`
+/// has neither, and `idle` has only the images.
 const CRICTL: &str = r#"#!/bin/sh
 [ "$CONTAINER_RUNTIME_ENDPOINT" != other ] || exec test "$1" = ps
+[ "$CONTAINER_RUNTIME_ENDPOINT" != idle ] || exit 0
 [ "$1" = ps ] || exit 0
 for name; do :; done
 ls "$KUBERNETES_DIR/running" | grep "$name" || true

@@ -72,11 +72,12 @@ async fn create_objects(api: &mut Cluster<()>) {
 /// Without the image, the component would not start. Without its container, it would seem to have stopped.
 async fn wrong_runtime_stops_nothing(nodes: &mut Nodes) {
     let cases = [
-        ("apiserver pintle", "is not on this node"),
-        ("stop-apiserver", "crictl lists no container of etcd"),
+        ("idle", "apiserver pintle", "crictl lists no container of kube-apiserver"),
+        ("other", "apiserver pintle", "is not on this node"),
+        ("other", "stop-apiserver", "crictl lists no container of etcd"),
     ];
-    for (step, error) in cases {
-        fails(&nodes.run(0, &format!("CONTAINER_RUNTIME_ENDPOINT=other {MIGRATE} {step}")).await, error);
+    for (runtime, step, error) in cases {
+        fails(&nodes.run(0, &format!("CONTAINER_RUNTIME_ENDPOINT={runtime} {MIGRATE} {step}")).await, error);
         assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
     }
 }
