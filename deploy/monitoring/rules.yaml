@@ -52,8 +52,11 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
+      # `absent` alone is silent while another cluster has a server. Service discovery may also drop the targets.
       - alert: PintleNoApiserver
-        expr: absent(up{job="apiserver"} == 1)
+        expr: |
+          (group by (cluster) (max_over_time(up{job="apiserver"}[1h])) unless on (cluster) up{job="apiserver"} == 1)
+          or on () absent(up{job="apiserver"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -73,6 +76,20 @@ groups:
           description: >-
             The check `{{ $labels.name }}` of {{ $labels.instance }} fails. If it is `etcd`, the storage
             does not respond.
+
+      # The checks only run when a probe asks for them.
+      - alert: PintleApiserverHealthUnknown
+        expr: |
+          up{job="apiserver"} == 1 unless on (cluster, instance) (
+            kubernetes_healthcheck{job="apiserver-health"} unless on (cluster, instance)
+            sum by (cluster, instance) (rate(kubernetes_healthchecks_total{job="apiserver-health"}[10m])) == 0
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The health of an API server is not known.
+          runbook_url: docs/operations/troubleshooting.md#an-api-server-is-down-or-unhealthy
+          description: Prometheus has no current results of the health checks of {{ $labels.instance }}.
 
       - alert: PintleApiserverErrors
         expr: cluster:apiserver_request_errors:ratio_rate5m > 0.01
@@ -160,6 +177,17 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-webhook-is-slow-or-down
           description: >-
             1% of the calls of {{ $labels.name }} take longer than {{ $value | humanizeDuration }}.
+
+      - alert: PintleAdmissionDoesNotCompile
+        expr: max by (cluster, resource) (pintle_admission_compilation_errors{job="apiserver"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An admission policy or a match condition does not compile.
+          runbook_url: docs/operations/troubleshooting.md#a-policy-does-not-compile
+          description: >-
+            Expressions in {{ $labels.resource }} fail for each request. With the failure policy Ignore, they deny
+            nothing.
 
       - alert: PintleApiserverMemoryBudgetExhausted
         expr: |
@@ -250,6 +278,29 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-storage-member-is-down
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
+      # Service discovery has no target for a Pod without an address. Each member has this series for all members.
+      - alert: PintleStorageMemberMissing
+        expr: |
+          count by (cluster) (group by (cluster, member) (pintle_storage_corrupt{job="etcd"}))
+          - count by (cluster) (up{job="etcd"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A storage member is no target of Prometheus.
+          runbook_url: docs/operations/troubleshooting.md#a-storage-member-is-down
+          description: "{{ $value }} members are not monitored, and may be down."
+
+      - alert: PintleNoStorage
+        expr: |
+          (group by (cluster) (max_over_time(up{job="etcd"}[1h])) unless on (cluster) up{job="etcd"} == 1)
+          or on () absent(up{job="etcd"} == 1)
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: No storage member responds.
+          runbook_url: docs/operations/troubleshooting.md#a-storage-member-is-down
+          description: Prometheus gets no metrics from any member, so the alerts about their state can't fire.
+
       - alert: PintleStorageNoLeader
         expr: etcd_server_has_leader{job="etcd"} == 0
         for: 1m
@@ -337,8 +388,11 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
           description: The storage rejects writes until member {{ $labels.member }} is replaced.
 
+      # The state is rebuilt during the start, so the first sample of a new Pod shows no increase.
       - alert: PintleStorageStateRebuilt
-        expr: increase(pintle_storage_disks_set_aside_total{job="etcd"}[1d]) > 0
+        expr: |
+          (pintle_storage_disks_set_aside_total{job="etcd"} > 0 unless time() - process_start_time_seconds{job="etcd"} > 86400)
+          or increase(pintle_storage_disks_set_aside_total{job="etcd"}[1d]) > 0
         labels: {severity: warning}
         annotations:
           summary: A storage member has repaired damaged data.

@@ -144,6 +144,22 @@ async fn rules_select_the_jobs_of_the_release() {
     assert_eq!(checked.code, Some(0), "{checked:?}");
 }
 
+#[tokio::test]
+async fn only_the_storage_of_the_chart_must_have_metrics() {
+    if !cli::is_here().await {
+        return;
+    }
+    let external = "--set=storage.enabled=false,apiserver.etcdServers={https://etcd.example.com:2379}";
+
+    for (flag, has_alert) in [("--set=storage.enabled=true", true), (external, false)] {
+        let objects = template(&["--set=monitoring.rules.enabled=true", flag]).await;
+        let text = String::from_utf8(pintle_meta::value::to_json(find(&objects, "PrometheusRule", "pintle")))
+            .unwrap();
+        assert_eq!(text.contains("PintleNoStorage"), has_alert, "{flag}");
+        assert!(text.contains("PintleStorageNoLeader"), "{flag}");
+    }
+}
+
 #[test]
 fn chart_has_the_version_of_the_program() {
     let text = std::fs::read(chart().join("Chart.yaml")).unwrap();

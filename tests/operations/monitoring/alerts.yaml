@@ -105,6 +105,7 @@ tests:
       - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="1"}', values: 0x30}
       - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="2.5"}', values: 0+60x30}
       - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="+Inf"}', values: 0+60x30}
+      - {series: 'pintle_admission_compilation_errors{job="apiserver", resource="validatingadmissionpolicies"}', values: 1x30}
       - {series: 'pintle_memory_rejected_requests_total{job="apiserver", instance="a"}', values: 0+60x30}
       - {series: 'pintle_memory_closed_connections_total{job="apiserver", instance="a"}', values: 0x30}
       - {series: 'pintle_memory_limit_bytes{job="apiserver", instance="a"}', values: 100x30}
@@ -136,6 +137,7 @@ tests:
           - {labels: '{alertname="PintleRequestsQueued"}', value: 1}
           - {labels: '{alertname="PintleRequestsDelayed"}', value: 1}
           - {labels: '{alertname="PintleWebhookSlow"}', value: 1}
+          - {labels: '{alertname="PintleAdmissionDoesNotCompile"}', value: 1}
           - {labels: '{alertname="PintleApiserverMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleApiserverMemoryNearLimit"}', value: 1}
           - {labels: '{alertname="PintleWatchLatency"}', value: 1}
@@ -144,6 +146,7 @@ tests:
           - {labels: '{alertname="PintleEncryptionFails"}', value: 1}
           - {labels: '{alertname="PintleEncryptionReloadFails"}', value: 1}
           - {labels: '{alertname="PintleStorageMemberDown"}', value: 1}
+          - {labels: '{alertname="PintleNoStorage"}', value: 1}
           - {labels: '{alertname="PintleStorageNoLeader"}', value: 1}
           - {labels: '{alertname="PintleStorageLeaderUnstable"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskFull"}', value: 1}
@@ -156,3 +159,42 @@ tests:
           - {labels: '{alertname="PintleStorageStateRebuilt"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryNearLimit"}', value: 1}
+
+  - name: no series at all are no sign of health
+    interval: 1m
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="PintleNoApiserver"}', value: 1}
+          - {labels: '{alertname="PintleNoStorage"}', value: 1}
+
+  - name: missing and outdated series are no sign of health
+    interval: 1m
+    input_series:
+      - {series: 'up{job="apiserver", cluster="gone", instance="a"}', values: 1x5}
+      - {series: 'up{job="etcd", cluster="gone", instance="m"}', values: 1x5}
+      - {series: 'up{job="apiserver", cluster="c", instance="unscraped"}', values: 1x30}
+      - {series: 'up{job="apiserver", cluster="c", instance="unprobed"}', values: 1x30}
+      - {series: 'kubernetes_healthcheck{job="apiserver-health", cluster="c", instance="unprobed"}', values: 1x30}
+      - {series: 'kubernetes_healthchecks_total{job="apiserver-health", cluster="c", instance="unprobed"}', values: 1x30}
+      - {series: 'up{job="apiserver", cluster="c", instance="probed"}', values: 1x30}
+      - {series: 'kubernetes_healthcheck{job="apiserver-health", cluster="c", instance="probed"}', values: 1x30}
+      - {series: 'kubernetes_healthchecks_total{job="apiserver-health", cluster="c", instance="probed"}', values: 0+6x30}
+      - {series: 'up{job="etcd", cluster="c", instance="m"}', values: 1x30}
+      - {series: 'pintle_storage_corrupt{job="etcd", cluster="c", instance="m", member="1"}', values: 0x30}
+      - {series: 'pintle_storage_corrupt{job="etcd", cluster="c", instance="m", member="2"}', values: 0x30}
+      - {series: 'pintle_storage_disks_set_aside_total{job="etcd", cluster="c", instance="m"}', values: 1x30}
+      - {series: 'process_start_time_seconds{job="etcd", cluster="c", instance="m"}', values: 0x30}
+      - {series: 'pintle_storage_disks_set_aside_total{job="etcd", cluster="c", instance="old"}', values: 1x30}
+      - {series: 'process_start_time_seconds{job="etcd", cluster="c", instance="old"}', values: -90000x30}
+    promql_expr_test:
+      - expr: count by (alertname, cluster, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="PintleNoApiserver", cluster="gone"}', value: 1}
+          - {labels: '{alertname="PintleNoStorage", cluster="gone"}', value: 1}
+          - {labels: '{alertname="PintleApiserverHealthUnknown", cluster="c", instance="unscraped"}', value: 1}
+          - {labels: '{alertname="PintleApiserverHealthUnknown", cluster="c", instance="unprobed"}', value: 1}
+          - {labels: '{alertname="PintleStorageMemberMissing", cluster="c"}', value: 1}
+          - {labels: '{alertname="PintleStorageStateRebuilt", cluster="c", instance="m"}', value: 1}

@@ -12,7 +12,7 @@ use prometheus::{Prometheus, promtool};
 
 /// Expressions without series in a healthy cluster: a part of each, and the reason.
 const EMPTY: [(&str, &str); 4] = [
-    ("absent(up", "there are API servers"),
+    ("absent(up", "there are API servers and members"),
     (r#"state="unreadable""#, "all values can be decrypted"),
     (r#"status!="OK""#, "all values can be encrypted"),
     (r#"status="failure""#, "the encryption configuration is valid"),
