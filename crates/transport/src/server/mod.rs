@@ -20,6 +20,8 @@ mod server_tls;
 mod shutdown_phases;
 mod socket_memory;
 pub(crate) mod tcp_keepalive;
+#[cfg(test)]
+mod tests;
 mod timeouts;
 mod tls_records;
 mod upgraded_connections;
