@@ -4,8 +4,10 @@ use super::date;
 use super::reply::Reply;
 use super::request_pipe::PipeWriter;
 use super::wakeups::StreamWaker;
+use crate::server::timeouts::STALL_TIMEOUT;
 use crate::server::{Body, BodyError};
 use bytes::{Buf, Bytes};
+use futures_util::FutureExt;
 use http::HeaderMap;
 use http_body::{Body as _, Frame};
 use pintle_flowcontrol::memory::RequestMemory;
@@ -14,6 +16,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::task::AbortOnDropHandle;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -47,6 +50,8 @@ struct Content {
     /// What follows `piece`.
     rest: Option<Body>,
     is_long_running: bool,
+    /// Runs while `piece` waits, unless the response is long-running.
+    stall_timer: Option<Pin<Box<Sleep>>>,
 }
 
 /// How a turn has ended.
@@ -130,6 +135,29 @@ impl Exchange {
         }
     }
 
+    /// Returns whether the client has left the response unread for too long. If not, the stream gets a turn
+    /// when that time has passed.
+    ///
+    /// `last_read` is the time at which the client last made room for the streams that wait for the connection.
+    pub(super) fn has_stalled(&mut self, sender: &Sender<'_>, last_read: Instant) -> bool {
+        let Phase::Sending(content) = &mut self.phase else { return false };
+        if content.is_long_running || content.piece.is_empty() {
+            return false;
+        }
+
+        let mut cx = Context::from_waker(self.waker.waker());
+        let timer = content.stall_timer.get_or_insert_with(|| Box::pin(sleep(STALL_TIMEOUT)));
+        while timer.poll_unpin(&mut cx).is_ready() {
+            // With an open window, it may only be queued behind other data on a slow connection.
+            let deadline = last_read + STALL_TIMEOUT;
+            if sender.stream_window() == 0 || deadline <= timer.deadline() {
+                return true;
+            }
+            timer.as_mut().reset(deadline);
+        }
+        false
+    }
+
     /// Sends the head, and at most `data_max` bytes of the body.
     fn begin_response(&mut self, reply: Reply, sender: &mut Sender<'_>, data_max: usize) -> Turn {
         let Reply { status, headers, content_length, first, rest, is_long_running } = reply;
@@ -149,7 +177,8 @@ impl Exchange {
         }
 
         let mut cx = Context::from_waker(self.waker.waker());
-        let mut content = Content { piece: first, is_charged: false, rest, is_long_running };
+        let mut content =
+            Content { piece: first, is_charged: false, rest, is_long_running, stall_timer: None };
         let turn = content.send(sender, data_max, self.memory.as_ref(), &mut cx);
         self.phase = Phase::Sending(content);
         turn
@@ -167,6 +196,10 @@ impl Content {
     ) -> Turn {
         loop {
             let length = self.piece.len().min(data_max).min(sender.window());
+            if length > 0 {
+                self.stall_timer = None;
+            }
+
             if length < self.piece.len() {
                 sender.send_data(&self.piece[..length], false);
                 self.keep_piece(length, memory);

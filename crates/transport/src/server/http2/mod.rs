@@ -118,7 +118,7 @@ pub(super) async fn serve(
             header_block_max: HEADER_BLOCK_MAX,
             indexed_headers: INDEXED_HEADERS,
         }),
-        streams: RunQueue::default(),
+        streams: RunQueue::new(),
         signals: Signals::new(options, memory, &drain, wakeups.waker(Source::Signals)),
         requests: Requests::new(options, handler, client, memory, drain),
         buffers: BufferCharge::new(Arc::clone(memory)),
@@ -157,7 +157,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
         self.has_yielded = false;
 
         if self.socket.is_blocked() {
+            let waiting = self.protocol.output().len();
             self.socket.write(&mut self.protocol, cx)?;
+            if self.protocol.output().len() < waiting && self.protocol.send_window() > 0 {
+                self.streams.record_read();
+            }
         }
 
         // A blocked connection can't write its output, and would keep the buffer of the thread.
@@ -188,12 +192,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<S, H> {
 
         self.signals.handle(&mut self.protocol)?;
         let outcome = self.streams.run(&mut self.protocol, self.socket.is_blocked());
-        self.signals.start_idle_time(&self.protocol);
 
         if outcome.has_long_running {
             self.socket.allow_pause();
         }
         self.socket.write(&mut self.protocol, cx)?;
+
+        // The end of the last response may still wait for a client that is slow or paused.
+        if !self.socket.is_blocked() {
+            self.signals.start_idle_time(&self.protocol);
+        }
 
         let unsent = self.socket.unflushed() + self.protocol.output().len();
         Ok(self.buffers.set(Buffers { bounded: unsent, incomplete: self.protocol.buffered() })?)

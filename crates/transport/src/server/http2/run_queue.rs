@@ -5,6 +5,7 @@ use super::exchange::{Exchange, Turn};
 use pintle_http2::ServerConnection;
 use std::collections::VecDeque;
 use tokio::task::coop::has_budget_remaining;
+use tokio::time::Instant;
 
 /// Output after which no more data is added, in bytes. With the headers of the last frames, it fits in eight
 /// TLS records.
@@ -13,11 +14,13 @@ const BATCH_MAX: usize = 128 * 1024 - 32;
 const TURN_MAX: usize = 32 * 1024;
 
 /// Streams that have something to do, by ID. Some of them may be closed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RunQueue {
     ready: VecDeque<u32>,
     /// Streams whose data waits for the window of the connection, or for room in its output.
     parked: VecDeque<u32>,
+    /// Time at which the parked streams last got closer to their turns.
+    last_read: Instant,
 }
 
 /// What has happened in the turns of one poll.
@@ -28,6 +31,15 @@ pub(super) struct Outcome {
 }
 
 impl RunQueue {
+    pub(super) fn new() -> RunQueue {
+        RunQueue { ready: VecDeque::new(), parked: VecDeque::new(), last_read: Instant::now() }
+    }
+
+    /// Records that the client has read data for which the parked streams wait.
+    pub(super) fn record_read(&mut self) {
+        self.last_read = Instant::now();
+    }
+
     /// Adds a stream that was woken.
     pub(super) fn push(&mut self, id: u32) {
         self.ready.push_back(id);
@@ -57,10 +69,17 @@ impl RunQueue {
 
             if was_parked {
                 exchange.is_parked = false;
+                self.record_read();
             }
             let turn = exchange.run(&mut sender, capacity.min(TURN_MAX));
             if exchange.is_long_running() {
                 outcome.has_long_running = true;
+            }
+
+            if exchange.has_stalled(&sender, self.last_read) {
+                tracing::debug!("the client does not read a response; resetting its stream");
+                protocol.close_stream(id);
+                continue;
             }
 
             match turn {

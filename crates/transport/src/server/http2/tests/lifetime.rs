@@ -3,7 +3,7 @@
 use super::*;
 use crate::server::response;
 use crate::server::timeouts::{HEAD_TIMEOUT, IDLE_TIMEOUT, LINGER_TIMEOUT, STALL_TIMEOUT};
-use pintle_http2::{ACK, DATA, GOAWAY, PING};
+use pintle_http2::{ACK, DATA, GOAWAY, PING, RST_STREAM};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Waits for the end of the connection. Returns the whole seconds until then.
@@ -62,6 +62,52 @@ async fn client_of_a_long_running_response_may_pause() {
     for _ in 0..100 {
         client.next_of(DATA).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unread_response_is_reset_beside_a_watch_whatever_it_waits_for() {
+    // It waits for its own window, for that of the connection, and for the socket.
+    for (stream_window, increment) in [(0_u32, 1_u32 << 30), (1 << 30, 1), (1 << 30, 1 << 30)] {
+        let (mut server, mut client) = RawClient::with_windows(stream_window, increment).await;
+        client.get(1).await;
+        let watch = server.call().await.stream(true);
+        client.get(3).await;
+        server.call().await.respond(endless(false));
+
+        // Pings are no progress.
+        sleep(Duration::from_secs(59)).await;
+        client.send(&frame(PING, 0, 0, &[0; 8])).await;
+        assert_eq!(server.options.phases.requests.len(), 1);
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!(server.options.phases.requests.len(), 0, "{stream_window} {increment}");
+
+        assert_eq!(client.next_of(RST_STREAM).await.stream, 3);
+        assert!(!watch.is_closed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn responses_that_share_a_slow_connection_are_not_reset() {
+    let (mut server, mut client) = RawClient::connect().await;
+    for stream in (1..).step_by(2).take(20) {
+        client.get(stream).await;
+        server.call().await.respond(endless(false));
+    }
+
+    for _ in 0..20 {
+        sleep(Duration::from_secs(50)).await;
+        client.0.read_exact(&mut vec![0; SOCKET_BYTES]).await.unwrap();
+    }
+    assert_eq!(server.options.phases.requests.len(), 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn end_of_a_log_waits_for_a_paused_client() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    server.call().await.respond(streamed(response::whole(vec![0; SOCKET_BYTES + 20_000]), true));
+
+    assert!(timeout(HOUR, &mut server.task).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]

@@ -55,7 +55,7 @@ async fn read_body(body: &mut RecvStream) -> Result<Vec<u8>, h2::Error> {
     Ok(all)
 }
 
-/// Client that writes frames itself. Its windows never close.
+/// Client that writes frames itself.
 struct RawClient(DuplexStream);
 
 #[derive(Debug)]
@@ -66,12 +66,18 @@ struct RawFrame {
 }
 
 impl RawClient {
+    /// Its windows never close.
     async fn connect() -> (Server, RawClient) {
+        RawClient::with_windows(1 << 30, 1 << 30).await
+    }
+
+    /// `increment` is added to the default window of the connection.
+    async fn with_windows(stream_window: u32, increment: u32) -> (Server, RawClient) {
         let (server, socket) = Server::start(Connections::default());
         let mut client = RawClient(socket);
         client.send(PREFACE).await;
-        client.send(&frame(SETTINGS, 0, 0, &[0, 4, 0x40, 0, 0, 0])).await;
-        client.send(&frame(WINDOW_UPDATE, 0, 0, &[0x40, 0, 0, 0])).await;
+        client.send(&frame(SETTINGS, 0, 0, &[&[0, 4][..], &stream_window.to_be_bytes()].concat())).await;
+        client.send(&frame(WINDOW_UPDATE, 0, 0, &increment.to_be_bytes())).await;
         (server, client)
     }
 
