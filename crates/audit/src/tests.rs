@@ -80,6 +80,7 @@ fn received(target: &str) -> Received {
             cpu: Default::default(),
             draining: Default::default(),
             goaway: Default::default(),
+            last_request: Default::default(),
             unsent_changes: Default::default(),
         },
         arrived: Duration::from_secs(1),

@@ -88,15 +88,27 @@ async fn unauthenticated_http2_connection_is_closed_after_one_request() {
         let line = [(":method", "GET"), (":scheme", "https"), (":authority", "a"), (":path", "/api")];
         let head = frames::head(frames::END_STREAM, 1, &[&line, authorization].concat());
         stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &head].concat()).await.unwrap();
-        let (mut has_goaway, mut has_response) = (false, false);
+
+        let mut last_streams = Vec::new();
+        let mut responses = Vec::new();
         let end = async {
             while let Some(frame) = frames::next(&mut stream).await {
-                has_goaway |= frame.kind == GOAWAY;
-                has_response |= frame.stream == 1 && frame.flags & frames::END_STREAM != 0;
+                if frame.kind == GOAWAY {
+                    last_streams.push(u32::from_be_bytes(frame.payload[..4].try_into().unwrap()));
+                }
+                if frame.stream != 0 && frame.flags & frames::END_STREAM != 0 {
+                    responses.push(frame.stream);
+                }
             }
         };
         timeout(CLOSED_MAX, end).await.expect("the server closes in time");
-        assert!(has_goaway && has_response, "{has_goaway} {has_response}");
+        assert_eq!(responses, [1]);
+        assert_eq!(last_streams, [1], "the first GOAWAY is final, so the client can't delay it");
+    }
+
+    let mut connection = victim.server.connect(Who::Nobody, Protocol::H1).await;
+    for _ in 0..3 {
+        assert_eq!(connection.get("/api", &[("authorization", "Bearer forged")]).await.status, 401);
     }
     victim.stays_well().await;
 }

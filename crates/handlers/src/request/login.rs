@@ -51,7 +51,7 @@ pub(super) async fn authenticate(
     // request for each connection.
     let is_mitigated = server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation);
     if is_mitigated && received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
-        received.client.goaway.cancel();
+        received.client.last_request.cancel();
     }
     identified
 }

@@ -242,8 +242,8 @@ impl<H: StreamHandler> ServerConnection<H> {
         self.streams.is_empty() && matches!(self.drain, Drain::Final { .. })
     }
 
-    /// Accepts no more streams.
-    fn finish_drain(&mut self) {
+    /// Accepts no more streams. GOAWAY tells the client which requests it has to send again.
+    pub fn finish_drain(&mut self) {
         if !matches!(self.drain, Drain::Final { .. }) {
             self.drain = Drain::Final { last_stream: self.last_stream };
             self.shared.output.goaway(self.last_stream, ErrorCode::NoError, "");

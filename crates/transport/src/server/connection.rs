@@ -34,8 +34,10 @@ pub struct ClientConnection {
     /// Cancelled when watches and other long-running requests of this connection have to end, so that the client
     /// reconnects to another server.
     pub draining: CancellationToken,
-    /// Cancelled by a request that must be the last one on this connection.
+    /// Cancelled to send the client to another connection. Requests that are on their way are still served.
     pub goaway: CancellationToken,
+    /// Cancelled by a request after which an HTTP/2 connection must accept no other.
+    pub last_request: CancellationToken,
     /// Changes in watch events that are not written yet.
     pub unsent_changes: Arc<UnsentChanges>,
 }
@@ -88,6 +90,7 @@ pub async fn serve_connection(
         cpu: Default::default(),
         draining: drain.streams(),
         goaway: drain.goaway(),
+        last_request: Default::default(),
         unsent_changes: Arc::default(),
     };
 

@@ -35,7 +35,7 @@ impl ConnectionDrain {
         }
     }
 
-    /// Returns the token that a request cancels to be the last one on its connection.
+    /// Returns the token that a request cancels to start the drain.
     pub(super) fn goaway(&self) -> CancellationToken {
         self.goaway.clone()
     }
@@ -119,6 +119,7 @@ mod tests {
             cpu: Default::default(),
             draining: drain.streams(),
             goaway: drain.goaway(),
+            last_request: Default::default(),
             unsent_changes: Arc::default(),
         };
 

@@ -14,6 +14,8 @@ pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum time that a client may stop reading a response that is not long-running. A list response keeps the
 /// objects of its revision in memory.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum time after GOAWAY in which new requests are accepted, if the client does not acknowledge it.
+pub(super) const GOAWAY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time for the client to close its side: rstAvoidanceDelay of net/http.
 pub(super) const LINGER_TIMEOUT: Duration = Duration::from_millis(500);
 

@@ -119,7 +119,7 @@ pub(super) async fn serve(
             indexed_headers: INDEXED_HEADERS,
         }),
         streams: RunQueue::new(),
-        signals: Signals::new(options, memory, &drain, wakeups.waker(Source::Signals)),
+        signals: Signals::new(options, memory, &drain, &client.last_request, wakeups.waker(Source::Signals)),
         requests: Requests::new(options, handler, client, memory, drain),
         buffers: BufferCharge::new(Arc::clone(memory)),
         wakeups,

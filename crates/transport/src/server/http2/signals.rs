@@ -7,7 +7,7 @@ use super::Error;
 use super::exchange::Exchange;
 use crate::server::ServeOptions;
 use crate::server::connection_drain::ConnectionDrain;
-use crate::server::timeouts::{HEAD_TIMEOUT, IDLE_TIMEOUT};
+use crate::server::timeouts::{GOAWAY_TIMEOUT, HEAD_TIMEOUT, IDLE_TIMEOUT};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Fuse};
 use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
@@ -30,6 +30,7 @@ struct SignalSources {
     waker: Waker,
     out_of_memory: BoxFuture<'static, ()>,
     drain_due: Fuse<BoxFuture<'static, ()>>,
+    requests_end: Fuse<BoxFuture<'static, ()>>,
     aging: Fuse<BoxFuture<'static, ()>>,
     /// Fires no later than the timeout of the preface, and then than the idle timeout.
     timer: Pin<Box<Sleep>>,
@@ -41,6 +42,7 @@ impl Signals {
         options: &ServeOptions,
         memory: &Arc<ConnectionMemory>,
         drain: &ConnectionDrain,
+        last_request: &CancellationToken,
         waker: Waker,
     ) -> Signals {
         let memory = Arc::clone(memory);
@@ -48,6 +50,7 @@ impl Signals {
             waker,
             out_of_memory: async move { memory.closing().await }.boxed(),
             drain_due: drain.clone().due().boxed().fuse(),
+            requests_end: requests_end(drain.clone(), last_request.clone()).boxed().fuse(),
             aging: drain.clone().end_at_max_age(options.sources, options.connections.age_max).boxed().fuse(),
             timer: Box::pin(sleep(HEAD_TIMEOUT)),
             goaway: drain.goaway(),
@@ -81,7 +84,8 @@ impl Signals {
         }
         self.is_woken = false;
 
-        let SignalSources { waker, out_of_memory, drain_due, aging, timer, goaway } = &mut *self.sources;
+        let SignalSources { waker, out_of_memory, drain_due, requests_end, aging, timer, goaway } =
+            &mut *self.sources;
         let mut cx = Context::from_waker(waker);
         if out_of_memory.poll_unpin(&mut cx).is_ready() {
             return Err(NoMemory.into());
@@ -91,6 +95,9 @@ impl Signals {
         let _aged = aging.poll_unpin(&mut cx);
         if drain_due.poll_unpin(&mut cx).is_ready() {
             protocol.start_drain();
+        }
+        if requests_end.poll_unpin(&mut cx).is_ready() {
+            protocol.finish_drain();
         }
 
         while timer.poll_unpin(&mut cx).is_ready() {
@@ -116,4 +123,13 @@ impl Signals {
     pub(super) async fn out_of_memory(&mut self) {
         self.sources.out_of_memory.as_mut().await;
     }
+}
+
+/// Waits until no more requests are accepted, whatever the client does.
+async fn requests_end(drain: ConnectionDrain, last_request: CancellationToken) {
+    let goaway_ignored = async {
+        drain.due().await;
+        sleep(GOAWAY_TIMEOUT).await;
+    };
+    last_request.run_until_cancelled(goaway_ignored).await;
 }

@@ -108,6 +108,7 @@ mod tests {
             cpu: Default::default(),
             draining: tokio_util::sync::CancellationToken::new(),
             goaway: tokio_util::sync::CancellationToken::new(),
+            last_request: Default::default(),
             unsent_changes: Arc::default(),
         };
         let front_proxy = FrontProxy::new(&pintle_config::FrontProxyConfig {

@@ -35,7 +35,21 @@ async fn idle_time_starts_when_the_last_request_ends() {
 #[tokio::test(start_paused = true)]
 async fn idle_client_that_ignores_goaway_is_closed_later() {
     let (server, _client) = RawClient::connect().await;
-    assert_eq!(seconds_until_closed(server).await, 2 * IDLE_TIMEOUT.as_secs());
+    assert_eq!(seconds_until_closed(server).await, 95);
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_ignores_goaway_keeps_only_its_open_requests() {
+    let (mut server, mut client) = RawClient::connect().await;
+    client.get(1).await;
+    let watch = server.call().await.stream(true);
+
+    server.options.phases.drain.cancel();
+    sleep(Duration::from_secs(6)).await;
+    client.get(3).await;
+
+    assert!(timeout(HOUR, server.call()).await.is_err());
+    assert!(!watch.is_closed());
 }
 
 #[tokio::test(start_paused = true)]
