@@ -148,6 +148,9 @@ impl<H: StreamHandler> ServerConnection<H> {
             Ok(trailers) if is_complete => {
                 stream.state.is_request_complete = true;
                 stream.handler.end(trailers);
+                if stream.state.is_response_complete {
+                    self.close_stream(head.stream);
+                }
                 Ok(())
             }
             _ => self.reject_stream(head.stream, ErrorCode::Protocol),

@@ -123,6 +123,12 @@ impl<H: StreamHandler> ServerConnection<H> {
         if !state.receive_window.receive(payload.len()) {
             return self.reject_stream(head.stream, ErrorCode::FlowControl);
         }
+        if is_last && state.is_response_complete {
+            // A client that has its response may end the body before its Content-Length.
+            state.is_request_complete = true;
+            self.close_stream(head.stream);
+            return Ok(());
+        }
         if let Some(missing) = &mut state.missing_length {
             let length = data.len() as u64;
             if length > *missing || (is_last && length < *missing) {

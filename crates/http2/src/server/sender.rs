@@ -27,6 +27,12 @@ impl<'a> Sender<'a> {
         }
     }
 
+    /// Returns whether the response is complete, and the request is not. The stream then closes by itself at the
+    /// end of the request.
+    pub fn has_responded_early(&self) -> bool {
+        self.stream.is_response_complete && !self.stream.is_request_complete
+    }
+
     /// Sends 100 Continue. Only before the head.
     pub fn send_continue(&mut self) {
         let Shared { output, encoder, .. } = self.shared;

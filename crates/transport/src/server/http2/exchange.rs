@@ -4,7 +4,7 @@ use super::date;
 use super::reply::Reply;
 use super::request_pipe::PipeWriter;
 use super::wakeups::StreamWaker;
-use crate::server::timeouts::STALL_TIMEOUT;
+use crate::server::timeouts::{LINGER_TIMEOUT, STALL_TIMEOUT};
 use crate::server::{Body, BodyError};
 use bytes::{Buf, Bytes};
 use futures_util::FutureExt;
@@ -40,6 +40,9 @@ enum Phase {
     Rejected(Option<Box<Reply>>),
     /// The head of the response is sent.
     Sending(Content),
+    /// The response is complete, and the client has time to end its upload. curl 7.88 drops a response that
+    /// arrives together with the reset of its stream.
+    Lingering(Pin<Box<Sleep>>),
 }
 
 /// Unsent part of a response body.
@@ -110,6 +113,16 @@ impl Exchange {
     /// Takes a turn, in which at most `data_max` bytes of the response body are sent.
     pub(super) fn run(&mut self, sender: &mut Sender<'_>, data_max: usize) -> Turn {
         self.waker.begin_turn();
+        let turn = self.advance(sender, data_max);
+
+        if sender.has_responded_early() && !matches!(self.phase, Phase::Lingering(_)) {
+            self.phase = Phase::Lingering(Box::pin(sleep(LINGER_TIMEOUT)));
+            return self.advance(sender, 0);
+        }
+        turn
+    }
+
+    fn advance(&mut self, sender: &mut Sender<'_>, data_max: usize) -> Turn {
         let mut cx = Context::from_waker(self.waker.waker());
 
         if let Some(request_body) = &self.request_body {
@@ -122,6 +135,9 @@ impl Exchange {
 
         let reply = match &mut self.phase {
             Phase::Sending(content) => return content.send(sender, data_max, self.memory.as_ref(), &mut cx),
+            Phase::Lingering(timer) => {
+                return if timer.poll_unpin(&mut cx).is_ready() { Turn::Ended } else { Turn::Waiting };
+            }
             Phase::Rejected(reply) => reply.take().map(|reply| *reply),
             Phase::Handling(task) => match Pin::new(task).poll(&mut cx) {
                 // The panic hook has logged the error.

@@ -83,6 +83,25 @@ async fn unread_bodies_return_to_the_window_of_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn upload_is_reset_only_if_it_goes_on_after_its_response() {
+    let (mut server, mut client) = RawClient::connect().await;
+    let mut block = b"\x83\x87\x84".to_vec();
+    Field::new("content-length", b"4000000").write(&mut block);
+
+    let begun = tokio::time::Instant::now();
+    for stream in [1, 3] {
+        client.send(&frame(HEADERS, END_HEADERS, stream, &block)).await;
+        server.call().await.respond(response::empty(413));
+        assert_eq!(client.next_of(HEADERS).await.stream, stream);
+    }
+    client.send(&frame(DATA, END_STREAM, 1, b"")).await;
+
+    assert_eq!(client.next_of(RST_STREAM).await.stream, 3);
+    assert_eq!(begun.elapsed().as_millis(), 500);
+    assert!(server.options.phases.requests.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn first_read_of_the_body_sends_100_continue() {
     let (mut server, mut client) = RawClient::connect().await;
     client.send(&frame(HEADERS, END_HEADERS, 1, b"\x83\x87\x84\x0f\x14\x0c100-continue")).await;
