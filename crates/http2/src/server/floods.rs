@@ -58,15 +58,23 @@ impl Floods {
         Ok(())
     }
 
-    /// Counts the reset of an open stream by the client.
-    pub(super) fn cancelled(&mut self, stream: u32) -> Result<(), ConnectionError> {
-        if stream > self.last_stream_before {
+    /// Counts the reset of an open stream by the client. `has_responded` is whether any response has begun on
+    /// the connection.
+    pub(super) fn cancelled(&mut self, stream: u32, has_responded: bool) -> Result<(), ConnectionError> {
+        if stream <= self.last_stream_before {
+            return Ok(());
+        }
+        if self.rapid_resets < self.rapid_resets_max {
             self.rapid_resets += 1;
+            return Ok(());
         }
-        if self.rapid_resets > self.rapid_resets_max {
-            return Err(ErrorCode::EnhanceYourCalm.because("too many reset streams"));
+
+        // A client with very short deadlines can cancel most of its requests for hours, and must keep its
+        // watches. One that cancels all of them may never have been authenticated.
+        if has_responded {
+            return self.overhead(1);
         }
-        Ok(())
+        Err(ErrorCode::EnhanceYourCalm.because("too many reset streams"))
     }
 
     pub(super) fn responded(&mut self) {

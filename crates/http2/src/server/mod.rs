@@ -102,6 +102,8 @@ struct Shared {
     encoder: Encoder,
     send_window: i64,
     receive_window: ReceiveWindow,
+    /// Whether the head of any response was sent.
+    has_responded: bool,
 }
 
 #[derive(Debug)]
@@ -150,6 +152,7 @@ impl<H: StreamHandler> ServerConnection<H> {
             encoder: Encoder::new(settings.indexed_headers),
             send_window: DEFAULT_WINDOW.into(),
             receive_window: ReceiveWindow::new(settings.connection_window),
+            has_responded: false,
         };
         ServerConnection {
             streams: BTreeMap::new(),

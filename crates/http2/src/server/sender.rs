@@ -44,6 +44,7 @@ impl<'a> Sender<'a> {
     pub fn send_head(&mut self, head: &ResponseHead<'_>, is_last: bool) {
         let Shared { output, encoder, .. } = self.shared;
         output.header_block(self.stream.id, is_last, |block| encoder.response(head, block));
+        self.shared.has_responded = true;
         self.stream.is_response_complete = is_last;
     }
 

@@ -60,7 +60,7 @@ fn frames_without_a_request_are_limited_in_each_burst() {
 }
 
 #[test]
-fn rapid_resets_are_limited_across_bursts() {
+fn rapid_resets_are_limited_across_bursts_before_the_first_response() {
     let mut ids = (1..).step_by(2);
     let mut server = Server::new();
     for id in ids.by_ref().take(1000) {
@@ -68,13 +68,27 @@ fn rapid_resets_are_limited_across_bursts() {
         server.0.end_burst();
     }
 
-    // A response makes up for one.
     let id = ids.next().unwrap();
-    server.receive(&get(id)).unwrap();
-    server.send_head(id, true);
-    server.0.close_stream(id);
+    assert_flood(&mut server, &[get(id), reset(id, ErrorCode::NoError)].concat());
+}
 
-    let mut rapid_resets = ids.map(|id| [get(id), reset(id, ErrorCode::NoError)].concat());
+#[test]
+fn rapid_resets_beside_a_watch_are_limited_in_each_burst() {
+    let mut server = Server::new();
+    server.receive(&get(1)).unwrap();
+    server.send_head(1, false);
+
+    let mut rapid_resets = (3..).step_by(2).map(|id| [get(id), reset(id, ErrorCode::NoError)].concat());
+    for _ in 0..2 {
+        server.0.end_burst();
+        for sent in rapid_resets.by_ref().take(OVERHEAD_FRAMES_MAX) {
+            server.receive(&sent).unwrap();
+        }
+    }
+
+    // A complete response makes up for one.
+    server.0.stream(1).unwrap().1.send_data(b"", true);
+    server.0.close_stream(1);
     server.receive(&rapid_resets.next().unwrap()).unwrap();
     assert_flood(&mut server, &rapid_resets.next().unwrap());
 }
