@@ -4,6 +4,7 @@
 
 use http_body_util::BodyExt;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
+use serde_json::json;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
@@ -183,4 +184,67 @@ async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
         incomplete += usize::from(response.into_body().collect().await.is_err());
     }
     assert!(incomplete > 0);
+}
+
+#[tokio::test]
+async fn unread_watches_encode_no_more_events_than_the_budget_holds() {
+    const WATCHES: usize = 100;
+    let server = start().await;
+    assert_eq!(create(&server, TOKEN, config_map("large", 1_000_000)).await, 201);
+
+    // All are admitted while they are idle. Each encodes its own table.
+    let path = format!("{CONFIG_MAPS}?watch=1&labelSelector=watched&includeObject=Object");
+    let headers = [("authorization", HEAVY), ("accept", "application/json;as=Table;g=meta.k8s.io;v=v1")];
+    let mut connection = server.connect(Protocol::H2).await;
+    let mut unread = Vec::new();
+    for _ in 0..WATCHES {
+        let response = connection.open(request("GET", &path, &headers, "")).await.unwrap();
+        assert_eq!(response.status(), 200);
+        unread.push(response);
+    }
+
+    let headers = [
+        ("authorization", TOKEN),
+        ("content-type", "application/merge-patch+json"),
+        ("accept", ONLY_METADATA),
+    ];
+    let label = json!({"metadata": {"labels": {"watched": ""}}}).to_string();
+    let patch = request("PATCH", &format!("{CONFIG_MAPS}/large"), &headers, label);
+    assert_eq!(server.connect(Protocol::H2).await.send(patch).await.unwrap().status, 200);
+
+    until(async || server.log().contains("connections closed to free memory")).await;
+    until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
+
+    // 16 fit in the budget, and 5 in the window of the client.
+    let encoded = r#"apiserver_watch_events_total{group="",resource="configmaps",version="v1"}"#;
+    until_metric(&server, encoded, |events| (1.0..=21.0).contains(&events)).await;
+}
+
+#[tokio::test]
+async fn watch_over_websocket_ends_with_429_without_room_for_an_event() {
+    let server = start().await;
+    assert_eq!(create(&server, TOKEN, config_map("large", 1_000_000)).await, 201);
+    let head = format!(
+        "GET {CONFIG_MAPS}?watch=1 HTTP/1.1\r\nhost: localhost\r\nauthorization: {HEAVY}\r\n\
+         connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: a\r\n\r\n"
+    );
+
+    let mut watches = Vec::new();
+    loop {
+        let mut connection = server.tls("http/1.1").await;
+        connection.write_all(head.as_bytes()).await.unwrap();
+
+        let mut received = Vec::new();
+        while !received.ends_with(b"ADDED") {
+            received.push(timeout(TIMEOUT, connection.read_u8()).await.unwrap().unwrap());
+            if received.ends_with(br#""code":429"#) {
+                assert!(received.starts_with(b"HTTP/1.1 101 "));
+                assert!(watches.len() >= 2, "ended while there was room");
+                return;
+            }
+        }
+
+        watches.push(connection);
+        assert!(watches.len() < 16, "the events are larger than the budget");
+    }
 }

@@ -7,13 +7,15 @@ use super::connection::Connections;
 use crate::Flow;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 /// A flow may hold this many times the free part of the budget: alone, eight ninths of it.
 const HELD_PER_FREE: usize = 8;
 /// A flow is light while it holds at most this fraction (1/n) of the free part of the margin.
 pub(super) const LIGHT_SHARE: usize = 4;
+/// Unsent data may always take this fraction (1/n) of the margin.
+const UNSENT_SHARE: usize = 4;
 
 /// Memory that the requests and connections of one server may take. It has no limit until a
 /// [`MemoryMonitor`](super::MemoryMonitor) sets one.
@@ -26,6 +28,10 @@ pub struct MemoryBudget {
     pub(super) used: AtomicUsize,
     /// Sum of the charges that were admitted in the margin.
     pub(super) used_of_margin: AtomicUsize,
+    /// Part of the charges that waits for clients without a reservation.
+    pub(super) unsent: AtomicUsize,
+    /// Whether a response had to wait for room since the monitor last looked.
+    pub(super) has_waiting: AtomicBool,
     /// Largest charge of a flow that was rejected although it held little, since the monitor last looked.
     pub(super) shortfall: AtomicUsize,
     /// Flow of the last rejection, until the monitor logs it.
@@ -68,6 +74,8 @@ impl Default for MemoryBudget {
             margin: AtomicUsize::new(0),
             used: AtomicUsize::new(0),
             used_of_margin: AtomicUsize::new(0),
+            unsent: AtomicUsize::new(0),
+            has_waiting: AtomicBool::new(false),
             shortfall: AtomicUsize::new(0),
             last_rejected: Mutex::new(None),
             new_connections: Arc::new(Flow::new("", "", "new connections", false, 0)),
@@ -119,6 +127,17 @@ impl MemoryBudget {
             self.shortfall.fetch_max(bytes, Relaxed);
         }
         Err(NoMemory)
+    }
+
+    /// Unsent bytes up to which no response waits. So watches go on when the budget is full of charges that no
+    /// wait would free.
+    pub(super) fn unsent_allowance(&self) -> usize {
+        self.margin() / UNSENT_SHARE
+    }
+
+    /// Whether `bytes` more would exceed the budget by half of the margin.
+    pub(super) fn is_exceeded_with(&self, bytes: usize) -> bool {
+        self.used() + bytes > self.capacity() + self.margin() / 2
     }
 
     /// Counts a rejected request of `flow`.

@@ -11,6 +11,8 @@
 //! - Little of the budget is free, or a flow that holds little was rejected: those of the heaviest flows that
 //!   were idle, or left a response unread, for a second. Also those without an admitted request, in any
 //!   state, if they hold half of the margin.
+//! - A watch waits for room: the same. If it would go on waiting for the unread responses of light flows,
+//!   also their connections.
 //! - The budget is exceeded by more than the margin: those of the heaviest flows, in any state.
 //! - The process uses more than seven eighths of the limit: all that left 64 KiB unread for a second.
 

@@ -4,6 +4,7 @@
 
 use super::budget::MemoryBudget;
 use super::connection::ConnectionMemory;
+use super::request::GRANULE;
 use crate::Flow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -47,8 +48,9 @@ impl MemoryBudget {
         let capacity = self.capacity();
         let margin = self.margin();
         let shortfall = self.shortfall.swap(0, Relaxed);
+        let has_waiting = self.has_waiting.swap(false, Relaxed);
         let mut used = self.used();
-        if shortfall == 0 && used <= capacity - capacity / FREE_MIN {
+        if shortfall == 0 && !has_waiting && used <= capacity - capacity / FREE_MIN {
             return None;
         }
 
@@ -75,15 +77,29 @@ impl MemoryBudget {
                 }
             }
         }
+
+        // Together, the paused clients of light flows could make watches wait for ever.
+        if has_waiting && used > goal && self.stalled_bytes() > self.unsent_allowance() / 2 {
+            return victim.or(self.close_stalled_from(GRANULE / 2));
+        }
         victim
+    }
+
+    fn stalled_bytes(&self) -> usize {
+        let open = self.open_connections().into_iter().filter(|connection| !connection.is_closed());
+        open.map(|connection| connection.activity.stalled_bytes()).sum()
     }
 
     /// Closes all connections on which much data is stalled, whatever their charge: data that was shared
     /// when it was queued may be theirs alone by now. Returns the flow of one of them.
     pub(super) fn close_stalled(&self) -> Option<Arc<Flow>> {
+        self.close_stalled_from(STALLED_LARGE)
+    }
+
+    fn close_stalled_from(&self, bytes: usize) -> Option<Arc<Flow>> {
         let mut victim = None;
         for connection in self.open_connections() {
-            if !connection.is_closed() && connection.activity.stalled_bytes() >= STALLED_LARGE {
+            if !connection.is_closed() && connection.activity.stalled_bytes() >= bytes {
                 connection.close();
                 victim = Some(connection.flow());
             }

@@ -1,11 +1,12 @@
 //! Memory of one request, from its headers until the last byte of its response has left the process.
 
-use super::budget::{LIGHT_SHARE, NoMemory};
+use super::budget::{LIGHT_SHARE, NoMemory, OtherCharges};
 use super::charge::{Charge, replace};
 use super::connection::ConnectionMemory;
 use crate::{Flow, Rejection, RequestUsage};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 /// Bytes of each open request, also of an idle watch: its task and its stream.
@@ -65,6 +66,11 @@ impl Needs {
         }
     }
 
+    /// Unsent bytes beyond the reservation, in whole granules.
+    fn unreserved(&self) -> usize {
+        self.unsent.saturating_sub(self.response) / GRANULE * GRANULE
+    }
+
     /// The charge in a budget of `capacity`. It is at most half of that, so that every request can be served
     /// at some time.
     fn charge(&self, capacity: usize) -> usize {
@@ -86,8 +92,7 @@ impl ConnectionMemory {
         let bytes = needs.charge(budget.capacity());
         let flow = self.flow();
 
-        let is_exceeded = budget.used() + bytes > budget.capacity() + budget.margin() / 2;
-        if is_exceeded
+        if budget.is_exceeded_with(bytes)
             && flow.memory.held() > budget.margin() / LIGHT_SHARE
             && self.held() + bytes > CONNECTION_ALLOWANCE
         {
@@ -136,6 +141,39 @@ impl RequestMemory {
         self.try_change(&mut state, &flow, part, bytes)
     }
 
+    /// Raises the reservation of a response that has begun. That goes before new requests of its flow.
+    ///
+    /// # Errors
+    /// Only as a last resort, if the budget is exceeded. The response has to be aborted.
+    pub fn grow_response(&self, bytes: usize) -> Result<(), NoMemory> {
+        if self.connection.budget.is_exceeded_with(bytes) {
+            return self.try_reserve(Part::Response, bytes);
+        }
+        self.set(Part::Response, bytes);
+        Ok(())
+    }
+
+    /// Asks whether a response without a reservation, such as a watch, may produce its next piece. If not, it
+    /// has to ask again later: unsent data is either read by then, or the monitor closes its connections.
+    pub fn may_produce(&self) -> bool {
+        let budget = &self.connection.budget;
+        let unsent = budget.unsent.load(Relaxed);
+        if unsent <= budget.unsent_allowance() {
+            return true;
+        }
+
+        let charges = OtherCharges {
+            of_flow: self.state.lock().charge.flow().memory.held(),
+            in_all: budget.used(),
+            in_margin: budget.used_of_margin.load(Relaxed) + unsent,
+        };
+        let has_room = budget.room_for(0, charges).is_ok();
+        if !has_room {
+            budget.has_waiting.store(true, Relaxed);
+        }
+        has_room
+    }
+
     /// Bytes of a part.
     pub fn reserved(&self, part: Part) -> usize {
         *self.state.lock().needs.part(part)
@@ -163,7 +201,9 @@ impl RequestMemory {
     fn change(&self, change: impl FnOnce(&mut Needs)) {
         let budget = &self.connection.budget;
         let mut state = self.state.lock();
+        let unreserved = state.needs.unreserved();
         change(&mut state.needs);
+        replace(&budget.unsent, unreserved, state.needs.unreserved());
 
         let bytes = state.needs.charge(budget.capacity());
         replace(&self.connection.held, state.charge.bytes(), bytes);
@@ -189,6 +229,8 @@ impl RequestMemory {
             }
             return Err(rejected);
         }
+
+        replace(&budget.unsent, state.needs.unreserved(), needs.unreserved());
         state.needs = needs;
         replace(&self.connection.held, before, state.charge.bytes());
         Ok(())

@@ -69,6 +69,71 @@ fn one_flow_gets_eight_ninths_and_others_go_on() {
     assert!(Client::admitted(&budget, &heavy, MIB).is_ok());
 }
 
+/// Watches that are all admitted, and then each produce an event of 1 MiB if they may. Nobody reads them.
+fn unread_watches(budget: &Arc<MemoryBudget>, flows: impl Iterator<Item = Arc<Flow>>) -> Vec<Client> {
+    let event = Bytes::from(vec![0; MIB]);
+    let mut watches: Vec<_> = flows.map(|flow| Client::admitted(budget, &flow, 0).unwrap()).collect();
+    for watch in &mut watches {
+        if watch.request.may_produce() {
+            watch.unsent = Some(watch.request.unsent(event.clone(), false));
+        }
+    }
+    watches
+}
+
+#[test]
+fn watches_of_a_heavy_flow_wait_until_its_stalled_connections_are_closed() {
+    let budget = budget();
+    let light = unread_watches(&budget, std::iter::once(flow("light")));
+    let mut heavy = unread_watches(&budget, std::iter::repeat_n(flow("heavy"), 2000));
+    let waiting = heavy.pop().unwrap();
+    assert!(budget.used() < CAPACITY);
+    assert!(!waiting.request.may_produce());
+    assert!(light[0].request.may_produce());
+
+    inspect_twice(&budget);
+    budget.reclaim();
+    heavy.retain(|watch| !watch.is_closed());
+    assert!(waiting.request.may_produce());
+    assert!(!waiting.is_closed() && !light[0].is_closed());
+
+    drop((light, heavy));
+    assert_eq!(budget.unsent.load(Relaxed), 0);
+}
+
+#[test]
+fn watches_of_many_flows_stay_within_the_margin() {
+    let budget = budget();
+    let _watches = unread_watches(&budget, (0..2000).map(|number| flow(&number.to_string())));
+    assert!((CAPACITY..=CAPACITY + MARGIN + MIB).contains(&budget.used()), "{}", budget.used());
+}
+
+#[test]
+fn watch_never_waits_for_memory_that_stays_in_use() {
+    let budget = budget();
+    let heavy = flood(&budget, &flow("heavy"));
+    budget.resize(CAPACITY / 8 * 7, 2 * MARGIN);
+    assert!(heavy[0].request.may_produce());
+
+    let mut paused = unread_watches(&budget, (0..40).map(|number| flow(&number.to_string())));
+    assert!(!heavy[0].request.may_produce());
+
+    inspect_twice(&budget);
+    budget.reclaim();
+    paused.retain(|watch| !watch.is_closed());
+    assert!(heavy[0].request.may_produce());
+}
+
+#[test]
+fn responses_grow_until_the_budget_is_exceeded() {
+    let budget = budget();
+    let lists = flood(&budget, &flow("heavy"));
+    let grown = lists.iter().filter(|list| list.request.grow_response(3 * MIB).is_ok()).count();
+
+    assert!((50..100).contains(&grown), "{grown}");
+    assert!(budget.used() <= CAPACITY + MARGIN / 2);
+}
+
 #[test]
 fn light_flow_goes_on_however_far_others_exceed_the_budget() {
     let budget = budget();

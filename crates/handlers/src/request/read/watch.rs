@@ -5,6 +5,7 @@ use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
 use super::watch_body::WatchBody;
 use super::watch_events::WatchEvents;
+use super::watch_memory::WatchMemory;
 use super::watch_metrics::WatchMetrics;
 use super::watch_selection;
 use crate::request::respond::{Format, Negotiated, ResponseEncoder, SchedulesItself};
@@ -79,7 +80,8 @@ pub(super) async fn watch(
 
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");
-            Body::streamed(WatchBody { events, cpu: server.cpu.body(flow, usage, true) })
+            let memory = WatchMemory::new(&request.received.head);
+            Body::streamed(WatchBody { events, memory, cpu: server.cpu.body(flow, usage, true) })
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.

@@ -3,22 +3,24 @@
 //! scheduled and measured.
 
 use super::watch_events::WatchEvents;
+use super::watch_memory::WatchMemory;
 use bytes::Bytes;
 use http_body::{Body, Frame};
 use pintle_flowcontrol::cpu::BodyCpu;
 use pintle_transport::BodyError;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 /// Response body with one frame for each event.
 pub(super) struct WatchBody {
     pub(super) events: WatchEvents,
     pub(super) cpu: BodyCpu,
+    pub(super) memory: WatchMemory,
 }
 
 impl WatchBody {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let WatchBody { events, cpu } = self;
+        let WatchBody { events, cpu, memory } = self;
         if cpu.may_send_shared() {
             match events.poll_shared(cx) {
                 Poll::Ready(Some(event)) => {
@@ -33,7 +35,11 @@ impl WatchBody {
             }
         }
 
-        cpu.poll_frame(cx, |cx| events.poll_next(cx), |event| event.as_ref().map_or(0, Bytes::len))
+        let encode = |cx: &mut Context<'_>| {
+            ready!(memory.poll_room(cx));
+            events.poll_next(cx)
+        };
+        cpu.poll_frame(cx, encode, |event| event.as_ref().map_or(0, Bytes::len))
     }
 }
 
@@ -45,6 +51,10 @@ impl Body for WatchBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        self.poll_next(cx).map(|event| event.map(|event| Ok(Frame::data(event))))
+        let Some(mut event) = ready!(self.poll_next(cx)) else { return Poll::Ready(None) };
+        if let Err(status) = self.memory.reserve(&event) {
+            event = self.events.error(&status);
+        }
+        Poll::Ready(Some(Ok(Frame::data(event))))
     }
 }

@@ -244,7 +244,7 @@ impl WatchEvents {
     }
 
     /// Encodes an error event, and ends the watch.
-    fn error(&mut self, status: &Status) -> Bytes {
+    pub(super) fn error(&mut self, status: &Status) -> Bytes {
         self.is_over = true;
         self.encoder.error_event(status)
     }

@@ -33,6 +33,8 @@ const SMALL_OBJECT_BYTES_PER_VALUE: usize = 8;
 const COUNTED_AT_ONCE: usize = 128;
 /// Length up to which a response is neither streamed nor compressed, in bytes.
 const SMALL_RESPONSE: usize = 128 * 1024;
+/// Length up to which the charge of its connection covers a WebSocket message, in bytes.
+const SMALL_MESSAGE: usize = 16 * 1024;
 /// Bytes of the buffers of a list, and of a stream from another server.
 const STREAM_BYTES: usize = 256 * 1024;
 /// Bytes of the state of gzip.
@@ -43,7 +45,7 @@ const GZIP_BYTES: usize = 384 * 1024;
 pub(super) struct MemoryOfRequest(pub(super) Weak<RequestMemory>);
 
 /// `None` for requests of the server itself.
-fn memory_of(head: &Parts) -> Option<Arc<RequestMemory>> {
+pub(crate) fn memory_of(head: &Parts) -> Option<Arc<RequestMemory>> {
     head.extensions.get::<MemoryOfRequest>()?.0.upgrade()
 }
 
@@ -144,6 +146,18 @@ pub(crate) fn reserve_for_response(head: &Parts, response: Response) -> Result<R
     Ok(response.map(|body| Body::streamed(StreamedList { body, memory, gzip, largest_piece: length })))
 }
 
+/// Reserves memory for a WebSocket message. The library copies it into a buffer that grows by doubling, and
+/// never shrinks.
+///
+/// # Errors
+/// 429 if there is no room for a message that is larger than all before.
+pub(crate) fn reserve_for_message(memory: &RequestMemory, length: usize) -> Result<(), Status> {
+    if length <= SMALL_MESSAGE {
+        return Ok(());
+    }
+    memory.try_reserve(Part::Response, 2 * length).map_err(too_many_requests)
+}
+
 fn is_health_check(path: &str) -> bool {
     let is_below =
         |check| path.strip_prefix(check).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
@@ -217,7 +231,9 @@ impl http_body::Body for StreamedList {
         let piece = usize::try_from(self.body.size_hint().lower()).unwrap_or_default();
         if piece > self.largest_piece {
             self.largest_piece = piece;
-            self.memory.set(Part::Response, self.gzip + list_buffers(piece));
+            if let Err(error) = self.memory.grow_response(self.gzip + list_buffers(piece)) {
+                return Poll::Ready(Some(Err(BodyError(error.to_string()))));
+            }
         }
         polled
     }

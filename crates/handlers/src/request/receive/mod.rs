@@ -7,7 +7,10 @@ mod memory;
 
 pub(crate) use body::read_body;
 pub(crate) use content_type::content_type;
-pub(crate) use memory::{reserve_for_document, reserve_for_object, reserve_for_response, reserve_memory};
+pub(crate) use memory::{
+    memory_of, reserve_for_document, reserve_for_message, reserve_for_object, reserve_for_response,
+    reserve_memory,
+};
 
 use crate::request::respond;
 use crate::server::Server;
