@@ -15,6 +15,9 @@ use std::task::{Context, Poll, ready};
 const LARGE: u64 = 128 * 1024;
 /// Bytes that are compressed before other tasks can run: a fraction of a CPU slice.
 const PIECE: usize = 32 * 1024;
+/// The fastest level that builds its own Huffman codes, as Go's level 1 does. With the fixed codes of zlib-rs's
+/// level 1, lists are a third larger.
+const LEVEL: Compression = Compression::new(2);
 
 /// Compresses the response if it is known to be large and `request_headers` accept gzip.
 pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) -> Response {
@@ -51,8 +54,7 @@ struct Gzip {
 
 impl Gzip {
     fn new(body: Body) -> Gzip {
-        // The fastest level costs a third of the next ones and is hardly larger for objects.
-        Gzip { body, pending: Bytes::new(), encoder: Some(GzEncoder::new(Vec::new(), Compression::fast())) }
+        Gzip { body, pending: Bytes::new(), encoder: Some(GzEncoder::new(Vec::new(), LEVEL)) }
     }
 
     /// Compresses the next piece of pending data. Returns the output of the encoder, which may be empty.
@@ -111,6 +113,16 @@ mod tests {
 
     fn text(length: usize) -> Vec<u8> {
         (0..length).map(|at| b"some words that come again"[at * at % 26]).collect()
+    }
+
+    #[tokio::test]
+    async fn digests_take_little_more_than_four_bits_for_each_digit() {
+        let digest = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let digests: String = (0..10_000).map(digest).collect();
+
+        let response = compressed(&accept("gzip"), bytes(200, "text/plain", digests));
+        let sent = response.into_body().collect().await.unwrap().to_bytes();
+        assert!(sent.len() < 100_000, "{}", sent.len());
     }
 
     #[tokio::test]
