@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
 
-/// Maximum number of connections waiting to be accepted.
-const BACKLOG: u32 = 1024;
+/// Connections that may wait to be accepted. The kernel lowers it to its maximum, `net.core.somaxconn`.
+const BACKLOG: u32 = i32::MAX as u32;
 
 /// A bound socket. It listens only when it is served: until then, connections are refused immediately instead of
 /// waiting for a node that is still starting.

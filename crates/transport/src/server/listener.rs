@@ -24,9 +24,10 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIME: Duration = Duration::from_secs(3 * 60);
 /// Time for the last responses to arrive before a connection is closed on shutdown, as in kube-apiserver.
 const LINGER_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of connections that the kernel has accepted and the server has not. They are still served when
-/// the port closes.
-const BACKLOG_MAX: u32 = 1024;
+/// Connections that may wait to be accepted. The kernel lowers it to its maximum, `net.core.somaxconn`.
+const BACKLOG: u32 = i32::MAX as u32;
+/// Maximum number of those that are still served when the port closes. New ones may keep arriving.
+const LAST_ACCEPTS_MAX: usize = 65_536;
 
 /// Bound port that is not served yet.
 #[derive(Debug)]
@@ -88,7 +89,7 @@ fn listen_with(socket: TcpSocket, address: SocketAddr, share_port: bool) -> io::
     }
 
     socket.bind(address)?;
-    socket.listen(BACKLOG_MAX)
+    socket.listen(BACKLOG)
 }
 
 /// Options of all connections.
@@ -161,7 +162,7 @@ where
 /// yields after some.
 fn accept_queued(listener: TcpListener, mut open: impl FnMut((TcpStream, SocketAddr))) -> io::Result<()> {
     let listener = listener.into_std()?;
-    for _ in 0..BACKLOG_MAX {
+    for _ in 0..LAST_ACCEPTS_MAX {
         let (stream, address) = match listener.accept() {
             Ok(accepted) => accepted,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
@@ -255,6 +256,20 @@ async fn secure(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn backlog_is_the_maximum_of_the_system() {
+        let maximum = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+        let maximum: usize = maximum.trim().parse().unwrap();
+        let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let address = listener.address;
+
+        // A connection stays in the queue after its client has closed it.
+        for _ in 0..maximum.min(1100) {
+            std::net::TcpStream::connect(address).unwrap();
+        }
+    }
 
     #[tokio::test]
     async fn port_is_shared_only_if_both_listeners_permit_it() {
