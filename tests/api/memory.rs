@@ -248,3 +248,18 @@ async fn watch_over_websocket_ends_with_429_without_room_for_an_event() {
         assert!(watches.len() < 16, "the events are larger than the budget");
     }
 }
+
+#[tokio::test]
+async fn paused_watch_over_http1_is_closed() {
+    let server = start().await;
+    for number in 0..GETS {
+        assert_eq!(create(&server, TOKEN, config_map(&format!("large-{number}"), 1_000_000)).await, 201);
+    }
+
+    let mut connection = server.connect(Protocol::H1).await;
+    let watch = request("GET", &format!("{CONFIG_MAPS}?watch=1"), &[("authorization", HEAVY)], "");
+    let paused = connection.open(watch).await.unwrap();
+
+    until(async || server.log().contains("connections closed to free memory")).await;
+    assert!(timeout(TIMEOUT, paused.collect()).await.unwrap().is_err());
+}

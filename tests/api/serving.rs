@@ -9,7 +9,8 @@ use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +23,15 @@ const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Connects with one key exchange, offers both versions of HTTP, and returns the one that the server chooses.
-async fn handshake(server: &Apiserver, key_exchange: &'static dyn SupportedKxGroup) -> io::Result<String> {
+async fn handshake(
+    server: &Apiserver,
+    version: &'static SupportedProtocolVersion,
+    key_exchange: &'static dyn SupportedKxGroup,
+) -> io::Result<String> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(server.certificate()).unwrap()).unwrap();
     let provider = Arc::new(CryptoProvider { kx_groups: vec![key_exchange], ..default_provider() });
-    let builder =
-        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+    let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[version]).unwrap();
     let mut config = builder.with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
 
@@ -42,9 +46,21 @@ async fn only_the_configured_protocols_are_offered() {
     let server =
         Apiserver::start(&[MEMORY, "--disable-http2-serving", "--tls-curve-preferences=23,24,29,4587"]);
     for offered in [kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519, kx_group::SECP256R1MLKEM768] {
-        assert_eq!(handshake(&server, offered).await.unwrap(), "http/1.1");
+        assert_eq!(handshake(&server, &TLS13, offered).await.unwrap(), "http/1.1");
     }
-    assert!(handshake(&server, kx_group::X25519MLKEM768).await.is_err());
+    assert!(handshake(&server, &TLS13, kx_group::X25519MLKEM768).await.is_err());
+}
+
+#[tokio::test]
+async fn tls_12_needs_a_classical_key_exchange() {
+    let classical = Apiserver::start(&[MEMORY, "--tls-curve-preferences=23,24,29"]);
+    let hybrid = Apiserver::start(&[MEMORY, "--tls-curve-preferences=4588"]);
+
+    for offered in [kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519] {
+        assert_eq!(handshake(&classical, &TLS12, offered).await.unwrap(), "h2");
+        assert!(handshake(&hybrid, &TLS12, offered).await.is_err());
+    }
+    assert_eq!(handshake(&hybrid, &TLS13, kx_group::X25519MLKEM768).await.unwrap(), "h2");
 }
 
 #[tokio::test]
@@ -78,14 +94,16 @@ async fn clients_are_told_the_external_address_and_browsers_their_rules() {
         ("OPTIONS", "https://example.com.test", "", 403),
         ("GET", "https://example.com.test", TOKEN, 200),
     ] {
-        let request = request(method, MAPS, &[("origin", origin), ("authorization", credential)], "");
-        let reply = cluster.server.connect(Protocol::H1).await.send(request).await.unwrap();
-        assert_eq!(reply.status, status, "{method} {origin}");
-        assert_eq!(reply.header("strict-transport-security"), "max-age=60; includeSubDomains");
+        for protocol in Protocol::ALL {
+            let request = request(method, MAPS, &[("origin", origin), ("authorization", credential)], "");
+            let reply = cluster.server.connect(protocol).await.send(request).await.unwrap();
+            assert_eq!(reply.status, status, "{method} {origin}");
+            assert_eq!(reply.header("strict-transport-security"), "max-age=60; includeSubDomains");
 
-        let cors = ["access-control-allow-origin", "access-control-allow-credentials"]
-            .map(|name| reply.header(name));
-        assert_eq!(cors, if origin == allowed { [allowed, "true"] } else { ["", ""] });
+            let cors = ["access-control-allow-origin", "access-control-allow-credentials"]
+                .map(|name| reply.header(name));
+            assert_eq!(cors, if origin == allowed { [allowed, "true"] } else { ["", ""] });
+        }
     }
 }
 
@@ -94,6 +112,7 @@ async fn servers_that_share_a_port_are_different_candidates_in_elections() {
     let holder = async |server: &Apiserver| {
         let path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-controllers";
         let lease = parse(&server.until(path, 200).await.body).unwrap();
+        assert_eq!(lease["spec"]["leaseDurationSeconds"].as_int(), Some(15));
         lease.text_at(&["spec", "holderIdentity"]).to_owned()
     };
     let flags = [MEMORY, "--permit-port-sharing", "--controllers"];

@@ -65,6 +65,12 @@ async fn create_with_body_over_3_mib_returns_413() {
     large.resize(8 * 1024 * 1024, b'x');
     for protocol in Protocol::ALL {
         let mut connection = victim.server.connect(Who::Admin, protocol).await;
+        for (length, status) in [(3 << 20, 201), ((3 << 20) + 1, 413)] {
+            let mut body = serde_json::json!({"metadata": {"generateName": "a"}}).to_string().into_bytes();
+            body.resize(length, b' ');
+            assert_eq!(connection.post(PATH, body).await.status, status, "{protocol:?}");
+        }
+
         // The server may close the connection during the upload, so that the response may be lost.
         match connection
             .send(request("POST", PATH, &[("content-type", "application/json")], large.clone()))

@@ -2,12 +2,13 @@
 
 use super::Victim;
 use super::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
-use pintle_tests::{Protocol, Server, Who};
+use pintle_tests::{Apiserver, Protocol, Server, TOKEN, Who};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+const MEMORY: &str = "--embedded-storage=memory";
 /// Time limit for the server to close a connection; longer than each of its own timeouts.
 const CLOSED_MAX: Duration = Duration::from_secs(120);
 
@@ -53,30 +54,25 @@ async fn plain_http_request_returns_400_with_a_hint() {
 /// The server announces its flow-control windows in the first frames. With a connection window of only a few
 /// stream windows, a few stalled uploads would block all other requests.
 #[tokio::test]
-async fn http2_connection_window_holds_100_stream_windows() {
-    const INITIAL_WINDOW_SIZE: u16 = 4;
-    let victim = Victim::new().await;
-    let mut stream = victim.server.tls(Who::Admin, &["h2"]).await;
-    stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[])].concat()).await.unwrap();
+async fn http2_limits_are_announced() {
+    const MAX_CONCURRENT_STREAMS: u8 = 3;
+    const INITIAL_WINDOW_SIZE: u8 = 4;
     let number = |bytes: &[u8]| u32::from_be_bytes(bytes.try_into().unwrap());
-    let (mut one, mut all) = (65_535, None);
-    while all.is_none() {
-        let frame = frames::next(&mut stream).await.expect("a WINDOW_UPDATE frame");
-        match frame.kind {
-            SETTINGS => {
-                let settings = frame
-                    .payload
-                    .chunks(6)
-                    .filter(|setting| setting[..2] == INITIAL_WINDOW_SIZE.to_be_bytes());
-                settings.for_each(|setting| one = number(&setting[2..]));
-            }
-            WINDOW_UPDATE => all = Some(65_535 + number(&frame.payload)),
-            _ => {}
-        }
+
+    for (flags, streams) in [(&[MEMORY][..], 1000), (&[MEMORY, "--http2-max-streams-per-connection=7"], 7)] {
+        let server = Apiserver::start(flags);
+        let mut stream = server.tls("h2").await;
+        stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[])].concat()).await.unwrap();
+
+        let settings = frames::next(&mut stream).await.unwrap().payload;
+        let setting = |id| number(&settings.chunks(6).find(|setting| setting[..2] == [0, id]).unwrap()[2..]);
+        assert_eq!(setting(MAX_CONCURRENT_STREAMS), streams);
+        assert_eq!(setting(INITIAL_WINDOW_SIZE), 256 << 10);
+
+        let update = frames::next(&mut stream).await.unwrap();
+        assert_eq!(update.kind, WINDOW_UPDATE);
+        assert_eq!(65_535 + number(&update.payload), 25 << 20);
     }
-    assert!(all.is_some_and(|all| all / one >= 100), "connection window {all:?}, stream window {one}");
-    drop(stream);
-    victim.stays_well().await;
 }
 
 /// As in kube-apiserver since the fix of CVE-2023-44487.
@@ -174,27 +170,35 @@ async fn unread_request_body_does_not_truncate_the_response() {
     victim.stays_well().await;
 }
 
-/// Only the timeouts of the server end these connections.
 #[tokio::test]
-async fn stalled_connections_time_out() {
-    let victim = Victim::new().await;
-    let silent = async { read_until_closed(tcp(&victim.server).await).await };
-    let half_a_head = async {
-        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
-        stream.write_all(b"GET /api HTTP/1.1\r\nHost: a\r\nX-Sl").await.unwrap();
-        read_until_closed(stream).await
-    };
-    let half_a_body = async {
-        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
-        let head = "POST /api/v1/namespaces/default/configmaps?timeout=2s HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
-                    Content-Type: application/json\r\nContent-Length: 1000\r\n\r\n{";
-        stream.write_all(head.as_bytes()).await.unwrap();
-        read_until_closed(stream).await
-    };
-    let (_, _, late) = tokio::join!(silent, half_a_head, half_a_body);
-    let late = String::from_utf8_lossy(&late).into_owned();
-    assert!(late.starts_with("HTTP/1.1 504 "), "{late}");
-    victim.stays_well().await;
+async fn request_whose_body_never_arrives_returns_504() {
+    const PATH: &str = "/api/v1/namespaces/default/configmaps";
+
+    // The other timeout is longer than the test waits. A delete of a collection has no limit of 34 s.
+    for (flag, query) in [("--request-timeout=1s", "timeout=1h"), ("--request-timeout=1h", "timeout=1s")] {
+        let server = Apiserver::start(&[MEMORY, flag]);
+        server.until("/readyz", 200).await;
+        let target = format!("{PATH}?{query}");
+
+        let mut http1 = server.tls("http/1.1").await;
+        let head = format!(
+            "DELETE {target} HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\ncontent-length: 9\r\n\r\n"
+        );
+        http1.write_all(head.as_bytes()).await.unwrap();
+
+        let mut http2 = server.tls("h2").await;
+        let fields =
+            [(":method", "DELETE"), (":scheme", "https"), (":path", &target), ("authorization", TOKEN)];
+        let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &fields)].concat();
+        http2.write_all(&request).await.unwrap();
+
+        let response = String::from_utf8(read_until_closed(http1).await).unwrap();
+        assert!(response.starts_with("HTTP/1.1 504 "), "{response}");
+
+        let mut response = timeout(CLOSED_MAX, frames::until_end(&mut http2, 1)).await.unwrap();
+        let status = String::from_utf8(response.pop().unwrap().payload).unwrap();
+        assert!(status.contains(r#""code":504"#), "{status}");
+    }
 }
 
 /// More connections than the soft limit of open files, which services inherit, would allow.
@@ -202,8 +206,8 @@ async fn stalled_connections_time_out() {
 async fn server_raises_the_soft_limit_of_open_files() {
     let server = Server::start_with_open_files(128);
     let mut idle = Vec::new();
-    for _ in 0..200 {
-        idle.push(server.tls(Who::Nobody, &["h2"]).await);
+    for protocol in ["h2", "http/1.1"].repeat(100) {
+        idle.push(server.tls(Who::Nobody, &[protocol]).await);
     }
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");

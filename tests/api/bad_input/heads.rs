@@ -121,12 +121,40 @@ async fn headers_below_1_mib_are_accepted() {
 #[tokio::test]
 async fn url_or_headers_over_1_mib_are_rejected() {
     let victim = Victim::new().await;
-    let large = "x".repeat(1_200_000);
+    let accepted = "x".repeat((1 << 20) - 100);
+    for protocol in Protocol::ALL {
+        for (target, header) in [(format!("/api?{accepted}"), "1"), ("/api".to_owned(), accepted.as_str())] {
+            let response = get(&victim.server, protocol, &target, &[("x", header)]).await;
+            assert!(response.contains("APIVersions"), "{protocol:?}: {response}");
+        }
+    }
+
+    // As in Go, 4 KiB more are tolerated.
+    let large = "x".repeat((1 << 20) + 4096);
     for (target, header) in [(format!("/api?{large}"), "1"), ("/api".to_owned(), large.as_str())] {
         let response = get(&victim.server, Protocol::H1, &target, &[("x", header)]).await;
         assert!(response.starts_with("HTTP/1.1 431 "), "{response}");
         let response = get(&victim.server, Protocol::H2, &target, &[("x", header)]).await;
         assert!(response.contains("no larger than 1048576 bytes"), "{response}");
+    }
+    victim.stays_well().await;
+}
+
+#[tokio::test]
+async fn proxy_url_over_65534_bytes_returns_414() {
+    const START: &str = "/api/v1/namespaces/default/pods/missing/proxy/?";
+    let victim = Victim::new().await;
+    let longest = format!("{START}{}", "x".repeat(65_534 - START.len()));
+
+    for protocol in Protocol::ALL {
+        let response = get(&victim.server, protocol, &longest, &[]).await;
+        assert!(response.contains("NotFound"), "{protocol:?}: {response}");
+
+        let response = get(&victim.server, protocol, &format!("{longest}x"), &[]).await;
+        assert!(response.contains("longer than 65534 bytes"), "{protocol:?}: {response}");
+        if protocol == Protocol::H1 {
+            assert!(response.starts_with("HTTP/1.1 414 "), "{response}");
+        }
     }
     victim.stays_well().await;
 }

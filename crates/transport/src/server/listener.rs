@@ -256,6 +256,44 @@ async fn secure(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::tests::options;
+    use pintle_tls::ServerFiles;
+
+    /// Runs the handshake with a client that sends nothing. Returns a copy of the server's socket.
+    async fn silent_handshake() -> socket2::Socket {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("server.pem");
+        let pair = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        std::fs::write(&path, pair.cert.pem() + &pair.signing_key.serialize_pem()).unwrap();
+        let files = ServerFiles { certificate: path.clone(), key: path, ..ServerFiles::default() };
+        let tls = ServerTls::load(files).unwrap();
+
+        let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let _client = TcpStream::connect(listener.address).await.unwrap();
+        let (stream, address) = listener.tcp.accept().await.unwrap();
+        let socket = SockRef::from(&stream).try_clone().unwrap();
+
+        let handshakes = Handshakes::new(CpuScheduler::for_current_runtime());
+        assert!(secure(&options(Connections::default()), &tls, &handshakes, stream, address).await.is_none());
+        socket
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn handshake_may_take_10_s() {
+        let begun = Instant::now();
+        silent_handshake().await;
+        assert_eq!(begun.elapsed().as_secs(), 10);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_client_is_probed_after_3_minutes_for_135_s() {
+        let socket = silent_handshake().await;
+        assert!(socket.keepalive().unwrap());
+        assert_eq!(socket.tcp_keepalive_time().unwrap().as_secs(), 180);
+
+        let probing = socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
+        assert_eq!(probing.as_secs(), 135);
+    }
 
     #[cfg(target_os = "linux")]
     #[tokio::test]

@@ -4,12 +4,15 @@ use socket2::{SockRef, TcpKeepalive};
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// Interval between keepalive probes. Linux closes the connection after nine unacknowledged probes.
+/// Interval between keepalive probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
+/// Unacknowledged probes after which the connection is closed, whatever the default of the system.
+const PROBES: u32 = 9;
 
 /// Enables keepalive probes after `idle_time` without data.
 pub(crate) fn enable(idle_time: Duration, stream: &TcpStream) {
-    let keepalive = TcpKeepalive::new().with_time(idle_time).with_interval(PROBE_INTERVAL);
+    let keepalive =
+        TcpKeepalive::new().with_time(idle_time).with_interval(PROBE_INTERVAL).with_retries(PROBES);
     if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&keepalive) {
         tracing::debug!(%error, "setting TCP keepalive failed; a dead connection stays open");
     }

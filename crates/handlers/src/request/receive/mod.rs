@@ -170,7 +170,10 @@ mod tests {
         assert_eq!(left("timeout=5"), Err(message.to_owned()));
 
         let write = RequestInfo { is_resource: true, verb: "patch".into(), ..RequestInfo::default() };
-        assert_eq!(timeout(LIMIT, &write, &Query::parse("timeout=1m")).unwrap(), Some(WRITE_MAX));
+        assert_eq!(
+            timeout(LIMIT, &write, &Query::parse("timeout=1m")).unwrap(),
+            Some(Duration::from_secs(34))
+        );
 
         let watch = RequestInfo { verb: "watch".into(), ..RequestInfo::default() };
         assert_eq!(timeout(LIMIT, &watch, &Query::parse("timeout=x")).unwrap(), None);

@@ -1,5 +1,7 @@
 //! A connection in memory, whose requests the test responds to.
 
+mod limits;
+
 use super::{
     Body, BodyError, ClientConnection, Handler, Incoming, LongRunning, Response, ServeOptions,
     serve_connection,
@@ -80,6 +82,10 @@ pub(super) fn data(bytes: impl Into<Bytes>) -> Result<Frame<Bytes>, BodyError> {
     Ok(Frame::data(bytes.into()))
 }
 
+pub(super) fn options(connections: Connections) -> ServeOptions {
+    ServeOptions { connections, sources: Sources, phases: Default::default(), memory: Arc::default() }
+}
+
 /// Server side of one connection.
 pub(super) struct Server {
     pub(super) options: ServeOptions,
@@ -94,12 +100,7 @@ impl Server {
     }
 
     pub(super) fn start_with(version: Version, connections: Connections) -> (Server, DuplexStream) {
-        let options = ServeOptions {
-            connections,
-            sources: Sources,
-            phases: Default::default(),
-            memory: Arc::default(),
-        };
+        let options = options(connections);
         let (client, socket) = duplex(SOCKET_BYTES);
         let (forwarder, calls) = mpsc::channel(1);
 
