@@ -4,7 +4,8 @@ use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};
-use pintle_tests::{Apiserver, Directory};
+use pintle_tests::{Apiserver, Directory, pintle};
+use std::process::Command;
 
 const RESTARTING: &str = "restarting the API server";
 
@@ -74,6 +75,35 @@ async fn one_endpoint_of_another_cluster_is_not_used() {
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).await.status, 200);
     assert_eq!(other.storage().revision().await.unwrap().get(), 1);
     assert!(!server.log().contains(RESTARTING));
+}
+
+/// A first member that has lost its disk founds an empty cluster with the old ID.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn empty_member_that_responded_first_is_given_up() {
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
+    let server = start_server(&plan.clients).await;
+    create(&server, "kept").await;
+    server.kill();
+    // Only the revisions are left to tell the two histories apart.
+    grow_to(&plan, 1000).await;
+    plan.storage().compact(1000.into()).await.unwrap();
+    member.stop().await;
+
+    // The cluster ID is derived from the advertised peer URL.
+    let empty = Plan::new(1, plan.token());
+    let mut command = Command::new(pintle());
+    command.args(["storage", "--disk-reserve-bytes=0", "--initial-cluster-token", plan.token()]);
+    command.arg("--data-dir").arg(directory.path().join("empty"));
+    command.args(["--listen-client-urls", &empty.clients[0], "--advertise-client-urls", &empty.clients[0]]);
+    command.args(["--listen-peer-urls", &empty.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
+    let _empty_member = Member::spawn(command, directory.path().join("empty.log"));
+    let server = start_server(&[empty.clients.clone(), plan.clients.clone()].concat()).await;
+
+    let _member = plan.start(0, &directory.path().join("first"));
+    until_logged(&server, "listening address=", 2).await;
+    server.until(&format!("{CONFIG_MAPS}/kept?resourceVersion=0"), 200).await;
+    assert!(server.log().contains("but the members in use are at"), "{}", server.log());
 }
 
 /// Asserts that the server forgets the ConfigMap `lost`, and that a watch from its revision expires.

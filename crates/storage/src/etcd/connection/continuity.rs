@@ -3,18 +3,23 @@
 //! Before a connection is used, its member must have the known cluster ID, a revision that is not below the
 //! highest one seen, and the last changes that watches delivered: restored storage may keep its ID, and grow
 //! past that revision. Only linearizable responses count, so a member that lags is never taken for one that
-//! went back.
+//! went back. Nor may it be ahead of the members in use.
 //!
 //! A member that fails is not used. If most endpoints fail, storage was replaced, and the client ends.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pintle_wire::etcdserverpb as wire;
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
+use super::first_history::{Candidates, Choice};
 use super::session::Session;
 use crate::dial::Endpoint;
 use crate::etcd::call::new_request;
@@ -23,21 +28,37 @@ use crate::etcd::messages::{header_revision, range_request, range_response};
 use crate::etcd::options::Options;
 use crate::{Error, Event, KeyRange, RangeRequest, Reason, Result, Revision};
 
+/// Interval at which members are read until a history is chosen.
+const CANDIDATE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long a new member waits for the revision of those in use. It may be needed because they hang.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// What a client has seen of the history of storage.
 #[derive(Debug)]
 pub(in crate::etcd) struct Continuity {
     is_enabled: bool,
     probe_key: Bytes,
-    /// Cluster ID; 0 until a member has responded.
+    /// Cluster ID; 0 until a history is chosen.
     cluster: AtomicU64,
     /// Highest revision seen.
     revision: AtomicU64,
     last_changes: Mutex<LastChanges>,
-    /// For each endpoint, whether its member failed its last verification.
-    diverged: Mutex<Vec<bool>>,
+    /// `None` when a history is chosen.
+    candidates: Mutex<Option<Candidates>>,
+    /// One for each endpoint.
+    verdicts: Mutex<Vec<Verdict>>,
     is_broken: watch::Sender<bool>,
     /// Set when it breaks.
     next: OnceLock<Expected>,
+}
+
+/// Result of the last verification of a member.
+#[derive(Clone, Debug)]
+enum Verdict {
+    Unknown,
+    Accepted(Weak<Session>),
+    Diverged,
 }
 
 /// What a new client expects of the members.
@@ -62,6 +83,8 @@ enum Divergence {
     OtherCluster { known: u64, found: u64 },
     #[error("the revision went back from {seen} to {found}")]
     WentBack { seen: Revision, found: Revision },
+    #[error("the revision is {found}, but the members in use are at {in_use}")]
+    Ahead { in_use: Revision, found: Revision },
     #[error("revision {0} has other changes than before")]
     OtherHistory(Revision),
 }
@@ -74,7 +97,8 @@ impl Continuity {
             cluster: AtomicU64::new(0),
             revision: AtomicU64::new(0),
             last_changes: Mutex::default(),
-            diverged: Mutex::new(vec![false; options.endpoints.len()]),
+            candidates: Mutex::new(Some(Candidates::new(options.endpoints.len()))),
+            verdicts: Mutex::new(vec![Verdict::Unknown; options.endpoints.len()]),
             is_broken: watch::Sender::new(false),
             next: OnceLock::new(),
         }
@@ -83,13 +107,15 @@ impl Continuity {
     /// Starts again after a break.
     pub(super) fn successor(&self) -> Continuity {
         let expected = self.next.get().copied().unwrap_or_default();
+        let endpoints = self.verdicts.lock().len();
         Continuity {
             is_enabled: self.is_enabled,
             probe_key: self.probe_key.clone(),
             cluster: AtomicU64::new(expected.cluster),
             revision: AtomicU64::new(expected.revision.get()),
             last_changes: Mutex::default(),
-            diverged: Mutex::new(vec![false; self.diverged.lock().len()]),
+            candidates: Mutex::new(Some(Candidates::new(endpoints))),
+            verdicts: Mutex::new(vec![Verdict::Unknown; endpoints]),
             is_broken: watch::Sender::new(false),
             next: OnceLock::new(),
         }
@@ -151,44 +177,97 @@ impl Continuity {
     /// One response does not speak for several endpoints. The next client verifies them against what is
     /// known, or else it could accept the same member, and break on it again.
     fn expected_after_response(&self, header: &wire::ResponseHeader) -> Expected {
-        if self.diverged.lock().len() == 1 {
+        if self.verdicts.lock().len() == 1 {
             return Expected { cluster: header.cluster_id, revision: Revision::ZERO };
         }
         Expected { cluster: self.cluster.load(Ordering::SeqCst), revision: self.revision() }
     }
 
-    /// Verifies the member of a new connection.
+    /// Verifies the member of a new connection. The first ones wait until a history is chosen.
     ///
     /// # Errors
     /// Why the member can't be used: it has another history, or can't serve a linearizable read now.
     pub(super) async fn verify_member(
         &self,
         endpoint: &Endpoint,
-        session: &Session,
+        session: &Arc<Session>,
     ) -> std::result::Result<(), Box<str>> {
         if !self.is_enabled {
             return Ok(());
         }
-        let (header, divergence) = self.compare_member(session).await.map_err(|error| error.to_string())?;
 
-        let mut diverged = self.diverged.lock();
-        let was_diverged = std::mem::replace(&mut diverged[session.member()], divergence.is_some());
-        let is_majority = 2 * diverged.iter().filter(|diverged| **diverged).count() > diverged.len();
-        drop(diverged);
+        loop {
+            // Read first: a comparison that began before the choice says nothing.
+            let is_chosen = self.candidates.lock().is_none();
+            let (header, divergence) =
+                self.compare_member(session).await.map_err(|error| error.to_string())?;
 
-        let Some(divergence) = divergence else {
-            self.advance(&header);
-            return Ok(());
+            if let Some(divergence) = divergence {
+                self.reject(endpoint, session, &header, divergence);
+                return Err(divergence.to_string().into());
+            }
+            if is_chosen {
+                self.accept(session, &header);
+                return Ok(());
+            }
+            if self.try_choose(endpoint, session, &header) {
+                return Ok(());
+            }
+            sleep(CANDIDATE_INTERVAL).await;
+        }
+    }
+
+    /// Returns whether the client starts with the history of this member.
+    fn try_choose(&self, endpoint: &Endpoint, session: &Arc<Session>, header: &wire::ResponseHeader) -> bool {
+        let mut undecided = self.candidates.lock();
+        let Some(candidates) = undecided.as_mut() else { return false };
+        let Some(choice) = candidates.report(session.member(), header.cluster_id, revision_of(header)) else {
+            return false;
         };
-        if is_majority {
-            self.mark_broken(Expected { cluster: header.cluster_id, revision: Revision::ZERO }, divergence);
-        } else if !was_diverged {
+
+        if choice == Choice::BestAvailable {
+            tracing::warn!(%endpoint, "no majority of the etcd endpoints has confirmed the data of this member; using it");
+        }
+        self.cluster.store(header.cluster_id, Ordering::SeqCst);
+        self.accept(session, header);
+        *undecided = None;
+        true
+    }
+
+    fn accept(&self, session: &Arc<Session>, header: &wire::ResponseHeader) {
+        self.verdicts.lock()[session.member()] = Verdict::Accepted(Arc::downgrade(session));
+        self.advance(header);
+    }
+
+    /// Records a member with another history, and ends the client if that history wins.
+    fn reject(
+        &self,
+        endpoint: &Endpoint,
+        session: &Session,
+        header: &wire::ResponseHeader,
+        divergence: Divergence,
+    ) {
+        let mut verdicts = self.verdicts.lock();
+        let previous = std::mem::replace(&mut verdicts[session.member()], Verdict::Diverged);
+        let diverged = verdicts.iter().filter(|verdict| matches!(verdict, Verdict::Diverged)).count();
+        let accepted = verdicts.iter().filter(|verdict| matches!(verdict, Verdict::Accepted(_))).count();
+        let is_majority = 2 * diverged > verdicts.len();
+        drop(verdicts);
+
+        // It would have been chosen at the start, if it had responded in time.
+        let revision = revision_of(header);
+        let is_same_cluster = !matches!(divergence, Divergence::OtherCluster { .. });
+        let is_better = is_same_cluster && diverged >= accepted && revision > self.revision();
+
+        if is_majority || is_better {
+            // With the revision, so that the next client can't return to an empty member.
+            self.mark_broken(Expected { cluster: header.cluster_id, revision }, divergence);
+        } else if !matches!(previous, Verdict::Diverged) {
             tracing::error!(
                 %endpoint, %divergence,
                 "etcd member has other data than seen before; it is not used unless most endpoints have changed, too"
             );
         }
-        Err(divergence.to_string().into())
     }
 
     /// Returns the member's current header, and how it differs.
@@ -197,8 +276,7 @@ impl Continuity {
         let last_changes = self.last_changes.lock().clone();
         let seen = self.revision();
 
-        let probe = RangeRequest::new(KeyRange::Key(self.probe_key.clone())).count_only();
-        let header = read(session, probe).await?.header.unwrap_or_default();
+        let header = self.probe(session).await?;
         if let Some(divergence) = self.compare_header(&header, seen) {
             return Ok((header, Some(divergence)));
         }
@@ -208,25 +286,58 @@ impl Continuity {
                 return Ok((header, Some(Divergence::OtherHistory(change.revision()))));
             }
         }
+
+        // The members in use are read later, so in one history they have reached this revision.
+        let found = revision_of(&header);
+        if found > self.revision()
+            && let Ok(Some(in_use)) =
+                timeout(COMPARISON_TIMEOUT, self.revision_in_use(session.member())).await
+            && (seen..found).contains(&in_use)
+        {
+            return Ok((header, Some(Divergence::Ahead { in_use, found })));
+        }
         Ok((header, None))
     }
 
-    /// The first cluster ID becomes the known one.
+    /// Current revision of the first accepted member that responds, except for `new_member`.
+    async fn revision_in_use(&self, new_member: usize) -> Option<Revision> {
+        let verdicts = self.verdicts.lock().clone();
+        let mut probes = FuturesUnordered::new();
+        for verdict in verdicts {
+            if let Verdict::Accepted(session) = verdict
+                && let Some(session) = session.upgrade()
+                && session.member() != new_member
+            {
+                probes.push(async move { self.probe(&session).await });
+            }
+        }
+
+        while let Some(probed) = probes.next().await {
+            if let Ok(header) = probed {
+                return Some(revision_of(&header));
+            }
+        }
+        None
+    }
+
+    /// Header of a linearizable read.
+    async fn probe(&self, session: &Session) -> Result<wire::ResponseHeader> {
+        let request = RangeRequest::new(KeyRange::Key(self.probe_key.clone())).count_only();
+        Ok(read(session, request).await?.header.unwrap_or_default())
+    }
+
     fn compare_header(&self, header: &wire::ResponseHeader, seen: Revision) -> Option<Divergence> {
-        if let Err(known) =
-            self.cluster.compare_exchange(0, header.cluster_id, Ordering::SeqCst, Ordering::SeqCst)
-            && known != header.cluster_id
-        {
+        let known = self.cluster.load(Ordering::SeqCst);
+        if known != 0 && known != header.cluster_id {
             return Some(Divergence::OtherCluster { known, found: header.cluster_id });
         }
 
-        let found = header_revision(Some(header)).unwrap_or_default();
+        let found = revision_of(header);
         if found < seen { Some(Divergence::WentBack { seen, found }) } else { None }
     }
 
     fn advance(&self, header: &wire::ResponseHeader) {
-        let revision = header_revision(Some(header)).unwrap_or_default();
-        self.revision.fetch_max(revision.get(), Ordering::SeqCst);
+        self.revision.fetch_max(revision_of(header).get(), Ordering::SeqCst);
     }
 
     fn mark_broken(&self, next: Expected, divergence: Divergence) {
@@ -235,6 +346,10 @@ impl Continuity {
             tracing::error!(%divergence, "storage was restored or replaced; nothing that was read from it is valid");
         }
     }
+}
+
+fn revision_of(header: &wire::ResponseHeader) -> Revision {
+    header_revision(Some(header)).unwrap_or_default()
 }
 
 fn keep_later(kept: &mut Option<Event>, event: Option<&Event>) {

@@ -6,12 +6,14 @@
 //!     |        '- connector     background task that connects and reconnects
 //!     |               '- lag    compares the member's revision with that of the cluster
 //!     |- continuity             rejects members with another history
+//!     |    '- first_history     which history a new client starts with
 //!     '- changed                wakes calls that wait for a connection
 //! ```
 
 mod call_stream;
 mod connector;
 mod continuity;
+mod first_history;
 mod lag;
 mod member;
 mod pool;

@@ -1,0 +1,112 @@
+//! Which history a new client starts with, if its endpoints have different ones.
+//!
+//! The cluster ID does not tell them apart: a member that has lost its disk can found an empty cluster with
+//! the old ID. But linearizable reads of one history never go back. So members that are read repeatedly have
+//! overlapping ranges of revisions if they share their history.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::Revision;
+
+/// How long a client waits for a majority of its endpoints. It is below the timeout of a connection attempt.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A member that has not responded for this long no longer counts, so that it can't hold up the others.
+const REPORT_TTL: Duration = Duration::from_secs(2);
+
+/// What the members have responded while none of them is used yet.
+#[derive(Debug)]
+pub(super) struct Candidates {
+    endpoints: usize,
+    by_member: BTreeMap<usize, Candidate>,
+    first_report: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Candidate {
+    cluster: u64,
+    first: Revision,
+    last: Revision,
+    reported: Instant,
+}
+
+/// Why the history of a member is chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Choice {
+    /// Most endpoints have it.
+    Majority,
+    /// No majority has agreed in time. No history has more endpoints, or as many and a higher revision.
+    BestAvailable,
+}
+
+impl Candidates {
+    pub(super) fn new(endpoints: usize) -> Candidates {
+        Candidates { endpoints, by_member: BTreeMap::new(), first_report: None }
+    }
+
+    /// Records a linearizable read of a member. `None` if its history can't be chosen now.
+    pub(super) fn report(&mut self, member: usize, cluster: u64, revision: Revision) -> Option<Choice> {
+        let now = Instant::now();
+        self.by_member.retain(|_, candidate| now - candidate.reported < REPORT_TTL);
+
+        let first = self.by_member.get(&member).map_or(revision, |known| known.first.min(revision));
+        let candidate = Candidate { cluster, first, last: revision, reported: now };
+        self.by_member.insert(member, candidate);
+
+        if 2 * self.support(&candidate) > self.endpoints {
+            return Some(Choice::Majority);
+        }
+        if now - *self.first_report.get_or_insert(now) < MAJORITY_TIMEOUT {
+            return None;
+        }
+
+        let rank = |candidate: &Candidate| (self.support(candidate), candidate.last);
+        if self.by_member.values().any(|other| rank(other) > rank(&candidate)) {
+            return None;
+        }
+        Some(Choice::BestAvailable)
+    }
+
+    /// Number of members with the history of this one.
+    fn support(&self, candidate: &Candidate) -> usize {
+        let agrees = |other: &&Candidate| {
+            other.cluster == candidate.cluster
+                && other.first <= candidate.last
+                && candidate.first <= other.last
+        };
+        self.by_member.values().filter(agrees).count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::advance;
+
+    #[tokio::test(start_paused = true)]
+    async fn majority_wins_while_it_is_written_to() {
+        for (cluster, revision) in [(7, 1), (7, 9000), (8, 100)] {
+            let mut candidates = Candidates::new(3);
+            assert_eq!(candidates.report(0, cluster, Revision::new(revision)), None);
+            assert_eq!(candidates.report(1, 7, Revision::new(100)), None);
+            assert_eq!(candidates.report(2, 7, Revision::new(101)), None);
+            assert_eq!(candidates.report(1, 7, Revision::new(102)), Some(Choice::Majority));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_majority_the_highest_revision_that_responds_wins() {
+        let mut candidates = Candidates::new(3);
+        assert_eq!(candidates.report(0, 7, Revision::new(1)), None);
+
+        advance(MAJORITY_TIMEOUT).await;
+        assert_eq!(candidates.report(1, 7, Revision::new(100)), Some(Choice::BestAvailable));
+        assert_eq!(candidates.report(0, 7, Revision::new(1)), None);
+
+        advance(REPORT_TTL).await;
+        assert_eq!(candidates.report(0, 7, Revision::new(1)), Some(Choice::BestAvailable));
+    }
+}
