@@ -266,8 +266,6 @@ restore_into() {
         token=$(etcd_flag initial-cluster-token)
         pintle ctl snapshot restore "$directory/snapshot.db" "${member[@]}" \
             --initial-cluster-token="${token:-etcd-cluster}" --write-out=json > /dev/null
-        # etcd needs a directory of this name. If it is ever started here, it fails instead of serving no objects.
-        echo "This directory has the data of Pintle. This file keeps etcd from starting on it." > "$new/member"
     else
         # As in Pintle, members of different snapshots must reject each other. etcd only derives IDs from the token.
         token=restored-$(snapshot_revision "$directory")

@@ -3,7 +3,7 @@
 use super::run;
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
-use pintle_tests::member::{Plan, ctl, fails, good};
+use pintle_tests::member::{Plan, ctl, fails, good, one};
 use pintle_tests::{Apiserver, Directory, Etcd, program};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -24,6 +24,39 @@ async fn data_directory_of_etcd_is_rejected() {
         let names: Vec<_> = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(names, ["member"], "nothing was created in it");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_data_directory_is_guarded_against_etcd() {
+    let directory = Directory::new();
+    let path = |name: &str| directory.path().join(name);
+    let text = |name: &str| path(name).display().to_string();
+
+    let (plan, member) = one(&directory).await;
+    save(&plan.clients[0], &text("backup.db")).await;
+    member.stop().await;
+    good(ctl(&["snapshot", "restore", &text("backup.db"), "--data-dir", &text("restored")]).await);
+    let server = Apiserver::start(&[&format!("--embedded-storage={}", text("embedded"))]);
+    server.until("/livez/ping", 200).await;
+    for name in ["first", "restored", "embedded"] {
+        assert!(path(name).join("member").is_file(), "{name}");
+    }
+
+    // A directory of an earlier release, on which etcd has run.
+    fs::remove_file(path("first/member")).unwrap();
+    fs::create_dir_all(path("first/member/snap")).unwrap();
+    fs::write(path("first/member/snap/db"), "etcd's").unwrap();
+    let member = plan.start(0, &path("first"));
+    plan.healthy().await;
+    assert!(path("first/member").is_file());
+    assert_eq!(fs::read_to_string(path("first/member.etcd/snap/db")).unwrap(), "etcd's");
+    member.stop().await;
+
+    fs::remove_file(path("first/member")).unwrap();
+    fs::create_dir_all(path("first/member/wal")).unwrap();
+    let _member = plan.start(0, &path("first"));
+    plan.healthy().await;
+    assert!(path("first/member/snap").is_file());
 }
 
 fn put(key: &str, value: &[u8], lease: Option<LeaseId>) -> Txn {

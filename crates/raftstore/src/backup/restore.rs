@@ -11,6 +11,7 @@ use super::{BackupError, Progress, Stage};
 use crate::etcd_snapshot::EtcdAuth;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
+use crate::node::etcd_guard::GUARD_FILE;
 use crate::node::local_data_dir::{BootstrapState, LocalDataDir};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
@@ -337,7 +338,7 @@ impl Drop for NewDataDir {
         for directory in ["log", "snapshots"] {
             let _ = fs::remove_dir_all(self.path.join(directory));
         }
-        for file in ["member.json", "member.json.new", "lock"] {
+        for file in ["member.json", "member.json.new", GUARD_FILE, "lock"] {
             let _ = fs::remove_file(self.path.join(file));
         }
         if !self.existed {

@@ -3,12 +3,14 @@
 //! ```text
 //! DIR/lock         locked by the process that uses the directory
 //! DIR/member.json  identity of the member
+//! DIR/member       keeps etcd from starting on the directory
 //! DIR/log/         the Raft log
 //! DIR/snapshots/   snapshot files
 //! DIR/state/       the state database; built from snapshots and log if it is lost
 //! DIR/reserve      reserved disk space, released when other programs have filled the disk
 //! ```
 
+use super::etcd_guard;
 use super::identity::Identity;
 use crate::files::permissions;
 use rustix::fs::{FlockOperation, flock};
@@ -125,6 +127,10 @@ impl LocalDataDir {
         if let Err(error) = permissions::restrict(path, &NAMES) {
             // For example if the directory belongs to another user who gave this one access.
             tracing::warn!(directory = %path.display(), %error, "can't restrict permissions to the owner; others may read Secrets");
+        }
+        if let Err(error) = etcd_guard::create(path) {
+            // A member must also start on a full disk.
+            tracing::warn!(directory = %path.display(), %error, "can't create the file `member`; etcd could start on this directory with no data");
         }
         // A crash may have come after the renaming of member.json and before this.
         File::open(path).and_then(|directory| directory.sync_all()).map_err(failed(path))?;

@@ -19,6 +19,7 @@ mod data_dir;
 mod data_loss;
 mod disk_stall;
 mod error;
+pub(crate) mod etcd_guard;
 mod identity;
 mod ids;
 mod integrity;
