@@ -11,6 +11,7 @@ use futures_util::future::select_all;
 
 use crate::revision::Revision;
 use crate::storage::Storage;
+use crate::switchable::Switchable;
 
 /// Position of a cluster in [`StorageClusters`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -109,6 +110,19 @@ impl StorageClusters {
     /// Whether any resource is stored in the cluster. That of an override without effect has none.
     pub fn is_used(&self, cluster: ClusterIndex) -> bool {
         cluster == ClusterIndex::MAIN || self.overrides.values().any(|used| *used == cluster)
+    }
+
+    /// Whether the cluster has no resources other than those with these prefixes.
+    pub fn has_only(&self, cluster: ClusterIndex, prefixes: &[&str]) -> bool {
+        let mut stored = self.overrides.iter().filter(|(_, index)| **index == cluster);
+        cluster != ClusterIndex::MAIN && stored.all(|(prefix, _)| prefixes.contains(&prefix.as_str()))
+    }
+
+    /// Leaves replacements of a cluster to the caller: [`replaced`](Self::replaced) no longer reports them.
+    pub fn make_switchable(&mut self, cluster: ClusterIndex) -> Arc<Switchable> {
+        let switchable = Arc::new(Switchable::new(Arc::clone(self.get(cluster))));
+        self.clusters[cluster.0].storage = Arc::clone(&switchable) as Arc<dyn Storage>;
+        switchable
     }
 
     /// All clusters, the main one first.

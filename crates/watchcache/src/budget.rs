@@ -39,6 +39,11 @@ impl Budget {
         self.resources.write().push(resource);
     }
 
+    /// Forgets a resource whose watches end.
+    pub(crate) fn remove(&self, removed: &Arc<ResourceCache>) {
+        self.resources.write().retain(|resource| !Arc::ptr_eq(resource, removed));
+    }
+
     /// Forgets removed resources. One that slow watchers still read stays within the budget until a later call.
     pub(crate) fn remove_unused(&self) {
         self.resources.write().retain(|resource| Arc::strong_count(resource) > 1);

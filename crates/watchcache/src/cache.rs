@@ -4,7 +4,9 @@ mod cluster;
 
 use std::sync::Arc;
 
+use parking_lot::RwLock;
 use pintle_storage::{ClusterIndex, StorageClusters};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -26,25 +28,26 @@ pub use cluster::ClusterCache;
 pub struct WatchCache {
     storage: StorageClusters,
     /// In the order of `storage`.
-    pub(crate) clusters: Vec<ClusterCache>,
+    clusters: Vec<RwLock<Arc<ClusterCache>>>,
+    reloaded: Notify,
     budget: Arc<Budget>,
-    storage_prefix: String,
+    config: Config,
     encodings: Encodings,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
 
 /// Where the keys of a resource are cached.
-struct Location<'a> {
+struct Location {
     /// Their common beginning, with the storage prefix and a trailing slash.
     key: Vec<u8>,
-    context: &'a Arc<CacheContext>,
-    reflector: &'a Arc<Reflector>,
+    context: Arc<CacheContext>,
+    reflector: Arc<Reflector>,
 }
 
-impl Location<'_> {
-    fn view(&self, resource: Arc<ResourceCache>) -> ResourceView {
-        ResourceView::new(Arc::clone(self.context), Arc::clone(self.reflector), resource)
+impl Location {
+    fn view(self, resource: Arc<ResourceCache>) -> ResourceView {
+        ResourceView::new(self.context, self.reflector, resource)
     }
 }
 
@@ -77,29 +80,67 @@ impl WatchCache {
         let budget = Arc::new(Budget::new(config.ring_bytes, config.checkpoint_bytes));
         let contexts =
             storage.indexes().map(|cluster| CacheContext::new(&storage, cluster, &budget, &config));
-        let clusters = contexts.map(|context| ClusterCache::new(context, &config)).collect();
+        let clusters = contexts
+            .map(|context| RwLock::new(Arc::new(ClusterCache::new(context, &config, &stop))))
+            .collect();
         let cache = Arc::new(WatchCache {
             storage,
             clusters,
             budget,
-            storage_prefix: config.storage_prefix,
+            reloaded: Notify::new(),
             encodings: Encodings::new(config.encodings_bytes),
+            config,
             tasks: tasks.clone(),
             stop,
         });
 
-        for resource in config.resources {
-            cache.add_prefix(resource);
-        }
-        for cluster in cache.storage.indexes().filter(|cluster| cache.storage.is_used(*cluster)) {
-            cache.cluster(cluster).spawn(&cache.tasks, &cache.stop);
+        for cluster in cache.storage.indexes() {
+            cache.load(cluster);
         }
         cache
     }
 
+    /// Registers the configured resources of a cluster, and starts its reflectors.
+    fn load(&self, cluster: ClusterIndex) {
+        for resource in &self.config.resources {
+            if self.storage.index_of(&resource.prefix) == cluster {
+                self.add_prefix(resource.clone());
+            }
+        }
+
+        if self.storage.is_used(cluster) {
+            self.cluster(cluster).spawn(&self.tasks, &self.stop);
+        }
+    }
+
+    /// Discards the copy of a cluster whose storage was replaced, and loads a new one. Its watches expire.
+    /// Earlier views of its resources get no more changes, so tasks that keep them, or their revisions, need
+    /// [`restart_on_reload`](Self::restart_on_reload).
+    pub fn reload(&self, cluster: ClusterIndex) {
+        let context =
+            CacheContext::new(&self.storage, cluster, &self.budget, &self.config).after_replacement();
+        let empty = Arc::new(ClusterCache::new(context, &self.config, &self.stop));
+        let outdated = std::mem::replace(&mut *self.clusters[cluster.get()].write(), empty);
+        outdated.discard();
+
+        self.load(cluster);
+        self.reloaded.notify_waiters();
+    }
+
+    /// Runs `work` to its end, but starts it again after each [`reload`](Self::reload).
+    pub async fn restart_on_reload<F: Future<Output = ()>>(&self, work: impl Fn() -> F) {
+        loop {
+            tokio::select! {
+                biased;
+                () = self.reloaded.notified() => {}
+                () = work() => return,
+            }
+        }
+    }
+
     /// The copy of one storage cluster. It is never loaded if no resource is stored there.
-    pub fn cluster(&self, cluster: ClusterIndex) -> &ClusterCache {
-        &self.clusters[cluster.get()]
+    pub fn cluster(&self, cluster: ClusterIndex) -> Arc<ClusterCache> {
+        Arc::clone(&self.clusters[cluster.get()].read())
     }
 
     /// Whether the copy of the main cluster [is ready](ClusterCache::is_ready). The others only hold up the
@@ -119,14 +160,14 @@ impl WatchCache {
         let location = self.locate(prefix);
         match location.reflector.resource(&location.key) {
             Some(resource) => location.view(resource),
-            None => self.register(&location, None),
+            None => self.register(location, None),
         }
     }
 
     /// Registers the resource whose keys are below a prefix. Keys that are cached already move to it. If it was
     /// registered with other indexed fields, its watches end with [`Stopped`](crate::EndReason::Stopped).
     pub fn add_prefix(&self, config: ResourceConfig) -> ResourceView {
-        self.register(&self.locate(&config.prefix), Some(config.fields))
+        self.register(self.locate(&config.prefix), Some(config.fields))
     }
 
     /// Ends the watches of a resource without an error, so that their clients start new ones. Each first delivers the
@@ -151,7 +192,7 @@ impl WatchCache {
         }
     }
 
-    fn register(&self, location: &Location<'_>, fields: Option<Vec<IndexedField>>) -> ResourceView {
+    fn register(&self, location: Location, fields: Option<Vec<IndexedField>>) -> ResourceView {
         let retention = location.reflector.retention();
         let mut resources = location.reflector.resources();
         let resource = match resources.get(&location.key) {
@@ -169,7 +210,7 @@ impl WatchCache {
                 resources.add(Arc::clone(&resource));
                 self.budget.add(Arc::clone(&resource));
                 if !is_complete {
-                    self.spawn_fill(location, Arc::clone(&resource));
+                    self.spawn_fill(&location, Arc::clone(&resource));
                 }
                 resource
             }
@@ -178,9 +219,9 @@ impl WatchCache {
         location.view(resource)
     }
 
-    fn spawn_fill(&self, location: &Location<'_>, resource: Arc<ResourceCache>) {
-        let reflector = Arc::clone(location.reflector);
-        let context = Arc::clone(location.context);
+    fn spawn_fill(&self, location: &Location, resource: Arc<ResourceCache>) {
+        let reflector = Arc::clone(&location.reflector);
+        let context = Arc::clone(&location.context);
         let loading = async move { missing_values::load(&reflector, &resource, &context).await };
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(loading));
     }
@@ -201,9 +242,13 @@ impl WatchCache {
         stats
     }
 
-    fn locate(&self, prefix: &str) -> Location<'_> {
-        let key = [self.storage_prefix.as_bytes(), prefix.as_bytes(), b"/"].concat();
-        let cluster = self.cluster(self.storage.index_of(prefix));
-        Location { context: &cluster.context, reflector: cluster.reflector_for(&key), key }
+    fn locate(&self, prefix: &str) -> Location {
+        let key = [self.config.storage_prefix.as_bytes(), prefix.as_bytes(), b"/"].concat();
+        let cluster = self.clusters[self.storage.index_of(prefix).get()].read();
+        Location {
+            context: Arc::clone(&cluster.context),
+            reflector: Arc::clone(cluster.reflector_for(&key)),
+            key,
+        }
     }
 }

@@ -64,6 +64,11 @@ impl CacheContext {
         }
     }
 
+    /// The context of storage that has replaced another one while the cache was running.
+    pub(crate) fn after_replacement(self) -> CacheContext {
+        CacheContext { storage_was_replaced: true, backfill_revisions: 0, ..self }
+    }
+
     pub(crate) fn set_compacted(&self, revision: Revision) {
         self.compacted.fetch_max(revision.get(), Ordering::Relaxed);
     }

@@ -347,6 +347,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         directory: "storage/src",
         levels: &[
             &["clusters", "etcd", "memory", "suite"],
+            &["switchable"],
             &["dial", "limits", "storage"],
             &["txn"],
             &["range", "watch"],

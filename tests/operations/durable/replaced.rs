@@ -4,8 +4,9 @@ use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};
-use pintle_tests::{Apiserver, Directory, pintle};
+use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
 use std::process::Command;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const RESTARTING: &str = "restarting the API server";
 
@@ -75,6 +76,29 @@ async fn one_endpoint_of_another_cluster_is_not_used() {
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).await.status, 200);
     assert_eq!(other.storage().revision().await.unwrap().get(), 1);
     assert!(!server.log().contains(RESTARTING));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restart_does_not_wait_for_a_slow_client() {
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
+    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]);
+    server.until("/readyz", 200).await;
+
+    let mut upload = server.tls("http/1.1").await;
+    let head = format!(
+        "POST {CONFIG_MAPS} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {TOKEN}\r\n\
+         Content-Type: application/json\r\nContent-Length: 1000\r\n\r\n"
+    );
+    upload.write_all(head.as_bytes()).await.unwrap();
+    upload.flush().await.unwrap();
+
+    drop(member);
+    let _member = plan.start(0, &directory.path().join("empty"));
+    until_logged(&server, "listening address=", 2).await;
+
+    // The request was cut off before any timeout could respond to it.
+    assert!(upload.read_u8().await.is_err());
 }
 
 /// A first member that has lost its disk founds an empty cluster with the old ID.

@@ -14,6 +14,7 @@ const EVENTS: &str = "/api/v1/namespaces/default/events";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 const WITHOUT_SECOND: &str = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0";
 const SERVER_KEYS: [&str; 2] = ["/registry/peerserverleases/", "/registry/masterleases/"];
+const RELOADING: &str = "reloading the resources";
 const EVENT: &str = r#"{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"}}"#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -47,10 +48,36 @@ async fn outage_of_a_cluster_stops_only_its_resources() {
 
     // It comes back without its data, which the server notices.
     let _member = second.start(0, &directory.path().join("empty"));
-    until_logged(&server, "listening address=", 2).await;
+    until_logged(&server, RELOADING, 1).await;
     server.until("/readyz", 200).await;
     assert_eq!(server.get(&format!("{LEASES}/l?resourceVersion=0")).await.status, 404);
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/meanwhile")).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn loss_of_events_and_leases_needs_no_restart() {
+    wait_for_turn();
+    let directory = Directory::new();
+    let second = Plan::new(1, "second");
+    let mut member = second.start(0, &directory.path().join("0"));
+    let flags = ["--embedded-storage=memory", "--controllers=true", &overrides(&second, &[])];
+    let mut cluster = Cluster::start_with(&flags).await;
+
+    for loss in 1..=2 {
+        cluster.ok("POST", EVENTS, EVENT).await;
+        cluster.ok("POST", LEASES, &named("lost")).await;
+        drop(member);
+        member = second.start(0, &directory.path().join(loss.to_string()));
+        until_logged(&cluster.server, RELOADING, loss).await;
+        cluster.server.until("/readyz", 200).await;
+
+        assert!(cluster.names(EVENTS).await.is_empty());
+        assert!(cluster.names(&format!("{LEASES}?resourceVersion=0")).await.is_empty());
+    }
+
+    // The garbage collector watches the new Leases.
+    orphan_is_kept(&mut cluster, "owner").await;
+    assert_eq!(cluster.server.log().matches("listening address=").count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

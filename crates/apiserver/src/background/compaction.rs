@@ -28,7 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(15);
 /// Compacts each storage cluster by its own key and revisions.
 pub(super) async fn run(server: Arc<Server>) {
     let used = server.storage.indexes().filter(|cluster| server.storage.is_used(*cluster));
-    join_all(used.map(|cluster| run_for(&server, cluster))).await;
+    let server = &*server;
+    join_all(used.map(|cluster| server.cache.restart_on_reload(move || run_for(server, cluster)))).await;
 }
 
 /// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.

@@ -155,6 +155,7 @@ async fn start_and_serve(
     frontend: Frontend<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
+    replacements: &restart::Replacements,
 ) -> Result<SocketAddr, StartError> {
     let encryption = Encryption::start(&config).await?;
     let storage = storage.map(|cluster| encryption.wrap(cluster));
@@ -222,6 +223,7 @@ async fn start_and_serve(
     let _observed = scrape::observe(&server, Arc::clone(&stale_series));
     spawn(stale_series.run(Arc::clone(&server)).boxed());
     background::start(&server, &tasks, &halt);
+    spawn(replacements.clone().reload_clusters(Arc::clone(&server.cache)).boxed());
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
     tasks.spawn(watch_files(tls.clone(), halt.clone()));
@@ -253,7 +255,14 @@ async fn start_and_serve(
             () = stopping.begun.cancelled() => {}
         }
     };
-    tokio::join!(serving, reporting_ready, shutdown_sequence::run(&server, &stopping.begun, &phases));
+    let running = async {
+        tokio::join!(serving, reporting_ready, shutdown_sequence::run(&server, &stopping.begun, &phases));
+    };
+    tokio::select! {
+        biased;
+        () = running => {}
+        () = replacements.cut_drain_short(&phases) => {}
+    }
 
     finish(&server, &tasks, &halt).await;
     Ok(address)

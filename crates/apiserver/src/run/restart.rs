@@ -1,17 +1,70 @@
 //! Restart of the API server after one of its storage clusters was restored or replaced. The watch cache and
 //! all that is built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of
-//! it is kept.
+//! it is kept. If the cluster has only Events and Leases, just its part of the watch cache is reloaded.
 //!
-//! After the restart, watches from an earlier resourceVersion, or from one that storage has not reached, fail
+//! Afterwards, watches from an earlier resourceVersion, or from one that storage has not reached, fail
 //! with 410. A client that returns only after storage has passed its resourceVersion is not noticed;
 //! `--bump-revision` prevents that.
 
 use super::frontend::Frontend;
 use super::{StartError, start_and_serve};
+use futures_util::future::join_all;
 use pintle_config::{Config, ShutdownSignals};
-use pintle_storage::StorageClusters;
+use pintle_storage::{ClusterIndex, StorageClusters, Switchable};
 use pintle_telemetry::Exporter;
+use pintle_transport::ShutdownPhases;
+use pintle_watchcache::WatchCache;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Prefixes of resources of which authentication, authorization and admission keep no views or revisions.
+const RELOADABLE_PREFIXES: [&str; 2] = ["events", "leases"];
+
+/// Time for open requests before a restart. It is short, because the port is closed meanwhile.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How one server learns of replaced storage.
+#[derive(Clone)]
+pub(super) struct Replacements {
+    /// Clusters that need no restart.
+    reloadable: Vec<(ClusterIndex, Arc<Switchable>)>,
+    /// Cancelled when one of the others is replaced.
+    restarting: CancellationToken,
+}
+
+impl Replacements {
+    /// Reloads each reloadable cluster whenever it is replaced.
+    pub(super) async fn reload_clusters(self, cache: Arc<WatchCache>) {
+        let mut reloads = Vec::new();
+        for (cluster, storage) in &self.reloadable {
+            reloads.push(reload_when_replaced(&cache, *cluster, storage));
+        }
+        join_all(reloads).await;
+    }
+
+    /// Waits until a restart can't wait for open connections any longer, and closes them.
+    pub(super) async fn cut_drain_short(&self, phases: &ShutdownPhases) {
+        self.restarting.cancelled().await;
+        phases.drain.cancelled().await;
+        tokio::time::sleep(DRAIN_TIMEOUT).await;
+
+        phases.close_port.cancel();
+        phases.close.cancel();
+    }
+}
+
+async fn reload_when_replaced(cache: &WatchCache, cluster: ClusterIndex, storage: &Switchable) {
+    loop {
+        let successor = storage.current().replaced().await;
+        tracing::warn!(%cluster, "reloading the resources of the restored or replaced storage cluster");
+
+        // In this order, so that no revision of the new storage makes the old copy look current.
+        cache.reload(cluster);
+        storage.switch_to(successor);
+    }
+}
 
 /// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that
 /// is ready.
@@ -23,8 +76,17 @@ pub(super) async fn serve_with_restarts(
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
+    let mut reloadable = Vec::new();
+    for cluster in storage.indexes() {
+        if storage.has_only(cluster, &RELOADABLE_PREFIXES) {
+            reloadable.push((cluster, storage.make_switchable(cluster)));
+        }
+    }
+
     let mut ready = Some(ready);
     loop {
+        let replacements =
+            Replacements { reloadable: reloadable.clone(), restarting: CancellationToken::new() };
         let signals = ShutdownSignals {
             announced: stopping.announced.child_token(),
             begun: stopping.begun.child_token(),
@@ -42,6 +104,7 @@ pub(super) async fn serve_with_restarts(
             frontend,
             report_ready,
             signals.clone(),
+            &replacements,
         ));
 
         let successor = tokio::select! {
@@ -53,6 +116,7 @@ pub(super) async fn serve_with_restarts(
         };
 
         tracing::warn!("restarting the API server on the restored or replaced storage");
+        replacements.restarting.cancel();
         signals.begun.cancel();
         // With port 0 in the settings, clients know the port that was chosen.
         config.bind_address = serving.await?;

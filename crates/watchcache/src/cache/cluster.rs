@@ -25,26 +25,36 @@ pub struct ClusterCache {
     /// In key order. Their ranges cover the storage prefix.
     pub(crate) reflectors: Vec<Arc<Reflector>>,
     waiter_added: Arc<Notify>,
+    /// Cancelled when the whole cache stops, or this copy is discarded.
+    stop: CancellationToken,
 }
 
 impl ClusterCache {
-    pub(super) fn new(context: CacheContext, config: &Config) -> ClusterCache {
+    pub(super) fn new(
+        context: CacheContext,
+        config: &Config,
+        cache_stop: &CancellationToken,
+    ) -> ClusterCache {
         let waiter_added = Arc::new(Notify::new());
         let reflectors = ranges(config)
             .into_iter()
             .map(|(range, cached)| new_reflector(&context, range, cached, config, Arc::clone(&waiter_added)))
             .collect();
-        ClusterCache { context: Arc::new(context), reflectors, waiter_added }
+        ClusterCache { context: Arc::new(context), reflectors, waiter_added, stop: cache_stop.child_token() }
     }
 
-    pub(super) fn spawn(&self, tasks: &TaskTracker, stop: &CancellationToken) {
+    pub(super) fn spawn(&self, tasks: &TaskTracker, cache_stop: &CancellationToken) {
+        let stop = &self.stop;
         for reflector in &self.reflectors {
             let reflector = Arc::clone(reflector);
             let syncing = list_and_watch::run(Arc::clone(&reflector), Arc::clone(&self.context));
             let syncing = stop.clone().run_until_cancelled_owned(syncing);
+            let cache_stop = cache_stop.clone();
             tasks.spawn(async move {
                 syncing.await;
-                reflector.disconnect(EndReason::Stopped);
+                // The watchers of a discarded copy have to list again.
+                let reason = if cache_stop.is_cancelled() { EndReason::Stopped } else { EndReason::Expired };
+                reflector.disconnect(reason);
             });
         }
 
@@ -62,6 +72,16 @@ impl ClusterCache {
             self.context.timing,
         );
         tasks.spawn(stop.clone().run_until_cancelled_owned(asking));
+    }
+
+    /// Stops this copy, and expires its watches.
+    pub(super) fn discard(&self) {
+        self.stop.cancel();
+        for reflector in &self.reflectors {
+            for resource in reflector.resources().each() {
+                self.context.budget.remove(resource);
+            }
+        }
     }
 
     /// Whether everything is loaded and all storage watches are connected.

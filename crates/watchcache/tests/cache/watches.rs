@@ -1,7 +1,7 @@
 //! Start, events and bookmarks of watches.
 
-use pintle_storage::{Op, Revision, Storage, Txn};
-use pintle_watchcache::{Delivery, EventKind, Freshness, Start, WatchRequest, WatchScope};
+use pintle_storage::{ClusterIndex, Op, Revision, Storage, Txn};
+use pintle_watchcache::{Delivery, EndReason, EventKind, Freshness, Start, WatchRequest, WatchScope};
 
 use crate::fixture::{Fixture, app_is, drain, next_event, pod, settle, summary};
 use EventKind::{Added, Deleted, Modified};
@@ -174,4 +174,19 @@ async fn cancelling_next_loses_no_events() {
     }
     assert_eq!(seen.len(), 200);
     assert!(seen.is_sorted_by(|a, b| a.next() == *b));
+}
+
+#[tokio::test(start_paused = true)]
+async fn reload_expires_watches_and_frees_the_old_copy() {
+    let fixture = Fixture::new().await;
+    fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+    settle(&fixture.pods()).await;
+    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+
+    fixture.cache.reload(ClusterIndex::MAIN);
+
+    assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Expired)));
+    fixture.cache.wait_ready().await;
+    assert_eq!(fixture.cache.stats().entries, 1);
+    assert_eq!(fixture.pods().fields().len(), 1);
 }

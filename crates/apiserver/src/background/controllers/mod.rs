@@ -33,7 +33,8 @@ const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
 /// Runs until the shutdown is announced.
 pub(super) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
-    leader::lead(&server, LEASE, || run_without_controller_manager(&server), std::future::pending()).await;
+    let work = || server.cache.restart_on_reload(|| run_without_controller_manager(&server));
+    leader::lead(&server, LEASE, work, std::future::pending()).await;
 }
 
 /// Runs the controllers whenever there is no controller manager.
