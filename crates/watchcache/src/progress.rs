@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use pintle_storage::Storage;
+use pintle_storage::{Result, Storage};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
@@ -31,5 +31,23 @@ pub(crate) async fn run(
         if let Err(error) = storage.request_progress().await {
             tracing::debug!(%error, "storage progress request failed; it is sent again while readers wait");
         }
+
+        let is_stuck =
+            |reflector: &&Arc<Reflector>| reflector.synced.has_waiters() && !reflector.sees_all_revisions();
+        if let Some(reflector) = reflectors.iter().find(is_stuck) {
+            if let Err(error) = advance_by_write(&*storage, reflector).await {
+                tracing::debug!(%error, "progress marker not written; it is tried again while readers wait");
+            }
+            // Limits the writes that readers can cause.
+            sleep(timing.progress_interval).await;
+        }
     }
+}
+
+async fn advance_by_write(storage: &dyn Storage, reflector: &Reflector) -> Result<()> {
+    // The reader may be served meanwhile, or wait for a revision that does not exist yet.
+    if storage.revision().await? > reflector.synced.get() && reflector.synced.has_waiters() {
+        reflector.write_progress_marker(storage).await?;
+    }
+    Ok(())
 }

@@ -95,6 +95,10 @@ impl ResourceView {
         if self.has_reached(revision) {
             return Ok(true);
         }
+        // A read of storage costs less than the write that would advance the cache.
+        if !self.reflector.sees_all_revisions() {
+            return Ok(false);
+        }
 
         let deadline = Instant::now() + wait;
         let reached = async {

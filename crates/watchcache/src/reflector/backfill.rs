@@ -61,11 +61,21 @@ async fn replay<'a>(
     mut history: History<'a>,
     loaded: Revision,
 ) -> Result<History<'a>> {
+    let from = history.floor.next();
+    let watch = |range: KeyRange| context.storage.watch(WatchRequest::new(range).from(from).with_prev());
+
     // Without progress notifications, only an event at `loaded` or later shows that all changes have arrived. Some key
-    // changed at `loaded`, so watch all keys.
-    let range = if context.storage.reports_progress() { reflector.range.clone() } else { KeyRange::all() };
-    let request = WatchRequest::new(range).from(history.floor.next()).with_prev();
-    let mut stream = context.storage.watch(request).await?;
+    // changed at `loaded`, so watch all keys. If that is not allowed, cause a later event.
+    let mut stream = if context.storage.reports_progress() {
+        watch(reflector.range.clone()).await?
+    } else if let Ok(stream) = watch(KeyRange::all()).await {
+        stream
+    } else {
+        let stream = watch(reflector.storage_range()).await?;
+        reflector.write_progress_marker(&*context.storage).await?;
+        stream
+    };
+
     loop {
         // The last change in the range may be older than `loaded`. Then only a progress notification shows that all
         // have arrived.

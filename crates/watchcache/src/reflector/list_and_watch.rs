@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -75,6 +76,7 @@ impl WatchLoop<'_> {
         loop {
             let ended = match self.open(reached.next()).await {
                 Ok(stream) => {
+                    self.reflector.sees_all_revisions.store(stream.reports_progress, Ordering::Relaxed);
                     let Err(error) = self.apply_updates(stream, &mut reached).await;
                     error
                 }

@@ -19,15 +19,20 @@ mod resources;
 mod synced_revision;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use bytes::Bytes;
 use parking_lot::{RwLock, RwLockWriteGuard};
-use pintle_storage::{Event, KeyRange, KeyValue, Revision, WatchUpdate};
+use pintle_storage::{Event, KeyRange, KeyValue, Op, Result, Revision, Storage, Txn, WatchUpdate};
 use tokio::sync::{Notify, watch};
 
 use crate::event::EndReason;
 use crate::resource::{LoadedResource, ResourceCache, Retention};
 use resources::ResourcesByPrefix;
 use synced_revision::SyncedRevision;
+
+/// Key below the storage prefix that is written in place of a progress request.
+const PROGRESS_MARKER: &[u8] = b"pintle-progress";
 
 /// Copies one key range of storage into the cache.
 #[derive(Debug)]
@@ -36,6 +41,7 @@ pub(crate) struct Reflector {
     /// Whether objects are cached. If not, the reflector only publishes changes.
     pub(crate) cached: bool,
     pub(crate) synced: SyncedRevision,
+    sees_all_revisions: AtomicBool,
     status: watch::Sender<ReflectorStatus>,
     /// Locked, shared, while events are published, so that resources are registered between two updates.
     resources: RwLock<ResourcesByPrefix>,
@@ -65,6 +71,7 @@ impl Reflector {
             range,
             cached: unregistered.retention.cached,
             synced: SyncedRevision::new(waiter_added),
+            sees_all_revisions: AtomicBool::new(true),
             status: watch::Sender::new(ReflectorStatus::Loading),
             resources: RwLock::new(ResourcesByPrefix::new(base, unregistered)),
         }
@@ -72,6 +79,12 @@ impl Reflector {
 
     pub(crate) fn status(&self) -> watch::Receiver<ReflectorStatus> {
         self.status.subscribe()
+    }
+
+    /// Whether its watch also reaches the revisions of writes outside of the storage prefix. It does not for a
+    /// tenant of a shared etcd that gets no progress notifications.
+    pub(crate) fn sees_all_revisions(&self) -> bool {
+        self.sees_all_revisions.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_loading(&self) -> bool {
@@ -85,6 +98,14 @@ impl Reflector {
     /// All keys below the storage prefix, also those of other reflectors.
     fn storage_range(&self) -> KeyRange {
         KeyRange::prefix(self.resources.read().unregistered().prefix.to_vec())
+    }
+
+    /// Writes and deletes a key, whose events bring all watches of the storage prefix to the current revision.
+    pub(crate) async fn write_progress_marker(&self, storage: &dyn Storage) -> Result<()> {
+        let key = Bytes::from([&self.storage_range().start()[..], PROGRESS_MARKER].concat());
+        storage.txn(Txn::new().then(Op::put(key.clone(), ""))).await?;
+        storage.txn(Txn::new().then(Op::delete(key))).await?;
+        Ok(())
     }
 
     /// Locks the resources. No event is published while the lock is held.
@@ -147,7 +168,7 @@ impl Reflector {
 fn by_resource<T>(
     resources: &ResourcesByPrefix,
     all: Vec<T>,
-    key: impl Fn(&T) -> &bytes::Bytes,
+    key: impl Fn(&T) -> &Bytes,
 ) -> Vec<(&Arc<ResourceCache>, Vec<T>)> {
     // Mostly all items are of one resource, and are not copied.
     let Some(first) = all.first().map(|first| resources.for_key(key(first))) else { return Vec::new() };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use pintle_storage::Revision;
+use pintle_storage::{KeyRange, RangeRequest, Revision, Storage};
 use pintle_watchcache::{Delivery, EventKind, Freshness, ListRequest, Start, WatchRequest, Watcher};
 use tokio::time::{Instant, sleep};
 
@@ -112,4 +112,52 @@ async fn quiet_resource_advances_without_permission_for_all_keys() {
     let other = fixture.put("/registry/events/ns/e", "{}").await;
 
     fixture.pods().wait_for_revision(other).await.unwrap();
+}
+
+/// The cache of a user who may only read the storage prefix, after a write of another one.
+async fn tenant() -> (Fixture, Revision) {
+    let (storage, _) = silent().await;
+    storage.denies_all_keys.store(true, Ordering::SeqCst);
+    let fixture = Fixture::on(storage, config()).await;
+    sleep(Duration::from_secs(1)).await;
+
+    let written = fixture.put("/neighbour/key", "").await;
+    (fixture, written)
+}
+
+#[tokio::test(start_paused = true)]
+async fn tenant_lists_without_waiting_or_writing() {
+    let (fixture, written) = tenant().await;
+    let begun = Instant::now();
+
+    let list = ListRequest::new(fixture.pods().range(None), Freshness::Latest);
+    let list = fixture.pods().list(list).await.unwrap();
+
+    assert_eq!(names(&list), ["ns/p"]);
+    assert_eq!(list.revision(), written);
+    assert_eq!(begun.elapsed(), Duration::ZERO);
+}
+
+/// Further pages, authorizers and controllers wait for such revisions.
+#[tokio::test(start_paused = true)]
+async fn tenant_reaches_the_revision_of_a_neighbour() {
+    let (fixture, written) = tenant().await;
+    fixture.pods().wait_for_revision(written).await.unwrap();
+
+    // A revision that does not exist causes no writes, and no marker stays.
+    fixture.pods().wait_for_revision(Revision::new(1000)).await.unwrap_err();
+    let stored = fixture.storage.range(RangeRequest::new(KeyRange::prefix("/registry/"))).await.unwrap();
+    assert_eq!(stored.count, 1);
+    assert_eq!(stored.revision, written.next().next());
+}
+
+#[tokio::test(start_paused = true)]
+async fn tenant_starts_with_history() {
+    let (storage, first) = silent().await;
+    storage.denies_all_keys.store(true, Ordering::SeqCst);
+    storage.put("/neighbour/key", "").await;
+    let fixture = Fixture::on(storage, config()).await;
+
+    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(first))).await.unwrap();
+    assert_eq!(next_event(&mut watcher).await.0, EventKind::Modified);
 }
