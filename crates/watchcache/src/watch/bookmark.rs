@@ -7,8 +7,9 @@ use super::watcher::Watcher;
 
 impl Watcher {
     /// Revision of a watch bookmark: every matching event up to it has been delivered. Callers send bookmarks on their
-    /// own timer. `None` while initial events are being delivered, and after the watch has ended. It never decreases,
-    /// except within a revision that changed several objects: then it is the revision before.
+    /// own timer. `None` while initial events are being delivered, before the cache has reached the start of the
+    /// watch, and after its end. It never decreases, except within a revision that changed several objects: then it
+    /// is the revision before.
     pub fn bookmark_revision(&self) -> Option<Revision> {
         if self.initial.is_some() || self.ended.is_some() {
             return None;
@@ -17,6 +18,10 @@ impl Watcher {
         let reached = self.reflector.synced.get();
         let safe = self.resource.read(|state| {
             if self.end_reason(state).is_some() {
+                return None;
+            }
+            // The watch has started at a revision that may not exist yet.
+            if reached.max(state.applied) < self.registration.after {
                 return None;
             }
             match self.registration.state.position() {

@@ -105,7 +105,8 @@ async fn run(seed: u64, config: Config) {
     }
     run.label = format!("seed {seed}, at the end");
     run.fixture.storage.deliver(true);
-    let last = Freshness::NotOlderThan(Revision::new(run.now().0));
+    // A watch may have begun at a revision that changed only other keys.
+    let last = Freshness::NotOlderThan(run.fixture.storage.memory.revision().await.unwrap());
     // Until the storage watch is reopened.
     while run.fixture.pods().get(b"/registry/pods/x/p0", last).await.is_err() {}
     run.finish();

@@ -190,3 +190,15 @@ async fn reload_expires_watches_and_frees_the_old_copy() {
     assert_eq!(fixture.cache.stats().entries, 1);
     assert_eq!(fixture.pods().fields().len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn watch_gets_no_bookmark_of_a_future_revision() {
+    let fixture = Fixture::new().await;
+    let future = fixture.storage.revision().await.unwrap().next();
+    let watcher = fixture.pods().watch(WatchRequest::new(Start::After(future))).await.unwrap();
+    assert_eq!(watcher.bookmark_revision(), None);
+
+    fixture.put("/registry/configmaps/ns/c", "{}").await;
+    settle(&fixture.pods()).await;
+    assert_eq!(watcher.bookmark_revision(), Some(future));
+}
