@@ -3,7 +3,10 @@
 use super::run;
 use pintle_tests::member::{Member, Plan, fails, good, one};
 use pintle_tests::{Directory, issue, pintle};
+use serde_json::json;
 use std::process::Command;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 /// Without the variables that `member add` prints, the new member would start its own cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -121,4 +124,38 @@ async fn flags_take_precedence_over_the_environment() {
     plan.healthy().await;
     assert!(good(plan.ctl("member list").await).contains("member-0"));
     assert!(member.log().contains("sets the same flags: ETCD_NAME"), "{}", member.log());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn configuration_file_with_all_sections_is_accepted() {
+    let directory = Directory::new();
+    let plan = Plan::new(1, "file");
+    let http_only = Plan::new(1, "file");
+    let settings = json!({
+        "data-dir": directory.path().join("data"),
+        "disk-reserve-bytes": 0,
+        "listen-client-urls": plan.clients[0],
+        "listen-client-http-urls": http_only.clients[0],
+        "advertise-client-urls": plan.clients[0],
+        "listen-peer-urls": plan.peers[0],
+        "initial-advertise-peer-urls": plan.peers[0],
+        "experimental-initial-corrupt-check": true,
+        "experimental-watch-progress-notify-interval": 5_000_000_000_u64,
+        "socket-options": {"reuse-address": true, "reuse-port": true},
+        "client-transport-security": {"allowed-cn": null, "skip-client-san-verification": false},
+        "discovery-config": {"token": "", "client": {"endpoints": [], "auth": {"username": ""}}},
+    });
+    let file = directory.path().join("config");
+    std::fs::write(&file, settings.to_string()).unwrap();
+    let mut command = Command::new(pintle());
+    command.args(["storage", "--config-file"]).arg(&file);
+    let _member = Member::spawn(command, directory.path().join("log"));
+    plan.healthy().await;
+
+    let mut socket = TcpStream::connect(http_only.clients[0].trim_start_matches("http://")).await.unwrap();
+    socket.write_all(b"GET /version HTTP/1.0\r\n\r\n").await.unwrap();
+    let mut response = String::new();
+    socket.read_to_string(&mut response).await.unwrap();
+    assert!(response.contains("etcdserver"), "{response}");
+    assert_eq!(http_only.ctl("put key value").await.code, Some(1));
 }

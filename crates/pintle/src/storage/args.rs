@@ -39,6 +39,9 @@ pub(crate) struct StorageArgs {
     /// List of URLs to listen on for client traffic
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://localhost:2379")]
     pub(super) listen_client_urls: Vec<String>,
+    /// List of additional URLs that serve the HTTP pages of the client URLs, with their TLS settings, but no gRPC
+    #[arg(long, value_name = "URLS", value_delimiter = ',')]
+    pub(super) listen_client_http_urls: Vec<String>,
     /// List of this member's client URLs to advertise to clients and members
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://localhost:2379")]
     pub(super) advertise_client_urls: Vec<String>,
@@ -119,6 +122,14 @@ pub(crate) struct StorageArgs {
     /// Allowed TLS hostnames in client certificates
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(super) client_cert_allowed_hostname: Vec<String>,
+    /// Allowed common names (CN) in client certificates
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        conflicts_with = "client_cert_allowed_hostname"
+    )]
+    pub(super) client_cert_allowed_cn: Vec<String>,
     /// Acceptable hostnames in HTTP requests of clients if the URL is not secure, against DNS rebinding; * for all
     #[arg(long, value_name = "HOSTS", value_delimiter = ',', default_value = "*")]
     pub(super) host_whitelist: Vec<String>,

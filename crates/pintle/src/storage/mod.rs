@@ -105,12 +105,8 @@ impl Member {
         let protocol = args.tls_protocol()?;
         let client_tls = args.client_tls(&protocol)?;
         let peer_tls = args.peer_tls(&protocol)?;
-        let hosts = HostWhitelist::new(args.host_whitelist.clone());
-        let mut clients = Vec::new();
-        for url in &args.listen_client_urls {
-            let listener = bind(url, client_tls.as_ref(), "--cert-file and --key-file").await?;
-            clients.push(listener.with_host_whitelist(hosts.clone()));
-        }
+        let clients = bind_for_clients(args, &args.listen_client_urls, client_tls.as_ref()).await?;
+        let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;
         let mut peers = Vec::new();
         for url in &args.listen_peer_urls {
             peers.push(bind(url, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file").await?);
@@ -131,10 +127,8 @@ impl Member {
             leaving: CancellationToken::new(),
             serving: JoinSet::new(),
         };
-        let routes = etcd_api::routes(member.node.clone(), args.service_options());
-        let routes =
-            if args.enable_pprof { profiles::beside(routes, member.leaving.clone()) } else { routes };
-        let routes = metrics::beside(routes, member.node.clone());
+        let api = member.with_pages(etcd_api::routes(member.node.clone(), args.service_options()), args);
+        let pages = member.with_pages(Routes::default(), args);
         let budget = std::sync::Arc::<pintle_flowcontrol::memory::MemoryBudget>::default();
         let limit = std::num::NonZero::new(args.memory_limit_bytes);
         let monitor = pintle_flowcontrol::memory::MemoryMonitor::new(budget.clone(), limit);
@@ -142,11 +136,13 @@ impl Member {
             monitor.run().await;
             Ok(())
         });
-        for listener in clients {
-            tracing::info!(url = listener.url, "serving clients");
-            let listener = listener.with_memory_budget(budget.clone());
-            let stop = member.leaving.clone();
-            member.clients.spawn(serve_url(listener, client_tls.clone(), routes.clone(), stop));
+        for (listeners, routes) in [(clients, api), (http_clients, pages)] {
+            for listener in listeners {
+                tracing::info!(url = listener.url, "serving clients");
+                let listener = listener.with_memory_budget(budget.clone());
+                let stop = member.leaving.clone();
+                member.clients.spawn(serve_url(listener, client_tls.clone(), routes.clone(), stop));
+            }
         }
         let routes = pintle_raftstore::peers::routes(member.node.clone());
         for listener in peers {
@@ -174,6 +170,14 @@ impl Member {
         // starts one machine after the other would never reach them.
         systemd::ready();
         Ok(member)
+    }
+
+    /// Adds the HTTP pages of the client URLs to gRPC services.
+    fn with_pages(&self, mut services: Routes, args: &StorageArgs) -> Routes {
+        if args.enable_pprof {
+            services = profiles::beside(services, self.leaving.clone());
+        }
+        metrics::beside(services, self.node.clone())
     }
 
     async fn until(mut self, stop: CancellationToken) -> Result<(), Failure> {
@@ -230,6 +234,20 @@ async fn in_touch(node: &Node) {
         tracing::debug!(%error, "no quorum yet");
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
+}
+
+async fn bind_for_clients(
+    args: &StorageArgs,
+    urls: &[String],
+    tls: Option<&ServerTls>,
+) -> Result<Vec<Listener>, Failure> {
+    let hosts = HostWhitelist::new(args.host_whitelist.clone());
+    let mut listeners = Vec::new();
+    for url in urls {
+        let listener = bind(url, tls, "--cert-file and --key-file").await?;
+        listeners.push(listener.with_host_whitelist(hosts.clone()));
+    }
+    Ok(listeners)
 }
 
 async fn bind(url: &str, tls: Option<&ServerTls>, flags: &str) -> Result<Listener, Failure> {

@@ -10,10 +10,7 @@ use std::path::PathBuf;
 impl StorageArgs {
     /// TLS of the client URLs.
     pub(super) fn client_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
-        let allowed = match &self.client_cert_allowed_hostname[..] {
-            [] => AllowedClients::Any,
-            hosts => AllowedClients::Hosts(hosts.to_vec()),
-        };
+        let allowed = allowed_clients(&self.client_cert_allowed_cn, &self.client_cert_allowed_hostname);
         server(
             &self.cert_file,
             &self.key_file,
@@ -26,11 +23,7 @@ impl StorageArgs {
 
     /// TLS of the peer URLs.
     pub(super) fn peer_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
-        let allowed = match (&self.peer_cert_allowed_cn[..], &self.peer_cert_allowed_hostname[..]) {
-            ([], []) => AllowedClients::Any,
-            ([], hosts) => AllowedClients::Hosts(hosts.to_vec()),
-            (names, _) => AllowedClients::CommonNames(names.to_vec()),
-        };
+        let allowed = allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
         server(
             &self.peer_cert_file,
             &self.peer_key_file,
@@ -101,6 +94,14 @@ impl StorageArgs {
         let [ca, certificate, key] =
             [self.peer_trusted_ca_file.as_ref(), certificate, key].map(|path| path.cloned().map(Into::into));
         GrpcTransport::new(PeerTls { ca, certificate, key }).map_err(failed)
+    }
+}
+
+fn allowed_clients(common_names: &[String], hosts: &[String]) -> AllowedClients {
+    match (common_names, hosts) {
+        ([], []) => AllowedClients::Any,
+        ([], hosts) => AllowedClients::Hosts(hosts.to_vec()),
+        (names, _) => AllowedClients::CommonNames(names.to_vec()),
     }
 }
 

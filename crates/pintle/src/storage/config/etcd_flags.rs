@@ -204,12 +204,6 @@ const REJECTED: &[(&str, FlagType, &[&str], &str)] = &[
         "the Raft log is in the directory `log` of --data-dir; to use another disk, mount it there",
     ),
     (
-        "listen-client-http-urls",
-        FlagType::Text,
-        &[],
-        "health checks and metrics are served on --listen-client-urls and --listen-metrics-urls",
-    ),
-    (
         "force-new-cluster",
         FlagType::Bool,
         &[],

@@ -7,13 +7,32 @@ use pintle_meta::Value;
 use pintle_schema::yaml;
 use std::path::Path;
 
-/// Sections of TLS flags, and the prefix of these flags.
-const SECTIONS: [(&str, &str); 2] = [("client-transport-security", ""), ("peer-transport-security", "peer-")];
-/// Keys whose flag has another name: section, key, flag.
-const RENAMED: [(&str, &str, &str); 3] = [
-    ("client-transport-security", "allowed-hostname", "client-cert-allowed-hostname"),
-    ("peer-transport-security", "allowed-hostname", "peer-cert-allowed-hostname"),
-    ("peer-transport-security", "allowed-cn", "peer-cert-allowed-cn"),
+/// Paths of the sections, and the prefix of their flags.
+const SECTIONS: [(&str, &str); 7] = [
+    ("client-transport-security", ""),
+    ("peer-transport-security", "peer-"),
+    ("socket-options", "socket-"),
+    ("discovery-config", "discovery-"),
+    ("discovery-config.client", "discovery-"),
+    ("discovery-config.client.secure", "discovery-"),
+    ("discovery-config.client.auth", "discovery-"),
+];
+/// Paths of keys whose flag has another name, and that name.
+const RENAMED: [(&str, &str); 5] = [
+    ("client-transport-security.allowed-hostname", "client-cert-allowed-hostname"),
+    ("client-transport-security.allowed-cn", "client-cert-allowed-cn"),
+    ("peer-transport-security.allowed-hostname", "peer-cert-allowed-hostname"),
+    ("peer-transport-security.allowed-cn", "peer-cert-allowed-cn"),
+    ("discovery-config.client.auth.username", "discovery-user"),
+];
+/// Paths of keys that have no flag, and no effect here.
+const WITHOUT_FLAG: [&str; 6] = [
+    "force-new-cluster-bump-amount",
+    "grpc-additional-server-options",
+    "client-transport-security.skip-client-san-verification",
+    "discovery-config.client.max-request-bytes",
+    "discovery-config.client.max-recv-bytes",
+    "discovery-config.client.secure.server-name",
 ];
 
 /// Reads the settings of a configuration file.
@@ -49,23 +68,50 @@ fn parse(
         Value::Null => return Ok(Vec::new()),
         value => value.as_map().ok_or_else(|| usage(format!("{file}: expected a mapping")))?,
     };
-    let mut settings = Vec::new();
+
+    let mut reader = KeyReader { flags, file, log_lines, settings: Vec::new() };
     for (key, value) in entries.iter() {
-        let section = SECTIONS.iter().find(|(section, _)| *section == &**key);
-        let Some((section, beginning)) = section else {
-            settings.extend(setting(flags, key, value, format!("{file}: {key}"))?);
-            continue;
-        };
-        if value.as_map().is_none() && !value.is_null() {
-            return Err(usage(format!("{file}: {key}: expected a mapping")));
-        }
-        for (key, value) in value.as_map().into_iter().flat_map(|entries| entries.iter()) {
-            let renamed = RENAMED.iter().find(|(of, name, _)| of == section && *name == &**key);
-            let name = renamed.map_or_else(|| format!("{beginning}{key}"), |(.., flag)| (*flag).to_owned());
-            settings.extend(setting(flags, &name, value, format!("{file}: {section}.{key}"))?);
-        }
+        reader.read(key, key, value)?;
     }
-    Ok(settings)
+    Ok(reader.settings)
+}
+
+/// Collects the settings of a file.
+struct KeyReader<'a> {
+    flags: &'a EtcdFlags,
+    file: &'a str,
+    log_lines: &'a mut Vec<LogLine>,
+    settings: Vec<Setting>,
+}
+
+impl KeyReader<'_> {
+    /// Reads the key or section at `path`. A key sets `flag`, unless it is [`RENAMED`].
+    fn read(&mut self, path: &str, flag: &str, value: &Value) -> Result<(), Failure> {
+        let origin = format!("{}: {path}", self.file);
+        if WITHOUT_FLAG.contains(&path) {
+            self.log_lines.push(LogLine::Info(format!("{origin} is accepted but has no effect")));
+            return Ok(());
+        }
+
+        let Some(prefix) = look_up(&SECTIONS, path) else {
+            let flag = look_up(&RENAMED, path).unwrap_or(flag);
+            self.settings.extend(setting(self.flags, flag, value, origin)?);
+            return Ok(());
+        };
+        if value.is_null() {
+            return Ok(());
+        }
+
+        let entries = value.as_map().ok_or_else(|| usage(format!("{origin}: expected a mapping")))?;
+        for (key, value) in entries.iter() {
+            self.read(&format!("{path}.{key}"), &format!("{prefix}{key}"), value)?;
+        }
+        Ok(())
+    }
+}
+
+fn look_up(table: &[(&str, &'static str)], path: &str) -> Option<&'static str> {
+    table.iter().find(|(known, _)| *known == path).map(|(_, value)| *value)
 }
 
 /// Setting of one key; `None` if its value is null.
@@ -148,8 +194,8 @@ peer-transport-security:
         let cases = [
             ("nam: one", "etcd.yaml: nam: unknown key\n"),
             (
-                "client-transport-security:\n  allowed-cn: [a]",
-                "etcd.yaml: client-transport-security.allowed-cn: ",
+                "client-transport-security:\n  allowed-ou: [a]",
+                "etcd.yaml: client-transport-security.allowed-ou: ",
             ),
             ("name: {a: b}", "etcd.yaml: name: expected a single value\n"),
             ("name: a\nname: b", "etcd.yaml: line 2: key \"name\" already set in map\n"),
