@@ -66,9 +66,9 @@ fn url(server: &str, has_tls: bool) -> String {
     if server.contains("://") {
         return server.to_owned();
     }
-    match server.strip_prefix("unix:") {
-        Some(path) => format!("unix://{path}"),
-        None if has_tls => format!("https://{server}"),
-        None => format!("http://{server}"),
+    match server.split_once(':') {
+        Some((scheme @ ("unix" | "unixs"), path)) => format!("{scheme}://{path}"),
+        _ if has_tls => format!("https://{server}"),
+        _ => format!("http://{server}"),
     }
 }

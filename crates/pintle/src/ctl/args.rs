@@ -32,7 +32,7 @@ const GLOBAL: &str = "Global options";
 /// Connection flags.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ConnectionArgs {
-    /// List of gRPC endpoints: client URLs of members (http://, https:// or unix://)
+    /// List of gRPC endpoints: client URLs of members (http://, https://, unix:// or unixs://)
     #[arg(long, global = true, env = "ETCDCTL_ENDPOINTS", value_name = "URLS", value_delimiter = ',', default_value = "127.0.0.1:2379", help_heading = GLOBAL)]
     pub(super) endpoints: Vec<String>,
     /// CA bundle that verifies certificates of TLS-enabled servers

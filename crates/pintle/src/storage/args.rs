@@ -303,7 +303,7 @@ pub(crate) fn initial_members(
             parse_peer_url(url).map_err(|error| permanent(format!("--initial-cluster: {error}")))?;
         let place = match address.target {
             EndpointTarget::Tcp { host, port, .. } => format!("{}:{port}", host.to_ascii_lowercase()),
-            EndpointTarget::Unix(path) => path.display().to_string(),
+            EndpointTarget::Unix { path, .. } => path.display().to_string(),
         };
         if let Some(other) = owners.insert(place, member) {
             return Err(permanent(format!(

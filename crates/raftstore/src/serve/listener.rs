@@ -54,23 +54,24 @@ pub enum ListenError {
 }
 
 impl Listener {
-    /// Binds a socket for `http://host:port`, `https://host:port` or `unix://path`. Port 0 selects a free port.
+    /// Binds a socket for `http://host:port`, `https://host:port`, `unix://path` or `unixs://path`. Port 0 selects
+    /// a free port.
     ///
     /// # Errors
     /// [`ListenError`].
     pub async fn bind(url: &str) -> Result<Listener, ListenError> {
         let io = |source| ListenError::Io { url: url.to_owned(), source };
         let hosts = HostWhitelist::default();
-        if let Some(path) = url.strip_prefix("unix://") {
+        if let Some((scheme @ ("unix" | "unixs"), path)) = url.split_once("://") {
             let socket = bind_unix(Path::new(path)).await.map_err(io)?;
-            return Ok(Listener { socket, tls: false, hosts, memory: None, url: url.to_owned() });
+            return Ok(Listener { socket, tls: scheme == "unixs", hosts, memory: None, url: url.to_owned() });
         }
         let invalid = |reason| ListenError::Url { url: url.to_owned(), reason };
         let (scheme, rest) = url.split_once("://").ok_or_else(|| invalid("it has no scheme"))?;
         let tls = match scheme {
             "http" => false,
             "https" => true,
-            _ => return Err(invalid("it must begin with http://, https:// or unix://")),
+            _ => return Err(invalid("it must begin with http://, https://, unix:// or unixs://")),
         };
         let authority = rest.trim_end_matches('/');
         if authority.contains('/') || authority.is_empty() {

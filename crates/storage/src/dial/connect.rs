@@ -27,7 +27,7 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Drives a connection until it ends. It must be polled for any I/O to happen.
 pub type Driver = Pin<Box<dyn Future<Output = hyper::Result<()>> + Send>>;
 
-/// Connects to a member. Uses TLS for `https://` endpoints.
+/// Connects to a member. Uses TLS for `https://` and `unixs://` endpoints.
 ///
 /// # Errors
 /// [`DialError`].
@@ -36,7 +36,12 @@ pub async fn dial(
     tls: Option<&Arc<MemberTls>>,
 ) -> Result<(Transport, Driver), DialError> {
     match &endpoint.target {
-        EndpointTarget::Unix(path) => http2_handshake(UnixStream::connect(path).await?).await,
+        EndpointTarget::Unix { path, server_name } => {
+            let socket = UnixStream::connect(path).await?;
+            let Some(server_name) = server_name else { return http2_handshake(socket).await };
+            let tls = tls.ok_or(DialError::NoTls)?;
+            http2_handshake(tls.connect(server_name, socket).await?).await
+        }
         EndpointTarget::Tcp { host, port, tls: is_tls } => {
             // As in etcd, the URL decides about TLS. Certificates may be configured before the URLs change to https.
             let tls = is_tls.then(|| tls.ok_or(DialError::NoTls)).transpose()?;

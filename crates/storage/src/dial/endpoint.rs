@@ -31,7 +31,12 @@ pub enum EndpointTarget {
         tls: bool,
     },
     /// Unix domain socket.
-    Unix(PathBuf),
+    Unix {
+        /// Path of the socket.
+        path: PathBuf,
+        /// Name that the certificate of the member must have; `None` without TLS.
+        server_name: Option<Box<str>>,
+    },
 }
 
 impl Endpoint {
@@ -47,7 +52,10 @@ impl Endpoint {
 
     /// Whether the endpoint uses TLS.
     pub fn uses_tls(&self) -> bool {
-        matches!(self.target, EndpointTarget::Tcp { tls: true, .. })
+        matches!(
+            self.target,
+            EndpointTarget::Tcp { tls: true, .. } | EndpointTarget::Unix { server_name: Some(_), .. }
+        )
     }
 }
 
@@ -58,17 +66,15 @@ impl fmt::Display for Endpoint {
 }
 
 fn parse(endpoint: &str) -> Result<(EndpointTarget, Uri), &'static str> {
-    if let Some(path) = endpoint.strip_prefix("unix://") {
-        return match path {
-            "" => Err("missing socket path"),
-            path => Ok((EndpointTarget::Unix(path.into()), Uri::from_static("http://localhost"))),
-        };
+    if let Some((scheme @ ("unix" | "unixs"), path)) = endpoint.split_once("://") {
+        return parse_socket(path, scheme == "unixs");
     }
+
     let uri: Uri = endpoint.parse().map_err(|_| "invalid URL")?;
     let tls = match uri.scheme_str() {
         Some("http") => false,
         Some("https") => true,
-        _ => return Err("must start with http://, https:// or unix://"),
+        _ => return Err("must start with http://, https://, unix:// or unixs://"),
     };
     let authority = uri.authority().ok_or("missing host")?;
     if authority.as_str().contains('@') || uri.path() != "/" || uri.query().is_some() {
@@ -82,6 +88,26 @@ fn parse(endpoint: &str) -> Result<(EndpointTarget, Uri), &'static str> {
     Ok((EndpointTarget::Tcp { host: host.into(), port, tls }, uri.clone()))
 }
 
+/// With TLS, the name of the server is that of the file, without a port.
+///
+/// Upstream: endpoint.translateEndpoint
+fn parse_socket(path: &str, tls: bool) -> Result<(EndpointTarget, Uri), &'static str> {
+    if path.is_empty() {
+        return Err("missing socket path");
+    }
+    if !tls {
+        return Ok((
+            EndpointTarget::Unix { path: path.into(), server_name: None },
+            Uri::from_static("http://localhost"),
+        ));
+    }
+
+    let file = path.rsplit_once('/').map_or(path, |(_, file)| file);
+    let host = file.rsplit_once(':').map_or(file, |(host, _)| host);
+    let target = EndpointTarget::Unix { path: path.into(), server_name: Some(host.into()) };
+    Ok((target, Uri::from_static("https://localhost")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -89,12 +115,18 @@ mod tests {
     #[test]
     fn endpoints_of_kube_apiserver_are_accepted() {
         let tcp = |host: &str, port, tls| EndpointTarget::Tcp { host: host.into(), port, tls };
+        let unix = |path: &str, name: Option<&str>| EndpointTarget::Unix {
+            path: path.into(),
+            server_name: name.map(Into::into),
+        };
         let cases = [
             ("http://127.0.0.1:2379", tcp("127.0.0.1", 2379, false)),
             ("https://etcd-0.etcd:2379/", tcp("etcd-0.etcd", 2379, true)),
             ("https://[::1]:2379", tcp("::1", 2379, true)),
-            ("unix:///run/pintle/etcd.sock", EndpointTarget::Unix("/run/pintle/etcd.sock".into())),
-            ("unix://etcd.sock", EndpointTarget::Unix("etcd.sock".into())),
+            ("unix:///run/pintle/etcd.sock", unix("/run/pintle/etcd.sock", None)),
+            ("unix://etcd.sock", unix("etcd.sock", None)),
+            ("unixs:///run/etcd.sock", unix("/run/etcd.sock", Some("etcd.sock"))),
+            ("unixs://localhost:2379", unix("localhost:2379", Some("localhost"))),
         ];
         for (endpoint, expected) in cases {
             assert_eq!(Endpoint::parse(endpoint).map(|endpoint| endpoint.target), Ok(expected), "{endpoint}");

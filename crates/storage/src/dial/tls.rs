@@ -3,7 +3,7 @@
 use super::error::ConfigError;
 use pintle_tls::{ClientFiles, ClientTls, Stream};
 use std::io;
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 /// TLS configuration for connections to members. Changed files apply to new connections.
 #[derive(Debug)]
@@ -18,7 +18,11 @@ impl MemberTls {
         Ok(MemberTls(ClientTls::load_for_storage(files)?))
     }
 
-    pub(super) async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream<TcpStream>> {
+    pub(super) async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        host: &str,
+        socket: S,
+    ) -> io::Result<Stream<S>> {
         self.0.connect(host, socket).await
     }
 }

@@ -10,9 +10,9 @@ use crate::dial::TlsFiles;
 /// Configuration of an [`Etcd`](super::Etcd) client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// URLs of the cluster's members: `http://host:port`, `https://host:port` or `unix://path`.
+    /// URLs of the cluster's members: `http://host:port`, `https://host:port`, `unix://path` or `unixs://path`.
     pub endpoints: Vec<String>,
-    /// TLS files for `https` endpoints.
+    /// TLS files for `https` and `unixs` endpoints.
     pub tls: TlsFiles,
     /// Request limits. Members reject requests above their own.
     pub limits: Limits,

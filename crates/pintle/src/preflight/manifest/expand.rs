@@ -94,10 +94,9 @@ impl Mounts {
     /// Replaces the paths in an argument, which may be `--flag=PATH,PATH` or a `unix://` URL.
     pub(super) fn on_node(&self, argument: &str) -> String {
         let translate = |part: &str| {
-            let (scheme, path) = match part.strip_prefix("unix://") {
-                Some(path) => ("unix://", path),
-                None => ("", part),
-            };
+            let scheme =
+                ["unix://", "unixs://"].into_iter().find(|scheme| part.starts_with(scheme)).unwrap_or("");
+            let path = &part[scheme.len()..];
             let translated = self.0.iter().find_map(|mount| mount.translate(path));
             format!("{scheme}{}", translated.as_deref().unwrap_or(path))
         };
