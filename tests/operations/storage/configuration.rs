@@ -159,3 +159,15 @@ async fn configuration_file_with_all_sections_is_accepted() {
     assert!(response.contains("etcdserver"), "{response}");
     assert_eq!(http_only.ctl("put key value").await.code, Some(1));
 }
+
+/// Tools for defragmentation divide by it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn status_has_a_quota_by_default() {
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
+
+    let printed = good(plan.ctl("endpoint status -w json").await);
+    let endpoints: serde_json::Value = serde_json::from_str(&printed).unwrap();
+    let status = &endpoints[0]["Status"];
+    assert!(status["dbSizeQuota"].as_u64() > status["dbSize"].as_u64(), "{status}");
+}

@@ -48,9 +48,9 @@ impl Corrupt {
 }
 
 impl Node {
-    /// Maximum size of the data in bytes. 0: no quota.
+    /// Maximum size of the data in bytes: the quota, or what the disk has space for.
     pub fn quota_bytes(&self) -> u64 {
-        self.inner.bounds.quota_bytes
+        self.inner.size_limit()
     }
 
     /// Returns the active alarms, including those acknowledged by any member before this call.

@@ -164,7 +164,7 @@ impl Node {
 impl Inner {
     /// Size in bytes at which the state database can't grow any more: the quota or, without one, its size when the free
     /// disk space is used up to the reserve.
-    fn size_limit(&self) -> u64 {
+    pub(super) fn size_limit(&self) -> u64 {
         let ResourceLimits { quota_bytes, reserve_bytes, .. } = self.bounds;
         if quota_bytes > 0 {
             return quota_bytes;
