@@ -144,7 +144,7 @@ impl<H: StreamHandler> ServerConnection<H> {
         self.check_not_idle(head.stream)?;
 
         match self.remove_stream(head.stream) {
-            Some(_) => self.floods.cancelled(head.stream, self.shared.has_responded),
+            Some(_) => self.floods.cancelled(head.stream, self.shared.has_served),
             None => self.floods.overhead(1),
         }
     }

@@ -58,9 +58,9 @@ impl Floods {
         Ok(())
     }
 
-    /// Counts the reset of an open stream by the client. `has_responded` is whether any response has begun on
-    /// the connection.
-    pub(super) fn cancelled(&mut self, stream: u32, has_responded: bool) -> Result<(), ConnectionError> {
+    /// Counts the reset of an open stream by the client. `has_served` is whether a successful response with a
+    /// body has begun on the connection.
+    pub(super) fn cancelled(&mut self, stream: u32, has_served: bool) -> Result<(), ConnectionError> {
         if stream <= self.last_stream_before {
             return Ok(());
         }
@@ -70,8 +70,8 @@ impl Floods {
         }
 
         // A client with very short deadlines can cancel most of its requests for hours, and must keep its
-        // watches. One that cancels all of them may never have been authenticated.
-        if has_responded {
+        // watches. One that was not served may never have been authenticated.
+        if has_served {
             return self.overhead(1);
         }
         Err(ErrorCode::EnhanceYourCalm.because("too many reset streams"))

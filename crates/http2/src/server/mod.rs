@@ -102,8 +102,9 @@ struct Shared {
     encoder: Encoder,
     send_window: i64,
     receive_window: ReceiveWindow,
-    /// Whether the head of any response was sent.
-    has_responded: bool,
+    /// Whether a successful response with a body has begun. Errors and empty responses can precede
+    /// authentication.
+    has_served: bool,
 }
 
 #[derive(Debug)]
@@ -152,7 +153,7 @@ impl<H: StreamHandler> ServerConnection<H> {
             encoder: Encoder::new(settings.indexed_headers),
             send_window: DEFAULT_WINDOW.into(),
             receive_window: ReceiveWindow::new(settings.connection_window),
-            has_responded: false,
+            has_served: false,
         };
         ServerConnection {
             streams: BTreeMap::new(),

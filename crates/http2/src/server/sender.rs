@@ -44,8 +44,11 @@ impl<'a> Sender<'a> {
     pub fn send_head(&mut self, head: &ResponseHead<'_>, is_last: bool) {
         let Shared { output, encoder, .. } = self.shared;
         output.header_block(self.stream.id, is_last, |block| encoder.response(head, block));
-        self.shared.has_responded = true;
         self.stream.is_response_complete = is_last;
+
+        if head.status.is_success() && !is_last {
+            self.shared.has_served = true;
+        }
     }
 
     /// Bytes of data that the client permits on this stream, whatever the window of the connection.

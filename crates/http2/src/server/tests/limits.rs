@@ -72,6 +72,27 @@ fn rapid_resets_are_limited_across_bursts_before_the_first_response() {
     assert_flood(&mut server, &[get(id), reset(id, ErrorCode::NoError)].concat());
 }
 
+/// Such as those to an invalid URL, to a CORS preflight request and to `OPTIONS *`.
+#[test]
+fn responses_that_need_no_authentication_do_not_lift_the_limit_of_rapid_resets() {
+    let headers = HeaderMap::new();
+    for (status, is_last) in
+        [(StatusCode::BAD_REQUEST, false), (StatusCode::NO_CONTENT, true), (StatusCode::OK, true)]
+    {
+        let mut server = Server::new();
+        server.receive(&get(1)).unwrap();
+        let head = ResponseHead { status, headers: &headers, date: b"", content_length: None };
+        server.sender(1).send_head(&head, is_last);
+
+        let mut rapid_resets = (3..).step_by(2).map(|id| [get(id), reset(id, ErrorCode::NoError)].concat());
+        for sent in rapid_resets.by_ref().take(1000) {
+            server.receive(&sent).unwrap();
+            server.0.end_burst();
+        }
+        assert_flood(&mut server, &rapid_resets.next().unwrap());
+    }
+}
+
 #[test]
 fn rapid_resets_beside_a_watch_are_limited_in_each_burst() {
     let mut server = Server::new();
