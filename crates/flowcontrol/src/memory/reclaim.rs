@@ -79,27 +79,40 @@ impl MemoryBudget {
         }
 
         // Together, the paused clients of light flows could make watches wait for ever.
-        if has_waiting && used > goal && self.stalled_bytes() > self.unsent_allowance() / 2 {
-            return victim.or(self.close_stalled_from(GRANULE / 2));
+        if has_waiting && used > goal {
+            let most_stalled = self.close_most_stalled();
+            return victim.or(most_stalled);
         }
         victim
     }
 
-    fn stalled_bytes(&self) -> usize {
+    /// Closes the connections with the most stalled data, until the rest makes no watch wait. Returns the flow
+    /// of the first.
+    fn close_most_stalled(&self) -> Option<Arc<Flow>> {
         let open = self.open_connections().into_iter().filter(|connection| !connection.is_closed());
-        open.map(|connection| connection.activity.stalled_bytes()).sum()
+        let mut stalled: Vec<_> =
+            open.map(|connection| (connection.activity.stalled_bytes(), connection)).collect();
+        stalled.sort_by_key(|(bytes, _)| Reverse(*bytes));
+
+        let mut left: usize = stalled.iter().map(|(bytes, _)| *bytes).sum();
+        let mut victim = None;
+        for (bytes, connection) in stalled {
+            if left <= self.unsent_allowance() / 2 || bytes < GRANULE / 2 {
+                break;
+            }
+            connection.close();
+            left -= bytes;
+            victim.get_or_insert_with(|| connection.flow());
+        }
+        victim
     }
 
     /// Closes all connections on which much data is stalled, whatever their charge: data that was shared
     /// when it was queued may be theirs alone by now. Returns the flow of one of them.
     pub(super) fn close_stalled(&self) -> Option<Arc<Flow>> {
-        self.close_stalled_from(STALLED_LARGE)
-    }
-
-    fn close_stalled_from(&self, bytes: usize) -> Option<Arc<Flow>> {
         let mut victim = None;
         for connection in self.open_connections() {
-            if !connection.is_closed() && connection.activity.stalled_bytes() >= bytes {
+            if !connection.is_closed() && connection.activity.stalled_bytes() >= STALLED_LARGE {
                 connection.close();
                 victim = Some(connection.flow());
             }

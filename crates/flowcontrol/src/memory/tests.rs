@@ -125,6 +125,23 @@ fn watch_never_waits_for_memory_that_stays_in_use() {
 }
 
 #[test]
+fn waiting_watch_closes_no_more_connections_of_light_flows_than_it_needs() {
+    let budget = budget();
+    let mut kubelet = Client::admitted(&budget, &flow("kubelet"), 0).unwrap();
+    kubelet.unsent = Some(kubelet.request.unsent(Bytes::from(vec![0; 10_000]), false));
+
+    let heavy = flood(&budget, &flow("heavy"));
+    let paused = unread_watches(&budget, (0..20).map(|number| flow(&number.to_string())));
+    assert!(!heavy[0].request.may_produce());
+
+    inspect_twice(&budget);
+    budget.reclaim();
+    assert!(!kubelet.is_closed());
+    // Half of the allowance is 8 MiB.
+    assert_eq!(paused.iter().filter(|watch| !watch.is_closed()).count(), 7);
+}
+
+#[test]
 fn responses_grow_until_the_budget_is_exceeded() {
     let budget = budget();
     let lists = flood(&budget, &flow("heavy"));
