@@ -137,3 +137,22 @@ async fn create_waits_for_default_service_account() {
     };
     assert_eq!(tokio::join!(cluster.create_pod(), controller).0, Ok(()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn policy_is_not_skipped_while_the_crd_of_its_parameters_may_be_loading() {
+    const POLICY: &str = r#"{"kind":"MutatingAdmissionPolicy","apiVersion":"admissionregistration.k8s.io/v1",
+        "metadata":{"name":"p"},"spec":{"failurePolicy":"Ignore","paramKind":{"apiVersion":"example.com/v1","kind":"Limit"},
+        "matchConstraints":{"resourceRules":[{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}]}}}"#;
+    const BINDING: &str = r#"{"kind":"MutatingAdmissionPolicyBinding","apiVersion":"admissionregistration.k8s.io/v1",
+        "metadata":{"name":"p"},"spec":{"policyName":"p","paramRef":{"name":"limit"}}}"#;
+
+    let cluster = Cluster::start().await;
+    cluster.put("namespaces/n", ACTIVE).await;
+    cluster.put("serviceaccounts/n/default", ACCOUNT).await;
+    cluster.put("mutatingadmissionpolicies/p", POLICY).await;
+    cluster.put("mutatingadmissionpolicybindings/p", BINDING).await;
+    sleep(Duration::from_secs(1)).await;
+
+    let rejected = cluster.create_pod().await.unwrap_err();
+    assert!(rejected.starts_with("the server has not loaded the CRDs"), "{rejected}");
+}

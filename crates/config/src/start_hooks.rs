@@ -12,6 +12,8 @@ pub enum StartHook {
     EncryptionReload,
     /// The watch cache is loaded.
     Informers,
+    /// The resources of the CRDs that existed at the start are served.
+    CrdInformerSynced,
     /// The system namespaces exist.
     SystemNamespaces,
     /// The task runs that publishes this server's address to other API servers.
@@ -38,6 +40,10 @@ pub enum StartHook {
     KubernetesService,
     /// The ServiceCIDR `kubernetes` exists.
     KubernetesServiceCidr,
+    /// The APIServices that existed at the start are read.
+    ApiServiceRegistration,
+    /// Their extension servers have sent their documents, have failed, or have had some seconds for that.
+    ApiServiceDiscovery,
     /// The APIServices of the built-in groups are being created.
     Autoregistration,
     /// The APIServices of the built-in groups exist.
@@ -52,6 +58,7 @@ impl StartHook {
         match self {
             StartHook::EncryptionReload => "poststarthook/start-encryption-provider-config-automatic-reload",
             StartHook::Informers => "poststarthook/generic-apiserver-start-informers",
+            StartHook::CrdInformerSynced => "poststarthook/crd-informer-synced",
             StartHook::SystemNamespaces => "poststarthook/start-system-namespaces-controller",
             StartHook::PeerEndpoint => "poststarthook/peer-endpoint-reconciler-controller",
             StartHook::ClusterAuthenticationInfo => {
@@ -69,6 +76,8 @@ impl StartHook {
             StartHook::PriorityAndFairnessConfig => "poststarthook/priority-and-fairness-config-producer",
             StartHook::KubernetesService => "poststarthook/bootstrap-controller",
             StartHook::KubernetesServiceCidr => "poststarthook/start-kubernetes-service-cidr-controller",
+            StartHook::ApiServiceRegistration => "poststarthook/apiservice-registration-controller",
+            StartHook::ApiServiceDiscovery => "poststarthook/apiservice-discovery-controller",
             StartHook::Autoregistration => "poststarthook/kube-apiserver-autoregistration",
             StartHook::AutoregisterCompletion => "autoregister-completion",
             StartHook::BootstrapObjects => "poststarthook/bootstrap-objects",
@@ -94,6 +103,11 @@ impl StartHooks {
     /// Whether a hook has passed.
     pub fn has_passed(&self, hook: StartHook) -> bool {
         self.0.lock().get(&hook).copied().unwrap_or_default()
+    }
+
+    /// Whether all hooks that were added have passed.
+    pub fn have_all_passed(&self) -> bool {
+        self.0.lock().values().all(|has_passed| *has_passed)
     }
 
     /// All hooks in the order of health checks, each with whether it has passed.

@@ -45,7 +45,7 @@ pub struct Crds {
 pub struct SyncedCrd {
     /// Modification revision of the CRD when it was synced.
     revision: Revision,
-    /// `None` until the CRD is established.
+    /// `None` until the names of the CRD are accepted.
     resource: Option<ResourceState>,
 }
 
@@ -82,11 +82,6 @@ impl Crds {
         }
     }
 
-    /// Whether the served resources include the CRDs that existed at the start.
-    pub fn is_loaded(&self) -> bool {
-        self.synced.borrow().is_some()
-    }
-
     /// Revision up to which the served resources include all changes of CRDs.
     pub fn synced_revision(&self) -> &SyncedRevision {
         &self.synced_revision
@@ -109,8 +104,7 @@ impl Crds {
     /// names are in use.
     ///
     /// # Errors
-    /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and
-    /// errors of storage.
+    /// 503 until the CRDs are loaded, 500 if the CRD can't be read, and errors of storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
         let unavailable = || {
             let text = "the definitions of custom resources are not loaded yet";
@@ -142,10 +136,7 @@ impl Crds {
 
                 // Otherwise the controller has yet to write the conditions.
                 if has_condition(&crd, "NamesAccepted") && has_current_spec_conditions(&crd) {
-                    if is_true(&crd, "NamesAccepted") {
-                        return Err(Status::internal("error resolving resource"));
-                    }
-                    return Ok(false);
+                    return Ok(is_true(&crd, "NamesAccepted"));
                 }
             }
 

@@ -29,5 +29,7 @@ pub use context::{
 };
 pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
-pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};
+pub use served::{
+    CustomGroups, Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion,
+};
 pub use synced_revision::SyncedRevision;

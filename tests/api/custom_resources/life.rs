@@ -160,17 +160,18 @@ async fn object_that_was_served_as_stored_gets_the_defaults_of_a_changed_crd() {
 }
 
 #[tokio::test]
-async fn crd_is_served_once_its_ca_bundle_is_valid() {
+async fn crd_with_an_invalid_ca_bundle_is_served_but_not_published() {
     let mut cluster = Cluster::start().await;
     let conversion = r#","conversion":{"strategy":"Webhook","webhook":{"conversionReviewVersions":["v1"],
         "clientConfig":{"service":{"namespace":"default","name":"none"},"caBundle":"eA=="}}}"#;
     cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, conversion)).await;
-    let message = cluster.error(500, "GET", &format!("{OBJECTS}/foos"), "").await;
-    assert_eq!(message, "Internal error occurred: error resolving resource");
+    assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
+    assert_eq!(cluster.status("GET", "/openapi/v3/apis/example.com/v1", "").await, 404);
     assert_eq!(cluster.status("GET", "/apis/example.com/v1", "").await, 404);
 
     let repair = r#"{"spec":{"conversion":{"webhook":{"clientConfig":{"caBundle":null}}}}}"#;
     cluster.ok("PATCH", &format!("{CRDS}/foos.example.com"), repair).await;
+    cluster.server.until("/apis/example.com/v1", 200).await;
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
     cluster.server.stop().await;
 }

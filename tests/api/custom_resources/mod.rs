@@ -8,6 +8,7 @@ mod life;
 mod limits;
 mod scale;
 mod servers;
+mod start;
 
 use pintle_meta::Value;
 use pintle_meta::value::to_json;

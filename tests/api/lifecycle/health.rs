@@ -48,7 +48,10 @@ const UPSTREAM: [&str; 35] = [
 ];
 
 /// Checks that every server has.
-const ALWAYS: [&str; 13] = [
+const ALWAYS: [&str; 16] = [
+    "poststarthook/crd-informer-synced",
+    "poststarthook/apiservice-registration-controller",
+    "poststarthook/apiservice-discovery-controller",
     "poststarthook/generic-apiserver-start-informers",
     "poststarthook/start-system-namespaces-controller",
     "poststarthook/start-cluster-authentication-info-controller",

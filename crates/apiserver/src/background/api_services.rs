@@ -7,12 +7,14 @@ use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
+use pintle_config::StartHook;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, Availability, CachedResource, Extension};
 use pintle_retry::{Outage, OutageChange};
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, Informer};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -29,9 +31,17 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Interval at which OpenAPI documents are fetched.
 const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60);
+/// Longest time for which extension servers keep a new server unready.
+const FIRST_CHECKS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs until the future is dropped.
-pub(super) async fn run(server: Arc<Server>) {
+/// Adds the start hooks at once. The returned task runs until it is dropped.
+pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
+    server.start_hooks.add(StartHook::ApiServiceRegistration);
+    server.start_hooks.add(StartHook::ApiServiceDiscovery);
+    watch_and_check(server)
+}
+
+async fn watch_and_check(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
@@ -43,8 +53,25 @@ pub(super) async fn run(server: Arc<Server>) {
         Informer::run(api_services.view(), |_| changed.notify_one()),
         sync_after_changes(&server, &api_services, &changed, &updates),
         check_all(&server, &updates),
+        pass_start_hooks(&server, updates.subscribe()),
         report(&server, &api_services, updates.subscribe()),
     );
+}
+
+/// Without the wait for the first checks, each restart would show healthy extension servers as stale, and drop them
+/// from OpenAPI.
+async fn pass_start_hooks(server: &Server, updates: Receiver<()>) {
+    wait_until(updates.clone(), || server.aggregation.api_services().is_some()).await;
+    server.start_hooks.pass(StartHook::ApiServiceRegistration);
+
+    let is_checked = |extension: &Arc<Extension>| {
+        extension.has_tried_documents() || extension.availability().is_some_and(|found| !found.is_available())
+    };
+    let all_checked = wait_until(updates, || server.aggregation.extensions().iter().all(is_checked));
+    if timeout(FIRST_CHECKS_TIMEOUT, all_checked).await.is_err() {
+        tracing::info!("an extension server has not responded yet; starting without it");
+    }
+    server.start_hooks.pass(StartHook::ApiServiceDiscovery);
 }
 
 async fn sync_after_changes(
@@ -72,11 +99,30 @@ async fn sync_after_changes(
 }
 
 async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Status> {
-    let entries = api_services.list("", Freshness::Any).await?;
-    let objects = entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?;
+    let entries = api_services.list_with_unreadable(Freshness::Any).await?;
+    let previous = server.aggregation.api_services().unwrap_or_default();
 
-    server.aggregation.sync(&objects);
-    server.aggregation.synced_revision().set(entries.revision());
+    let mut objects = Vec::new();
+    let mut unreadable = BTreeSet::new();
+    for entry in entries.iter() {
+        match api_services.object(entry) {
+            Ok(object) => objects.push(object),
+            Err(status) => {
+                let name = entry.name();
+                unreadable.insert(Str::from(name));
+                if !previous.unreadable().contains(name) {
+                    tracing::error!(name, %status, "APIService decoding failed; serving the others");
+                }
+            }
+        }
+    }
+
+    // Controllers that delete objects wait until all resources are known.
+    let has_all = unreadable.is_empty();
+    server.aggregation.sync(&objects, unreadable);
+    if has_all {
+        server.aggregation.synced_revision().set(entries.revision());
+    }
     Ok(())
 }
 
@@ -152,6 +198,7 @@ async fn check(server: &Server, extension: Arc<Extension>, updates: &Sender<()>)
             if documents_changed {
                 publish_documents(server);
             }
+            updates.send_replace(());
         }
 
         let interval = if is_available { CHECK_INTERVAL } else { RECHECK_INTERVAL };

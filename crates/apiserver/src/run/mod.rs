@@ -111,7 +111,7 @@ pub enum StartError {
 
 /// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can
 /// connect, and `ready` with the listening address when all requests can be served: the watch cache is loaded
-/// and the bootstrap objects exist. `exporter` is the recorder of metrics, and the source of those at
+/// and the start hooks have passed. `exporter` is the recorder of metrics, and the source of those at
 /// `/metrics`. The server starts again when storage is restored or replaced.
 ///
 /// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in
@@ -287,7 +287,7 @@ async fn wait_started(server: &Server) {
         is_loaded && server.storage_health(cluster).readiness.is_ok()
     };
 
-    while !(server.is_bootstrapped() && server.storage.indexes().all(is_ready)) {
+    while !(server.start_hooks.have_all_passed() && server.storage.indexes().all(is_ready)) {
         tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
 }

@@ -23,7 +23,7 @@ use parking_lot::RwLock;
 use pintle_config::AggregationConfig;
 use pintle_meta::{Object, Str, Value};
 use pintle_tls::TlsError;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// API group of APIServices. It is never proxied: nobody could undo that.
@@ -46,6 +46,7 @@ pub struct Aggregation {
 pub struct ApiServices {
     extensions: BTreeMap<Str, Arc<Extension>>,
     priorities: BTreeMap<Str, Priority>,
+    unreadable: BTreeSet<Str>,
 }
 
 /// Priority of a version in discovery; higher numbers come first.
@@ -94,10 +95,18 @@ impl Aggregation {
     }
 
     /// Replaces the APIServices. An extension whose object has the same UID and specification keeps its
-    /// state.
-    pub fn sync(&self, objects: &[Arc<Value>]) {
+    /// state, and so does one whose name is among the `unreadable` ones.
+    pub fn sync(&self, objects: &[Arc<Value>], unreadable: BTreeSet<Str>) {
         let previous = self.api_services().unwrap_or_default();
-        let mut current = ApiServices::default();
+        let mut current = ApiServices { unreadable, ..ApiServices::default() };
+
+        for name in &current.unreadable {
+            let priority = previous.priorities.get(name).copied().unwrap_or(CUSTOM_PRIORITY);
+            current.priorities.insert(name.clone(), priority);
+            if let Some(known) = previous.extensions.get(name) {
+                current.extensions.insert(name.clone(), Arc::clone(known));
+            }
+        }
 
         for object in objects {
             let name = Str::from(object.name());
@@ -144,6 +153,16 @@ impl ApiServices {
     /// All extensions, in the order of the names of their APIServices.
     pub fn extensions(&self) -> impl Iterator<Item = &Arc<Extension>> {
         self.extensions.values()
+    }
+
+    /// Names of all APIServices, also of the unreadable ones.
+    pub fn names(&self) -> impl Iterator<Item = &Str> {
+        self.priorities.keys()
+    }
+
+    /// Names of the APIServices that can't be decrypted or decoded.
+    pub fn unreadable(&self) -> &BTreeSet<Str> {
+        &self.unreadable
     }
 
     /// Priorities of a version. One without an APIService belongs to a CRD that is very new.

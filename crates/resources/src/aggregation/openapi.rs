@@ -24,6 +24,7 @@ pub(super) struct OpenApi {
     v3: Fetched,
     /// Whether the document of version 3 was converted from that of version 2.
     is_converted: bool,
+    was_tried: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -45,6 +46,11 @@ impl Extension {
     /// Its last good OpenAPI documents.
     pub fn documents(&self) -> ExtensionDocuments {
         self.state.read().openapi.documents.clone()
+    }
+
+    /// Whether its documents were requested once, with or without success.
+    pub fn has_tried_documents(&self) -> bool {
+        self.state.read().openapi.was_tried
     }
 
     /// Fetches the documents again. Returns whether one has changed.
@@ -74,6 +80,7 @@ impl Extension {
 
         let has_changed = v2.is_some() || v3.is_some();
         known.documents = ExtensionDocuments { v2: v2.or(known.documents.v2), v3: v3.or(known.documents.v3) };
+        known.was_tried = true;
         self.state.write().openapi = known;
         has_changed
     }

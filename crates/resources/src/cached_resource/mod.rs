@@ -107,6 +107,14 @@ impl CachedResource {
         self.view.list(self.list_request(namespace, freshness)).await.map_err(cache_status)
     }
 
+    /// All entries, also those that can't be decrypted, for a caller that goes on without these.
+    ///
+    /// # Errors
+    /// Errors of the watch cache and of storage.
+    pub async fn list_with_unreadable(&self, freshness: Freshness) -> Result<Snapshot, Status> {
+        self.view.snapshot(&ListRequest::new(self.view.range(None), freshness)).await.map_err(cache_status)
+    }
+
     /// Request for [`list`](Self::list).
     pub fn list_request(&self, namespace: &str, freshness: Freshness) -> ListRequest {
         ListRequest::new(self.view.range(self.namespace(namespace)), freshness)

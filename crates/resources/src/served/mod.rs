@@ -16,18 +16,33 @@ use built_in::BuiltIn;
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::Resource;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::SystemTime;
 
 /// Served resources and their OpenAPI documents.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ServedResources {
     /// In the order of discovery, the built-in ones first.
     groups: Vec<Arc<Group>>,
+    /// `groups` without the resources of CRDs that are not established.
+    published: Vec<Arc<Group>>,
+    /// See [`CustomGroups::incomplete`]. `None` until the CRDs are loaded.
+    incomplete: Option<BTreeSet<Str>>,
     built_in: Arc<BuiltIn>,
     by_name: HashMap<Str, usize>,
     documents: Arc<Documents>,
+}
+
+/// API groups of CRDs, by name.
+#[derive(Debug, Default)]
+pub struct CustomGroups {
+    /// With the resources whose names are accepted.
+    pub served: BTreeMap<Str, Arc<Group>>,
+    /// With those of established CRDs. Only these are in discovery and OpenAPI.
+    pub published: BTreeMap<Str, Arc<Group>>,
+    /// Groups that lack the resource of a CRD that can't be read.
+    pub incomplete: BTreeSet<Str>,
 }
 
 impl ServedResources {
@@ -36,39 +51,66 @@ impl ServedResources {
         let built_in = BuiltIn::new(runtime_config, gates);
         let groups = built_in.groups.clone();
         let documents = Documents::new(Arc::clone(&built_in.resources), now);
-        ServedResources::of(Arc::new(built_in), groups, Arc::new(documents))
+
+        ServedResources {
+            by_name: positions(&groups),
+            published: groups.clone(),
+            groups,
+            incomplete: None,
+            built_in: Arc::new(built_in),
+            documents: Arc::new(documents),
+        }
     }
 
-    /// The same built-in resources with other custom ones, whose groups are in the order of discovery. `now`
-    /// is the time of the change.
+    /// The same built-in resources with other custom ones. `now` is the time of the change.
     #[must_use]
-    pub fn with_custom_groups<'a>(
-        &self,
-        custom: impl Iterator<Item = &'a Arc<Group>>,
-        now: SystemTime,
-    ) -> ServedResources {
+    pub fn with_custom_groups(&self, custom: &CustomGroups, now: SystemTime) -> ServedResources {
+        let groups = self.built_in_groups_and(&custom.served);
+        let published = self.built_in_groups_and(&custom.published);
+        let documents = self.documents.with_custom(published.iter().map(|group| &**group), now);
+
+        ServedResources {
+            by_name: positions(&groups),
+            groups,
+            published,
+            incomplete: Some(custom.incomplete.clone()),
+            built_in: Arc::clone(&self.built_in),
+            documents: Arc::new(documents),
+        }
+    }
+
+    fn built_in_groups_and(&self, custom: &BTreeMap<Str, Arc<Group>>) -> Vec<Arc<Group>> {
+        let mut custom: Vec<&Arc<Group>> = custom.values().collect();
+        // Discovery has the order of the APIServices, whose names begin with the version.
+        custom.sort_by_cached_key(|group| {
+            group.versions.iter().map(|version| format!("{}.{}", version.version, group.name)).min()
+        });
+
         let mut groups = self.built_in.groups.clone();
         for group in custom {
             // CRDs can add resources to a built-in group.
-            match groups.iter_mut().find(|other| other.name == group.name) {
-                Some(other) => *other = Arc::new(other.extended_by(group)),
+            match self.built_in.groups.iter().position(|other| other.name == group.name) {
+                Some(at) => groups[at] = Arc::new(groups[at].extended_by(group)),
                 None => groups.push(Arc::clone(group)),
             }
         }
-
-        let documents = self.documents.with_custom(groups.iter().map(|group| &**group), now);
-        ServedResources::of(Arc::clone(&self.built_in), groups, Arc::new(documents))
+        groups
     }
 
     /// The same resources with other OpenAPI documents.
     #[must_use]
     pub fn with_documents(&self, documents: Documents) -> ServedResources {
-        ServedResources::of(Arc::clone(&self.built_in), self.groups.clone(), Arc::new(documents))
+        ServedResources { documents: Arc::new(documents), ..self.clone() }
     }
 
-    fn of(built_in: Arc<BuiltIn>, groups: Vec<Arc<Group>>, documents: Arc<Documents>) -> ServedResources {
-        let by_name = groups.iter().enumerate().map(|(at, group)| (group.name.clone(), at)).collect();
-        ServedResources { groups, built_in, by_name, documents }
+    /// Whether the CRDs that existed at the start are loaded. Before that, a missing resource may well exist.
+    pub fn has_loaded_crds(&self) -> bool {
+        self.incomplete.is_some()
+    }
+
+    /// Whether a group lacks the resource of a CRD that can't be read.
+    pub fn is_incomplete(&self, group: &str) -> bool {
+        self.incomplete.as_ref().is_some_and(|groups| groups.contains(group))
     }
 
     /// Resource with this group, version and plural, and the index of the version in `Resource::versions`.
@@ -137,4 +179,13 @@ impl ServedResources {
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.iter().map(|group| &**group)
     }
+
+    /// The groups as discovery lists them: without the resources of CRDs that are not established.
+    pub fn published_groups(&self) -> impl Iterator<Item = &Group> {
+        self.published.iter().map(|group| &**group)
+    }
+}
+
+fn positions(groups: &[Arc<Group>]) -> HashMap<Str, usize> {
+    groups.iter().enumerate().map(|(at, group)| (group.name.clone(), at)).collect()
 }

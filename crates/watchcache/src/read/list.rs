@@ -69,7 +69,10 @@ impl ResourceView {
     }
 
     /// Like [`list`](Self::list), but includes values that cannot be decrypted.
-    pub(super) async fn snapshot(&self, request: &ListRequest) -> Result<Snapshot> {
+    ///
+    /// # Errors
+    /// The others of [`list`](Self::list).
+    pub async fn snapshot(&self, request: &ListRequest) -> Result<Snapshot> {
         match self.read_cache(request).await? {
             Some(snapshot) => Ok(snapshot),
             None if self.reflector.cached => {

@@ -16,7 +16,7 @@ use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{CompileError, Expression, Inputs};
 use super::matching::MatchResources;
 use crate::AdmissionRequest;
-use params::{ParamEndpoint, ParamKind, ParamRef};
+use params::{ParamEndpoint, ParamError, ParamKind, ParamRef};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_config::ConditionMetrics;
 use pintle_meta::{Object, Status, Str, Value};
@@ -217,10 +217,14 @@ impl ConfigurationError<'_> {
 /// The invocations for a request in order, one for each policy, binding and parameter object.
 ///
 /// Upstream: generic.policyDispatcher
+///
+/// # Errors
+/// 503 if a `paramKind` may be that of a CRD or APIService that is not loaded yet. `failurePolicy: Ignore` would skip
+/// the policy.
 async fn invocations<'a>(
     candidates: &'a [PolicyCandidate],
     context: &AdmissionContext<'_>,
-) -> Vec<Result<Invocation<'a>, ConfigurationError<'a>>> {
+) -> Result<Vec<Result<Invocation<'a>, ConfigurationError<'a>>>, Status> {
     let mut found = Vec::with_capacity(candidates.len());
     for PolicyCandidate { policy, matcher, bindings } in candidates {
         let error = |binding, why| Err(ConfigurationError { policy, binding, why });
@@ -237,6 +241,9 @@ async fn invocations<'a>(
             None => None,
             Some(kind) => match kind.endpoint(context) {
                 Ok(endpoint) => Some(ParamSource { kind, endpoint }),
+                Err(why @ ParamError::NotLoaded(_)) => {
+                    return Err(Status::service_unavailable(why.to_string()).retry_after(1));
+                }
                 Err(why) => {
                     found.push(error(None, why.to_string()));
                     continue;
@@ -267,7 +274,7 @@ async fn invocations<'a>(
             }
         }
     }
-    found
+    Ok(found)
 }
 
 /// Lets other requests, and the deadline of this one, have their turn after an expensive evaluation.

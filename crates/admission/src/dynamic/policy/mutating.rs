@@ -34,7 +34,7 @@ pub(in crate::dynamic) async fn mutate(
     let rounds = &mut rounds.policies;
     let mut errors = Errors::default();
 
-    let invocations = invocations(candidates, context).await;
+    let invocations = invocations(candidates, context).await?;
     for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
         errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
         error.trace(context.request, MUTATING_STAGE);

@@ -102,7 +102,7 @@ pub(in crate::dynamic) async fn validate(
     candidates: &[PolicyCandidate],
     context: &mut AdmissionContext<'_>,
 ) -> Result<(), Status> {
-    let invocations = invocations(candidates, context).await;
+    let invocations = invocations(candidates, context).await?;
     let mut verdict = Verdict::default();
 
     for invocation in &invocations {

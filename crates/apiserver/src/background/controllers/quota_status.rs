@@ -142,7 +142,7 @@ impl QuotaController<'_> {
         let Lookup { entry, revision } =
             self.quotas.lookup(&key.namespace, &key.name, Freshness::Any).await?;
         let Some(entry) = entry else { return Ok(None) };
-        if !server.crds.is_loaded() {
+        if !server.served().has_loaded_crds() {
             return Ok(Some(BATCH_DELAY));
         }
 

@@ -10,9 +10,11 @@ use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Map, Object, Status, Str, Value};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Name of the queue and of the field manager.
 const NAME: &str = "validatingadmissionpolicy-status";
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "validatingadmissionpolicy-status-controller" };
@@ -27,7 +29,12 @@ async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Syn
         return Ok(None);
     }
 
+    // Each generation is checked once, and unknown types cause no warning.
     let served = client.server.served();
+    if !served.has_loaded_crds() {
+        return Ok(Some(RETRY_DELAY));
+    }
+
     let checked = tokio::task::spawn_blocking(move || (type_warnings(&policy, &served), policy)).await;
     let (warnings, policy) = checked.map_err(|error| Status::internal(error.to_string()))?;
 

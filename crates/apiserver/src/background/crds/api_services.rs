@@ -4,9 +4,9 @@
 //! Upstream: crdregistration.crdRegistrationController, autoregister.autoRegisterController
 
 use super::named;
-use pintle_handlers::{Server, all_objects, loopback};
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{GroupVersion, Object, Status, Str, Value};
-use pintle_resources::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY, Group, ResourceEndpoint};
+use pintle_resources::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY, CachedResource, Group, ResourceEndpoint};
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl ApiServices {
         let served = served_versions(groups);
         let known = match &mut self.known {
             Some(known) if !edits.is_relisted => known,
-            _ => self.known.insert(list_managed(server, &endpoint).await?),
+            _ => self.known.insert(list_managed(server, &served).await?),
         };
 
         let is_obsolete = |name: &&Str| has_all_crds && !served.contains_key(*name);
@@ -121,9 +121,28 @@ async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value
     }
 }
 
-async fn list_managed(server: &Arc<Server>, endpoint: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
-    let all = all_objects(server, endpoint, Freshness::Latest).await?;
-    Ok(all.iter().filter(|object| is_managed(object)).map(|object| object.name().into()).collect())
+/// An object that can't be read counts as managed if its version is served. So it is neither created nor deleted.
+async fn list_managed(
+    server: &Server,
+    served: &BTreeMap<Str, GroupVersion>,
+) -> Result<BTreeSet<Str>, Status> {
+    let cached = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
+    let listed = cached.list_with_unreadable(Freshness::Latest).await?;
+
+    let mut managed = BTreeSet::new();
+    for entry in listed.iter() {
+        let counts = match cached.decode(entry) {
+            Ok(object) => is_managed(&object),
+            Err(_) => served.contains_key(entry.name()),
+        };
+        if counts {
+            managed.insert(entry.name().into());
+        }
+
+        // Requests share this thread.
+        tokio::task::coop::consume_budget().await;
+    }
+    Ok(managed)
 }
 
 fn is_managed(object: &Value) -> bool {

@@ -16,11 +16,12 @@ mod state;
 use api_services::{ApiServices, Edits};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use pintle_config::WorkQueue;
+use pintle_config::{StartHook, WorkQueue};
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::{
-    API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, Group, ResourceEndpoint,
+    API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, CustomGroups, Group,
+    ResourceEndpoint,
 };
 use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
@@ -42,8 +43,13 @@ const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time after which compiled schemas are dropped that no request uses.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// Syncs CRDs until the future is dropped.
-pub(super) async fn run(server: Arc<Server>) {
+/// Adds the start hook at once. The returned task syncs CRDs until it is dropped.
+pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
+    server.start_hooks.add(StartHook::CrdInformerSynced);
+    watch_and_sync(server)
+}
+
+async fn watch_and_sync(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
     server.cache.wait_ready().await;
 
@@ -67,7 +73,9 @@ pub(super) async fn run(server: Arc<Server>) {
 #[derive(Default)]
 struct CrdController {
     crds: BTreeMap<Str, CrdState>,
-    groups: BTreeMap<Str, Arc<Group>>,
+    /// Names of the CRDs that can't be decrypted or decoded.
+    unreadable: BTreeSet<Str>,
+    groups: CustomGroups,
     /// Tasks that delete the objects of CRDs, by the UIDs of those.
     deletions: BTreeMap<Str, Deletion>,
     api_services: ApiServices,
@@ -130,15 +138,17 @@ impl CrdController {
     /// Serves the resources of the CRDs as they are now, and accepts their names. True if another server has
     /// to accept some first.
     async fn update(&mut self, server: &Arc<Server>, edits: Edits) -> Result<bool, Status> {
-        let listed = server.crds.cached().list("", Freshness::Any).await?;
+        let listed = server.crds.cached().list_with_unreadable(Freshness::Any).await?;
         let mut changed = Changes::default();
-        let has_all_crds = self.read_crds(server, &listed, &mut changed).await;
+        self.read_crds(server, &listed, &mut changed).await;
+        let has_all_crds = self.unreadable.is_empty();
 
         let deletions =
             changed.deleted.iter().map(|resource| wait_for_deletions(server, resource, listed.revision()));
         join_all(deletions).await;
 
         self.serve(server, &changed);
+        server.start_hooks.pass(StartHook::CrdInformerSynced);
         if has_all_crds {
             server.crds.synced_revision().set(listed.revision());
         }
@@ -146,14 +156,14 @@ impl CrdController {
         // First, because admission may reject the status of another CRD for a long time.
         self.delete_objects(server);
         let naming = self.accept_names(server).await;
-        self.api_services.sync(server, &self.groups, has_all_crds, edits).await?;
+        self.api_services.sync(server, &self.groups.published, has_all_crds, edits).await?;
         naming
     }
 
-    /// Makes `self.crds` equal to `listed`. Returns whether all CRDs could be decoded.
-    async fn read_crds(&mut self, server: &Arc<Server>, listed: &Snapshot, changed: &mut Changes) -> bool {
+    /// Makes `self.crds` equal to `listed`. A CRD that can't be read keeps its last state.
+    async fn read_crds(&mut self, server: &Arc<Server>, listed: &Snapshot, changed: &mut Changes) {
         let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
-        let mut has_all_crds = true;
+        let reported = std::mem::take(&mut self.unreadable);
 
         for entry in listed.iter() {
             gone.remove(entry.name());
@@ -166,8 +176,10 @@ impl CrdController {
                 Ok(new) => self.replace(entry.name(), new, changed),
                 // Its objects stay as they are, and all others are served.
                 Err(status) => {
-                    has_all_crds = false;
-                    tracing::error!(crd = entry.name(), %status, "CRD decoding failed");
+                    self.unreadable.insert(entry.name().into());
+                    if !reported.contains(entry.name()) {
+                        tracing::error!(crd = entry.name(), %status, "CRD decoding failed; serving the others");
+                    }
                 }
             }
 
@@ -184,7 +196,12 @@ impl CrdController {
                 changed.gone.push(resource);
             }
         }
-        has_all_crds
+
+        let missing = self.unreadable.iter().filter(|name| !self.crds.contains_key(*name));
+        let incomplete =
+            missing.filter_map(|name| name.split_once('.')).map(|(_, group)| Str::from(group)).collect();
+        changed.groups.extend(self.groups.incomplete.symmetric_difference(&incomplete).cloned());
+        self.groups.incomplete = incomplete;
     }
 
     /// Requests that are running keep the old schemas.
@@ -222,23 +239,11 @@ impl CrdController {
     /// again.
     fn serve(&mut self, server: &Server, changed: &Changes) {
         for name in &changed.groups {
-            let states = self.crds.values().filter(|state| state.group == *name);
-            let resources = states.filter_map(|state| state.resource.as_ref());
-            if let Some(group) = Group::new(name.clone(), resources) {
-                self.groups.insert(name.clone(), Arc::new(group));
-            } else {
-                self.groups.remove(name);
-            }
+            self.rebuild_group(name);
         }
 
-        if !changed.groups.is_empty() {
-            let mut groups: Vec<&Arc<Group>> = self.groups.values().collect();
-            // Discovery has the order of the APIServices, whose names begin with the version.
-            groups.sort_by_cached_key(|group| {
-                group.versions.iter().map(|version| format!("{}.{}", version.version, group.name)).min()
-            });
-            server
-                .change_served(|served| served.with_custom_groups(groups.into_iter(), server.sources.now()));
+        if !changed.groups.is_empty() || !server.served().has_loaded_crds() {
+            server.change_served(|served| served.with_custom_groups(&self.groups, server.sources.now()));
         }
 
         let synced = self.crds.iter().map(|(name, state)| (name.clone(), state.synced()));
@@ -249,6 +254,20 @@ impl CrdController {
         }
         for storage in changed.gone.iter().filter_map(|resource| resource.storage.as_ref()) {
             server.cache.remove_prefix(&storage.prefix);
+        }
+    }
+
+    fn rebuild_group(&mut self, name: &Str) {
+        let all: Vec<&CrdState> = self.crds.values().filter(|state| state.group == *name).collect();
+        let established = all.iter().copied().filter(|state| state.is_established).collect();
+
+        for (groups, states) in [(&mut self.groups.served, all), (&mut self.groups.published, established)] {
+            let resources = states.iter().filter_map(|state| state.resource.as_ref());
+            if let Some(group) = Group::new(name.clone(), resources) {
+                groups.insert(name.clone(), Arc::new(group));
+            } else {
+                groups.remove(name);
+            }
         }
     }
 

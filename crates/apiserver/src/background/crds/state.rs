@@ -26,7 +26,8 @@ pub(super) struct CrdState {
     is_reviewed: bool,
     /// Whether the CRD was deleted and still has the finalizer.
     pub(super) is_deleted: bool,
-    /// The resource; `None` until the CRD is established.
+    pub(super) is_established: bool,
+    /// The resource; `None` until the names are accepted.
     pub(super) resource: Option<Arc<Resource>>,
     /// Hash of what the responses of the resource depend on.
     response_hash: u64,
@@ -80,11 +81,7 @@ impl CrdState {
         let unchanged =
             old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);
-        let resource = if custom::is_true(crd, "Established") {
-            custom::resource(crd, generation, &source).map(Arc::new)
-        } else {
-            None
-        };
+        let resource = custom::resource(crd, generation, &source).map(Arc::new);
 
         CrdState {
             revision,
@@ -95,6 +92,7 @@ impl CrdState {
             accepted: crd["status"]["acceptedNames"].clone(),
             is_reviewed: custom::has_condition(crd, "NamesAccepted")
                 && custom::has_current_spec_conditions(crd),
+            is_established: custom::is_true(crd, "Established"),
             is_deleted: super::deletion::is_pending(crd),
             resource,
             response_hash,

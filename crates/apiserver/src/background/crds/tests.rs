@@ -251,7 +251,7 @@ impl std::io::Write for Log {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lasting_sync_failure_is_logged_once() {
+async fn unreadable_crd_and_api_service_are_logged_once() {
     let log = Log::default();
     let writer = log.clone();
     // With a single subscriber, `tracing` disables a line for all threads if another test is the first to log
@@ -261,15 +261,15 @@ async fn lasting_sync_failure_is_logged_once() {
         tracing_subscriber::fmt().with_writer(move || writer.clone()).finish(),
     );
 
-    // Both loops fail at an APIService that can't be decoded.
     let storage = Arc::new(Memory::new());
     let invalid = Op::put("/registry/apiregistration.k8s.io/apiservices/v1.example.com", "invalid");
-    storage.txn(Txn::new().then(invalid)).await.unwrap();
+    let crd = Op::put("/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com", "invalid");
+    storage.txn(Txn::new().then(invalid).then(crd)).await.unwrap();
     let cluster = Cluster::start(storage).await;
     let api_services = crate::background::api_services::run(Arc::clone(&cluster.server));
     timeout(10 * RETRY_DELAY, api_services).await.unwrap_err();
 
     let log = String::from_utf8(log.0.lock().clone()).unwrap();
-    assert_eq!(log.matches("CRD sync failed").count(), 1, "{log}");
-    assert_eq!(log.matches("APIService sync failed").count(), 1, "{log}");
+    assert_eq!(log.matches("CRD decoding failed").count(), 1, "{log}");
+    assert_eq!(log.matches("APIService decoding failed").count(), 1, "{log}");
 }

@@ -48,7 +48,7 @@ pub(super) fn start(server: &Arc<Server>) {
 /// begins before.
 async fn ready(server: &Server) -> bool {
     let is_ready = || {
-        server.is_bootstrapped()
+        server.start_hooks.have_all_passed()
             && server.storage_health(ClusterIndex::MAIN).readiness.is_ok()
             && server.cache.is_ready()
     };

@@ -5,6 +5,7 @@
 mod trace;
 
 use super::connect::{self, backend_response, headers};
+use super::known_apis;
 use crate::server::Server;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -23,22 +24,28 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The extension server that serves a path.
 ///
 /// # Errors
-/// 503 while this server does not know yet. The garbage collector deletes dependents after a wrong 404.
+/// 503 while this server does not know. The garbage collector deletes dependents after a wrong 404.
 pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Extension>>, Status> {
     let Some(below_apis) = path.strip_prefix("/apis/") else { return Ok(None) };
     let mut segments = below_apis.split('/');
     let Some(group) = segments.next() else { return Ok(None) };
     let Some(version) = segments.next() else { return Ok(None) };
 
-    if let Some(api_services) = server.aggregation.api_services() {
-        return Ok(api_services.extension(group, version).cloned());
+    let is_served_here =
+        || server.served().group(group).is_some_and(|group| group.version(version).is_some());
+    let Some(api_services) = server.aggregation.api_services() else {
+        return if is_served_here() { Ok(None) } else { Err(known_apis::not_loaded()) };
+    };
+    if let Some(extension) = api_services.extension(group, version) {
+        return Ok(Some(Arc::clone(extension)));
     }
 
-    let is_served_here = server.served().group(group).is_some_and(|group| group.version(version).is_some());
-    if is_served_here {
-        return Ok(None);
+    let is_unreadable =
+        api_services.unreadable().iter().any(|name| name.split_once('.') == Some((version, group)));
+    if is_unreadable && !is_served_here() {
+        return Err(known_apis::unreadable(group, version));
     }
-    Err(Status::service_unavailable("the server has not read the APIServices yet").retry_after(1))
+    Ok(None)
 }
 
 /// Sends the request to the extension server, and streams its response.

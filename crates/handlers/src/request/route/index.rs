@@ -1,5 +1,6 @@
 //! `/`: list of all paths.
 
+use super::known_apis::KnownApis;
 use crate::server::Server;
 use pintle_auth::Authorized;
 use pintle_meta::value::to_pretty_json;
@@ -22,7 +23,7 @@ const FIXED_PATHS: [&str; 9] = [
 
 pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
     let mut paths = Vec::from(FIXED_PATHS.map(str::to_owned));
-    paths.extend(api_paths(&server));
+    paths.extend(api_paths(&KnownApis::of(&server)?));
     paths.extend(super::health::paths(&server));
     paths.extend(super::issuer::paths(&server));
     paths.extend(super::status_pages::paths(&server).map(str::to_owned));
@@ -34,15 +35,15 @@ pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Respon
 }
 
 /// Paths of all groups and versions, also those of extension servers.
-fn api_paths(server: &Server) -> Vec<String> {
+fn api_paths(apis: &KnownApis) -> Vec<String> {
     let mut paths = Vec::new();
-    for group in server.served().groups() {
+    for group in apis.served.published_groups() {
         let base = if group.name.is_empty() { "/api".to_owned() } else { format!("/apis/{}", group.name) };
         paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
         paths.push(base);
     }
 
-    for extension in server.aggregation.extensions() {
+    for extension in apis.api_services.extensions() {
         paths.push(format!("/apis/{}", extension.group));
         paths.push(extension.path());
     }

@@ -14,6 +14,7 @@ mod discovery;
 mod health;
 mod index;
 mod issuer;
+mod known_apis;
 mod measure;
 mod metrics;
 mod non_resource;

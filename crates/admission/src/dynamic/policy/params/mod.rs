@@ -46,6 +46,10 @@ pub(super) struct ParamRef {
 pub(super) enum ParamError {
     #[error("failed to find resource referenced by paramKind: '{0}'")]
     UnknownKind(GroupVersionKind),
+    #[error(
+        "the server has not loaded the CRDs and APIServices yet, which a policy needs for its paramKind '{0}'"
+    )]
+    NotLoaded(GroupVersionKind),
     #[error("objects of the paramKind '{0}' are not stored")]
     NotStored(GroupVersionKind),
     #[error(
@@ -124,6 +128,10 @@ impl ParamKind {
         let request = context.request;
         if let Some(endpoint) = request.served.of_kind(&self.kind) {
             return Ok(ParamEndpoint::Local(endpoint));
+        }
+
+        if !request.served.has_loaded_crds() || request.aggregation.api_services().is_none() {
+            return Err(ParamError::NotLoaded(self.kind.clone()));
         }
 
         match extension::client(request.aggregation, &self.kind) {

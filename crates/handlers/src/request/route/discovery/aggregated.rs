@@ -8,6 +8,7 @@ use http::request::Parts;
 use http::{HeaderValue, header};
 use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersionKind, Map, Value};
+use pintle_resources::ServedVersion;
 use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Subresource};
 use pintle_transport::{Response, response};
@@ -84,10 +85,8 @@ fn group(group: &ListedGroup<'_>) -> Value {
 /// The resources of an extension server are its last good ones, so that no client waits for it.
 fn version(version: &ListedVersion<'_>) -> Value {
     let (resources, is_current) = match version {
-        ListedVersion::Local(local) => {
-            let resources = local.resources.iter().map(|(resource, at)| resource_entry(resource, *at));
-            (Some(resources.collect()), true)
-        }
+        ListedVersion::Local(local) => (Some(resource_entries(local)), true),
+        ListedVersion::Incomplete(_, local) => (local.map(resource_entries), false),
         ListedVersion::Remote(extension) => (extension.discovery(), extension.is_discovery_current()),
     };
 
@@ -99,6 +98,10 @@ fn version(version: &ListedVersion<'_>) -> Value {
     }
     map.insert("freshness", freshness);
     Value::Map(map)
+}
+
+fn resource_entries(version: &ServedVersion) -> Value {
+    version.resources.iter().map(|(resource, at)| resource_entry(resource, *at)).collect()
 }
 
 /// APIResourceDiscovery of the version at index `at`.

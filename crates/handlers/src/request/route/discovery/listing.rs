@@ -3,7 +3,7 @@
 //! Upstream: helper.SortedByGroupAndVersion
 
 use pintle_catalog::custom::compare_versions;
-use pintle_meta::Str;
+use pintle_meta::{GroupVersion, Str};
 use pintle_resources::{API_REGISTRATION_GROUP, ApiServices, Extension, ServedResources, ServedVersion};
 use std::cmp::Reverse;
 
@@ -16,6 +16,8 @@ pub(super) struct ListedGroup<'a> {
 pub(super) enum ListedVersion<'a> {
     Local(&'a ServedVersion),
     Remote(&'a Extension),
+    /// Name of a version that may have unknown resources, and the known ones.
+    Incomplete(&'a Str, Option<&'a ServedVersion>),
 }
 
 impl<'a> ListedGroup<'a> {
@@ -25,13 +27,12 @@ impl<'a> ListedGroup<'a> {
             .any(|version| matches!(version, ListedVersion::Local(local) if !local.is_custom()))
     }
 
-    /// Adds the version of an extension server, in place of a local one with the same name.
-    fn add_remote(&mut self, extension: &'a Extension, api_services: &ApiServices) {
-        self.versions.retain(|version| *version.name() != extension.version);
-        self.versions.push(ListedVersion::Remote(extension));
+    /// Adds a version, in place of one with the same name.
+    fn add(&mut self, added: ListedVersion<'a>, api_services: &ApiServices) {
+        self.versions.retain(|version| version.name() != added.name());
+        self.versions.push(added);
 
-        let priority =
-            |version: &ListedVersion<'_>| api_services.priority(&extension.group, version.name()).version;
+        let priority = |version: &ListedVersion<'_>| api_services.priority(self.name, version.name()).version;
         self.versions
             .sort_by(|a, b| priority(b).cmp(&priority(a)).then_with(|| compare_versions(b.name(), a.name())));
     }
@@ -51,24 +52,35 @@ impl ListedVersion<'_> {
         match self {
             ListedVersion::Local(version) => &version.version,
             ListedVersion::Remote(extension) => &extension.version,
+            ListedVersion::Incomplete(name, _) => name,
         }
     }
 }
 
 /// All groups in the order of their priorities, after the core group and that of APIServices.
-pub(super) fn groups<'a>(served: &'a ServedResources, api_services: &'a ApiServices) -> Vec<ListedGroup<'a>> {
-    let local = served.groups().map(|group| ListedGroup {
+pub(super) fn groups<'a>(
+    served: &'a ServedResources,
+    api_services: &'a ApiServices,
+    incomplete: &'a [GroupVersion],
+) -> Vec<ListedGroup<'a>> {
+    let local = served.published_groups().map(|group| ListedGroup {
         name: &group.name,
         versions: group.versions.iter().map(ListedVersion::Local).collect(),
     });
     let mut groups: Vec<ListedGroup<'a>> = local.collect();
 
-    for extension in api_services.extensions() {
-        let at = groups.iter().position(|group| *group.name == extension.group).unwrap_or_else(|| {
-            groups.push(ListedGroup { name: &extension.group, versions: Vec::new() });
+    let remote =
+        api_services.extensions().map(|extension| (&extension.group, ListedVersion::Remote(extension)));
+    let incomplete = incomplete.iter().map(|GroupVersion { group, version }| {
+        let local = served.published_groups().find(|local| local.name == *group);
+        (group, ListedVersion::Incomplete(version, local.and_then(|local| local.version(version))))
+    });
+    for (name, version) in remote.chain(incomplete) {
+        let at = groups.iter().position(|group| group.name == name).unwrap_or_else(|| {
+            groups.push(ListedGroup { name, versions: Vec::new() });
             groups.len() - 1
         });
-        groups[at].add_remote(extension, api_services);
+        groups[at].add(version, api_services);
     }
 
     // The local groups are in order already.
@@ -82,13 +94,13 @@ pub(super) fn groups<'a>(served: &'a ServedResources, api_services: &'a ApiServi
     groups
 }
 
-/// Like [`groups`], in the order of aggregated discovery: groups of one priority are sorted by their own
+/// The [`groups`] in the order of aggregated discovery: groups of one priority are sorted by their own
 /// names, and not by those of their APIServices.
 ///
 /// Upstream: aggregated.resourceDiscoveryManager.calculateAPIGroupsLocked
-pub(super) fn aggregated_groups<'a>(
-    served: &'a ServedResources,
-    api_services: &'a ApiServices,
+pub(super) fn in_aggregated_order<'a>(
+    mut groups: Vec<ListedGroup<'a>>,
+    api_services: &ApiServices,
 ) -> Vec<ListedGroup<'a>> {
     let priority = |group: &ListedGroup<'_>| {
         group.versions.iter().map(|version| api_services.priority(group.name, version.name()).group).max()
@@ -98,7 +110,6 @@ pub(super) fn aggregated_groups<'a>(
         !a.is_built_in() && !b.is_built_in() && priority(a) == priority(b)
     };
 
-    let mut groups = groups(served, api_services);
     for equal in groups.chunk_by_mut(have_one_priority) {
         equal.sort_by_key(|group| group.name);
     }

@@ -7,12 +7,13 @@ mod listing;
 #[cfg(test)]
 mod tests;
 
+use super::known_apis::{self, KnownApis};
 use super::{not_found, only_get};
 use crate::request::respond::{self, DISCOVERY};
 use crate::server::Server;
 use http::request::Parts;
 use pintle_auth::Authorized;
-use pintle_meta::{Status, Value};
+use pintle_meta::{GroupVersion, Status, Value};
 use pintle_resources::ServedResources;
 use pintle_transport::Response;
 use std::sync::Arc;
@@ -32,15 +33,16 @@ enum DiscoveryPath<'a> {
 /// Responds to a path below `/api` or `/apis`; 404 if it is not a discovery path.
 ///
 /// # Errors
-/// 404 for an unknown version, 405, 406.
+/// 404 for an unknown version, 405, 406, and 503 while the response could lack resources.
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     let head = &request.received.head;
     let path = request.received.info.path.as_str();
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
 
-    let served = server.served();
-    let api_services = server.aggregation.api_services().unwrap_or_default();
-    let listed = || listing::groups(&served, &api_services);
+    let apis = KnownApis::of(&server)?;
+    let incomplete = apis.incomplete_versions();
+    let KnownApis { served, api_services } = apis;
+    let listed = || listing::groups(&served, &api_services, &incomplete);
 
     match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.
@@ -52,7 +54,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             if !path.ends_with('/')
                 && let Some(negotiated) = aggregated::wanted(head)
             {
-                let groups = listing::aggregated_groups(&served, &api_services);
+                let groups = listing::in_aggregated_order(listed(), &api_services);
                 return Ok(aggregated::respond(&groups, false, &negotiated, head));
             }
             document_response(head, &legacy::groups(&listed()))
@@ -67,7 +69,12 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             let address = server.config.external_address(server.address.port());
             document_response(head, &legacy::core(&served, &address))
         }
-        DiscoveryPath::Resources(group, version) => resource_list(&served, head, group, version),
+        DiscoveryPath::Resources(group, version) => {
+            if incomplete.contains(&GroupVersion::new(group, version)) {
+                return Err(known_apis::unreadable(group, version));
+            }
+            resource_list(&served, head, group, version)
+        }
     }
 }
 
@@ -77,7 +84,9 @@ fn resource_list(
     name: &str,
     version: &str,
 ) -> Result<Response, Status> {
-    let Some(group) = served.group(name) else { return Ok(not_found()) };
+    let Some(group) = served.published_groups().find(|group| group.name == name) else {
+        return Ok(not_found());
+    };
     let version = match group.version(version) {
         Some(version) => version,
         None if group.is_custom() => return Ok(not_found()),

@@ -34,7 +34,7 @@ fn discovery_documents_match_the_published_ones() {
 /// Builds the document for a published file name.
 fn build(served: &ServedResources, name: &str) -> Option<Value> {
     let api_services = pintle_resources::ApiServices::default();
-    let listed = super::listing::groups(served, &api_services);
+    let listed = super::listing::groups(served, &api_services, &[]);
     let parts: Vec<&str> = name.split("__").collect();
 
     Some(match parts[..] {
