@@ -35,7 +35,7 @@ pub struct Crds {
     /// The CRDs that the served resources include; `None` until all are loaded.
     synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
     synced_revision: SyncedRevision,
-    /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
+    /// Revisions of CRDs that this server wrote, in order. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
     own_write_noted: Notify,
 }
@@ -60,13 +60,18 @@ impl SyncedCrd {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ResourceState {
     generation: u64,
+    spec_generation: i64,
     is_terminating: bool,
 }
 
 impl ResourceState {
     fn of(resource: &Resource) -> ResourceState {
         let is_terminating = resource.validation.create_forbidden().is_some();
-        ResourceState { generation: resource.generation, is_terminating }
+        ResourceState {
+            generation: resource.generation,
+            spec_generation: resource.spec_generation,
+            is_terminating,
+        }
     }
 }
 
@@ -146,6 +151,23 @@ impl Crds {
         }
     }
 
+    /// Whether this server has written or seen a newer CRD than the one that made `resource`. Reads no storage.
+    pub async fn is_outdated(&self, resource: &Resource) -> bool {
+        let view = self.cached.view();
+        let written = self.own_writes.lock().back().copied().unwrap_or(Revision::ZERO);
+        if self.synced_revision.has_reached(written.max(view.last_event())) {
+            return !self.defines(resource);
+        }
+
+        let name = crd_name(resource);
+        let key = self.cached.key("", &name);
+        // If the watch cache can't tell, the condition of the transaction decides.
+        let Ok(found) = Box::pin(view.get(&key, Freshness::NotOlderThan(written))).await else {
+            return false;
+        };
+        found.entry.is_some_and(|entry| self.revision_defining(&name, resource) < Some(entry.mod_revision()))
+    }
+
     /// Condition of a transaction: the CRD still makes this resource. `None` for built-in resources.
     pub fn unchanged(&self, resource: &Resource) -> Option<Compare> {
         if !resource.is_custom() {
@@ -182,7 +204,8 @@ impl Crds {
         }
 
         let mut own_writes = self.own_writes.lock();
-        own_writes.push_back(revision);
+        let at = own_writes.partition_point(|earlier| *earlier < revision);
+        own_writes.insert(at, revision);
         if own_writes.len() > OWN_WRITES_MAX {
             own_writes.pop_front();
         }

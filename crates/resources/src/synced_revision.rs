@@ -21,6 +21,11 @@ impl SyncedRevision {
         self.0.send_replace(Some(revision));
     }
 
+    /// Whether the loop has processed a list with this revision, or a later one.
+    pub(crate) fn has_reached(&self, revision: Revision) -> bool {
+        *self.0.borrow() >= Some(revision)
+    }
+
     /// Waits until the loop has processed every change of `view` up to `revision`.
     ///
     /// # Errors

@@ -23,8 +23,11 @@ pub struct Resource {
     pub removed_versions_of: fn(&str) -> &'static [RemovedVersion],
     /// Storage; `None` for resources without storage (reviews).
     pub storage: Option<Storage>,
-    /// Incremented on each change of the CRD, which invalidates cached encodings. 0 for built-in resources.
+    /// Revision of the last change of the CRD that alters responses, for the keys of what is cached for reads. 0 for
+    /// built-in resources.
     pub generation: u64,
+    /// `metadata.generation` of the CRD. It also rises with checks and list types, on which only writes depend.
+    pub spec_generation: i64,
     /// Strategy settings that are data.
     pub flags: StrategyFlags,
     /// Validation of the kind. Custom resources have their own instance.

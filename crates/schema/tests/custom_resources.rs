@@ -101,6 +101,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
         }],
         storage: None,
         generation: 1,
+        spec_generation: 1,
         flags: StrategyFlags::default(),
         validation,
         strategy,

@@ -1,6 +1,7 @@
 //! Custom resources: CRDs and their objects, from the first create to the deletion of the CRD.
 
 mod apply_types;
+mod changes;
 mod conversion;
 mod deletion;
 mod documents;

@@ -39,6 +39,8 @@ struct RequestKind {
     resource: GroupResource,
     /// Changes with the versions of a custom resource.
     generation: u64,
+    /// Candidates hold the resource, whose list types decide how a mutating policy merges.
+    spec_generation: i64,
     version: Str,
     subresource: Str,
     operation: usize,
@@ -121,6 +123,7 @@ impl Configurations {
         let kind = RequestKind {
             resource: attributes.resource.clone(),
             generation: request.endpoint.resource.generation,
+            spec_generation: request.endpoint.resource.spec_generation,
             version: attributes.version.into(),
             subresource: attributes.subresource.into(),
             operation: attributes.operation.position(),

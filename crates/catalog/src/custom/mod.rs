@@ -96,6 +96,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
         removed_versions_of: |_| &[],
         storage: Some(storage),
         generation,
+        spec_generation: crd.generation(),
         flags: StrategyFlags {
             generation: Generation::Managed {
                 starts_at_one: true,

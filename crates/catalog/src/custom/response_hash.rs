@@ -15,16 +15,20 @@ const SHAPING: [&str; 7] = [
     "x-kubernetes-map-type",
 ];
 
-/// Hash of everything in a CRD in v1 on which responses depend: names, versions, conversion, columns,
+/// Hash of everything in a CRD in v1 on which responses depend: names, versions, conversion, pruning, columns,
 /// selectable fields, and the shape of the schemas. It is only compared within a process.
 ///
 /// The deletion of the CRD does not count: watches have to continue until its objects are gone.
 pub fn response_hash(crd: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     let mut add = |value: Option<&Value>| to_json(value.unwrap_or(&Value::Null)).hash(&mut hasher);
-    for path in
-        [&["spec", "group"][..], &["spec", "scope"], &["spec", "conversion"], &["status", "acceptedNames"]]
-    {
+    for path in [
+        &["spec", "group"][..],
+        &["spec", "scope"],
+        &["spec", "conversion"],
+        &["spec", "preserveUnknownFields"],
+        &["status", "acceptedNames"],
+    ] {
         add(crd.at(path));
     }
     add(crd.at(&["metadata", "uid"]));
@@ -62,6 +66,12 @@ fn shape(schema: &Value) -> Value {
 mod tests {
     use super::response_hash;
     use pintle_meta::value::parse;
+
+    #[test]
+    fn start_of_pruning_counts() {
+        let hash = |crd: &[u8]| response_hash(&parse(crd).unwrap());
+        assert_ne!(hash(br#"{"spec":{"preserveUnknownFields":true}}"#), hash(br#"{"spec":{}}"#));
+    }
 
     #[test]
     fn only_changes_that_alter_objects_count() {

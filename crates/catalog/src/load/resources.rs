@@ -74,6 +74,7 @@ fn resource(
         removed_versions_of: strategy::removed_versions,
         storage: None,
         generation: 0,
+        spec_generation: 0,
         flags: StrategyFlags::default(),
         validation: validation::of(&group, kind).into(),
         strategy: strategy::of(&group, kind).into(),

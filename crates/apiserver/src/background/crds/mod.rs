@@ -83,8 +83,8 @@ struct CrdController {
 
 /// Task that deletes the objects of a CRD. It stops when this is dropped.
 struct Deletion {
-    /// Generation of the resource whose objects it deletes.
-    generation: Option<u64>,
+    /// `generation` and `spec_generation` of the resource whose objects it deletes.
+    generation: Option<(u64, i64)>,
     _task: JoinSet<()>,
 }
 
@@ -322,7 +322,8 @@ impl CrdController {
         let mut running = std::mem::take(&mut self.deletions);
 
         for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
-            let generation = state.resource.as_ref().map(|resource| resource.generation);
+            let generation =
+                state.resource.as_ref().map(|resource| (resource.generation, resource.spec_generation));
             let current = running.remove(&state.uid).filter(|deletion| deletion.generation == generation);
             let deletion = current.unwrap_or_else(|| {
                 let mut task = JoinSet::new();

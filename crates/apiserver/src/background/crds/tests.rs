@@ -164,6 +164,26 @@ async fn condition_reports_the_objects_that_are_left() {
 }
 
 #[tokio::test]
+async fn object_that_passed_outdated_checks_is_never_stored() {
+    let cluster = Cluster::start(Arc::new(Memory::new())).await;
+    cluster.define("tabs", "Tab").await;
+    // As a request that began before the change.
+    let tabs = cluster.served("tabs").await.unwrap();
+
+    let crds = endpoint(&cluster.server).unwrap();
+    let mut crd =
+        loopback::get_stored(&cluster.server, &crds, &named("tabs.example.com")).await.unwrap().unwrap();
+    let versions = crd.entry_at(&["spec", "versions"]).unwrap().as_list_mut().unwrap();
+    let required = versions.make_mut()[0].entry_at(&["schema", "openAPIV3Schema", "required"]).unwrap();
+    *required = parse(br#"["spec"]"#).unwrap();
+    loopback::update(&cluster.server, &crds, crd).await.unwrap();
+
+    assert_eq!(loopback::create(&cluster.server, &tabs, named("a")).await.unwrap_err().code, 503);
+    let tabs = cluster.served("tabs").await.unwrap();
+    assert_eq!(loopback::create(&cluster.server, &tabs, named("a")).await.unwrap_err().code, 422);
+}
+
+#[tokio::test]
 async fn freed_names_are_accepted() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     cluster.define("tabs", "Tab").await;

@@ -10,14 +10,19 @@ use pintle_schema::resource::Verb;
 use std::sync::Arc;
 
 /// Resources that are served now. If the requested one is not among them, but has a CRD, waits until it is:
-/// the garbage collector deletes dependents after a wrong 404.
+/// the garbage collector deletes dependents after a wrong 404. A write also waits for a change of its CRD that
+/// this server knows of, so that old checks don't decide about it.
 ///
 /// # Errors
 /// 503 until the CRDs are loaded, and errors of storage.
 pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<ServedResources>, Status> {
     let served = server.served();
-    let is_known = served.resource(&info.group, &info.version, &info.resource).is_some();
-    if is_known || info.prefix != "apis" || is_built_in(&served, info) {
+    let is_write = matches!(info.verb.as_str(), "create" | "update" | "patch");
+    let must_wait = match served.resource(&info.group, &info.version, &info.resource) {
+        Some((resource, _)) => is_write && resource.is_custom() && server.crds.is_outdated(resource).await,
+        None => info.prefix == "apis" && !is_built_in(&served, info),
+    };
+    if !must_wait {
         return Ok(served);
     }
 

@@ -1,0 +1,40 @@
+//! Writes right after a change of their CRD.
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
+use super::{CRDS, Cluster, crd};
+use pintle_tests::{Directory, member};
+use serde_json::json;
+
+const FOOS: &str = "/apis/example.com/v1/foos";
+
+fn crd_that_allows(size: u32) -> String {
+    let schema = json!({"type": "object", "properties": {"size": {"type": "integer", "enum": [size]}}});
+    crd("foos", "Cluster", &schema.to_string(), "")
+}
+
+fn foo(size: u32) -> String {
+    json!({"apiVersion": "example.com/v1", "kind": "Foos", "metadata": {"generateName": "foo-"}, "size": size}).to_string()
+}
+
+#[tokio::test]
+async fn changed_checks_apply_to_the_next_write() {
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
+    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let mut first = Cluster::start_with(&[&flag]).await;
+    let mut second = Cluster::start_with(&[&flag]).await;
+    let path = format!("{CRDS}/foos.example.com");
+    first.ok("POST", CRDS, &crd_that_allows(0)).await;
+    first.ok("POST", FOOS, &foo(0)).await;
+
+    // The server that has stored the change needs no second attempt.
+    for size in 1..10 {
+        first.ok("PATCH", &path, &crd_that_allows(size)).await;
+        assert_eq!(first.send_once("POST", FOOS, &foo(size)).await.status, 201);
+    }
+
+    for size in 10..20 {
+        first.ok("PATCH", &path, &crd_that_allows(size)).await;
+        assert_eq!(second.status("POST", FOOS, &foo(size - 1)).await, 422);
+    }
+}
