@@ -35,12 +35,7 @@ impl Cluster {
         let admission = Arc::new(admission.unwrap());
         let aggregation =
             Arc::new(pintle_resources::Aggregation::new(&Default::default(), &services).unwrap());
-        Cluster {
-            storage,
-            admission,
-            aggregation,
-            conversions: Arc::new(Conversions::new(&cache, &services)),
-        }
+        Cluster { storage, admission, aggregation, conversions: Arc::new(Conversions::new(&services)) }
     }
 
     /// Writes directly to storage, as another API server would.

@@ -66,6 +66,18 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
         self.push(key, size, value);
     }
 
+    /// Like [`insert`](Self::insert), but also if the key has a value.
+    pub fn replace(&mut self, key: K, size: usize, value: V) {
+        let Some(slot) = self.slots.get_mut(&key) else { return self.insert(key, size, value) };
+        self.size = self.size - slot.size + size;
+        slot.size = size;
+        slot.value = value;
+
+        while !self.has_room(0) {
+            self.evict();
+        }
+    }
+
     /// Like [`insert`](Self::insert), but gives up at the first value that has a chance left. So repeated scans of
     /// several times what fits keep the same values, instead of evicting each before it is read again.
     pub(crate) fn offer(&mut self, key: K, size: usize, make: impl FnOnce() -> V) {

@@ -5,12 +5,9 @@
 //! version.
 
 use super::Conversions;
-use parking_lot::Mutex;
-use pintle_meta::Str;
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
 use pintle_watchcache::Entry;
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -22,10 +19,6 @@ const SLOW_FAILURE: Duration = Duration::from_millis(500);
 /// Time in which reads of metadata don't ask the webhook.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// End of the pause, by group and kind. Each new pause removes those that have ended.
-#[derive(Debug, Default)]
-pub(super) struct Pauses(Mutex<HashMap<(Str, Str), Instant>>);
-
 impl Conversions {
     /// [`Conversions::entries`] for a caller that reads only metadata. If the webhook fails or is slow, it gets the
     /// stored entries.
@@ -35,23 +28,20 @@ impl Conversions {
         version: &Version,
         stored: Vec<Arc<Entry>>,
     ) -> Vec<Arc<Entry>> {
-        let kind = (version.kind.group.clone(), version.kind.kind.clone());
-        let started = Instant::now();
-        if self.pauses.0.lock().get(&kind).is_some_and(|end| started < *end) {
+        let name = resource.group_resource();
+        if self.paused.peek(&name).is_some() {
             return stored;
         }
 
+        let started = Instant::now();
         let conversion = self.entries(resource, version, stored.clone());
         if let Ok(Ok(converted)) = timeout(TIMEOUT, conversion).await {
             return converted;
         }
 
         if started.elapsed() >= SLOW_FAILURE {
-            tracing::warn!(kind = %version.kind, "conversion webhook does not respond; serving metadata as it is stored");
-
-            let mut pauses = self.pauses.0.lock();
-            pauses.retain(|_, end| started < *end);
-            pauses.insert(kind, Instant::now() + PAUSE);
+            tracing::warn!(resource = %name, "conversion webhook does not respond; serving metadata as it is stored");
+            self.paused.insert(name, (), PAUSE);
         }
         stored
     }

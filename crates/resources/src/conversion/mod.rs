@@ -8,6 +8,7 @@
 //! A write makes calls of its own: to the stored version and back, and two or more for each other version
 //! that a field manager of the object uses.
 
+mod cache;
 mod client;
 mod entries;
 mod metadata;
@@ -20,31 +21,42 @@ pub use table::ConversionTable;
 
 use crate::cluster_services::ClusterServices;
 use bytes::Bytes;
+use cache::ConversionCache;
 use client::WebhookClients;
 use entries::Calls;
-use metadata::Pauses;
-use pintle_config::stored_status;
-use pintle_meta::{ObjectMut, Status, Value};
+use pintle_config::{TtlCache, stored_status};
+use pintle_meta::{GroupResource, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
 use pintle_schema::{Resource, form};
-use pintle_watchcache::WatchCache;
 use std::sync::Arc;
+
+/// Number of resources whose failed webhooks are remembered.
+const FAILURES_MAX: usize = 1000;
 
 /// Conversion webhooks of all CRDs. Clones share clients and calls.
 #[derive(Clone, Debug)]
 pub struct Conversions {
-    cache: Arc<WatchCache>,
+    cache: Arc<ConversionCache>,
+    /// Resources whose expired results are used as they are, so that readers don't wait for a dead webhook each time.
+    failed_refreshes: Arc<TtlCache<GroupResource, ()>>,
     clients: Arc<WebhookClients>,
     calls: Arc<Calls>,
-    pauses: Arc<Pauses>,
+    /// Resources whose metadata is read without the webhook.
+    paused: Arc<TtlCache<GroupResource, ()>>,
 }
 
 impl Conversions {
-    /// Calls webhooks through `services`, and keeps converted objects among the encodings of `cache`.
-    pub fn new(cache: &Arc<WatchCache>, services: &Arc<ClusterServices>) -> Conversions {
+    /// Calls webhooks through `services`.
+    pub fn new(services: &Arc<ClusterServices>) -> Conversions {
         let clients = Arc::new(WebhookClients::new(services));
-        Conversions { cache: Arc::clone(cache), clients, calls: Arc::default(), pauses: Arc::default() }
+        Conversions {
+            cache: Arc::default(),
+            failed_refreshes: Arc::new(TtlCache::new(FAILURES_MAX)),
+            paused: Arc::new(TtlCache::new(FAILURES_MAX)),
+            clients,
+            calls: Arc::default(),
+        }
     }
 
     /// Stored bytes that can be read in `version` without the webhook.

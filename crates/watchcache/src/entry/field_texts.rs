@@ -13,7 +13,7 @@ pub struct SelectableFieldsId {
     pub group: Str,
     /// Version in which the fields are read.
     pub version: Str,
-    /// Incremented with every change of the resource's CRD.
+    /// Rises with each change of the resource's CRD that alters responses.
     pub generation: u64,
 }
 

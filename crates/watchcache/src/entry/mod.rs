@@ -81,6 +81,11 @@ pub(crate) enum ValueBuffers {
     Shared,
 }
 
+fn next_id() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
 impl Entry {
     /// Creates an entry that is kept in the cache. `key` is the key of `kv`, if another entry has it already.
     pub(crate) fn cached(
@@ -89,8 +94,7 @@ impl Entry {
         prefix: usize,
         buffers: ValueBuffers,
     ) -> Arc<Entry> {
-        static NEXT: AtomicU64 = AtomicU64::new(1);
-        Arc::new(Entry::new(NEXT.fetch_add(1, Ordering::Relaxed), kv, key, prefix, buffers))
+        Arc::new(Entry::new(next_id(), kv, key, prefix, buffers))
     }
 
     /// Creates an entry for a single response.
@@ -124,9 +128,16 @@ impl Entry {
         Arc::new(self.with_content(Content::NotLoaded))
     }
 
-    /// The same entry with another value, which is made of its own.
+    /// The same entry with another value, which is made of its own. It has another [ID](Self::id), so nothing that was
+    /// cached for one value is used for the other.
     pub fn with_value(&self, value: Bytes) -> Arc<Entry> {
-        Arc::new(self.with_content(Content::Bytes(value)))
+        let id = if self.id().is_some() { next_id() } else { 0 };
+        Arc::new(Entry { id, ..self.with_content(Content::Bytes(value)) })
+    }
+
+    /// The same entry without an [ID](Self::id), so that no cache is used for it.
+    pub fn to_transient(&self) -> Arc<Entry> {
+        Arc::new(Entry { id: 0, ..self.with_content(self.content.clone()) })
     }
 
     /// The same entry with another prefix length, for another resource.

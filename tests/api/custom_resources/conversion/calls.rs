@@ -27,7 +27,7 @@ async fn thousand_watchers_cost_one_call_for_each_revision() {
         assert_eq!(watch.next().await, r#"MODIFIED one {"b":"1","c":"x"}"#);
     }
     cluster.ok("GET", V2, "").await;
-    cluster.ok("GET", &format!("{V2}/one"), "").await;
+    cluster.ok("GET", &format!("{V2}/one?resourceVersion=0"), "").await;
     assert_eq!(webhook.received().len(), 2);
 }
 
@@ -35,13 +35,30 @@ async fn thousand_watchers_cost_one_call_for_each_revision() {
 async fn change_of_the_crd_invalidates_converted_objects() {
     let (mut cluster, webhook) = start_with_webhook().await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
-    let one = format!("{V2}/one");
+    let one = format!("{V2}/one?resourceVersion=0");
     assert_eq!(text(&cluster.ok("GET", &one, "").await["spec"]), r#"{"b":"1"}"#);
 
     webhook.plan(&[Planned::Made(|review| converted(review).replace(r#""b":"1""#, r#""b":"new""#))]);
     let patch = r#"{"spec":{"conversion":{"webhook":{"conversionReviewVersions":["v1","v1beta1"]}}}}"#;
     cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), patch).await;
     cluster.until(&one, |object| object.text_at(&["spec", "b"]) == "new").await;
+}
+
+#[tokio::test]
+async fn gets_and_writes_use_a_corrected_webhook_at_once() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1","c":"kept"}"#)).await;
+    let one = format!("{V2}/one");
+
+    webhook.plan(&[Planned::Made(|review| converted(review).replace("kept", "lost"))]);
+    for path in [V2, &one] {
+        assert!(text(&cluster.ok("GET", path, "").await).contains("lost"));
+    }
+
+    webhook.plan(&[Planned::Made(converted)]);
+    assert_eq!(cluster.ok("GET", &one, "").await.text_at(&["spec", "c"]), "kept");
+    let patched = cluster.ok("PATCH", &one, r#"{"spec":{"b":"2"}}"#).await;
+    assert_eq!(patched.text_at(&["spec", "c"]), "kept");
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use crate::server::Server;
 use futures_util::future::BoxFuture;
 use pintle_meta::Status;
 use pintle_resources::{Conversions, ResourceEndpoint};
-use pintle_watchcache::{Converter, Entry, Error as CacheError, EventKind, WatchEvent};
+use pintle_watchcache::{Converter, Entry, Error as CacheError, EventKind, Filter, WatchEvent};
 use std::sync::Arc;
 
 /// Converts entries to the version of a request, and selects among them.
@@ -87,7 +87,7 @@ impl ConvertingSelection {
         let converted = self.converted(vec![Arc::clone(stored)]).await?.remove(0);
 
         // The client gets the error of an object that cannot be decrypted.
-        let is_selected = stored.value().is_err() || self.selection.matches_converted(stored, &converted);
+        let is_selected = stored.value().is_err() || self.selection.matches(&converted);
         if is_selected { Ok(Some(converted)) } else { Ok(None) }
     }
 }

@@ -8,7 +8,7 @@ use pintle_auth::Authorized;
 use pintle_config::cache_status;
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::{ResourceVersion, Status, Value};
-use pintle_resources::{Query, ResourceEndpoint, check_object_name, decode_entry};
+use pintle_resources::{Conversions, Query, ResourceEndpoint, check_object_name, decode_entry};
 use pintle_storage::Revision;
 use pintle_transport::Response;
 use pintle_watchcache::{Entry, Freshness};
@@ -47,9 +47,12 @@ pub(super) async fn get(
     let key = view.key(endpoint.namespace_of(info), &info.name);
     let found = request.received.stages.run("cacher.Get", view.get(&key, freshness)).await;
     let found = found.map_err(cache_status)?;
-    let Some(entry) = found.entry else {
+    let Some(mut entry) = found.entry else {
         return Err(Status::not_found(&endpoint.group_resource(), &info.name));
     };
+    if freshness == Freshness::Latest {
+        entry = Conversions::bypassing_cache(&endpoint.resource, endpoint.version(), entry);
+    }
 
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let entry = encoder.readable(entry).await?;

@@ -71,12 +71,6 @@ impl SelectionPredicate {
         fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
     }
 
-    /// Whether the selectors match `converted`, which a webhook has made of `stored`. The texts of its fields
-    /// are cached in `stored`, which all watches share.
-    pub(crate) fn matches_converted(&self, stored: &Entry, converted: &Entry) -> bool {
-        self.labels_match(converted) && self.fields_match(stored, converted)
-    }
-
     /// Whether the selectors match an object that need not be stored.
     pub(super) fn matches_object(&self, object: &Value) -> bool {
         self.labels.matches_object(object)
@@ -131,14 +125,14 @@ impl SelectionPredicate {
         }
     }
 
-    fn fields_match(&self, stored: &Entry, entry: &Entry) -> bool {
+    fn fields_match(&self, entry: &Entry) -> bool {
         if self.fields.is_everything() {
             return true;
         }
 
         let is_undecodable = Cell::new(false);
         let matches = self.fields.matches(|label| {
-            self.selected_text(stored, entry, label).unwrap_or_else(|| {
+            self.selected_text(entry, label).unwrap_or_else(|| {
                 is_undecodable.set(true);
                 Str::new()
             })
@@ -147,7 +141,7 @@ impl SelectionPredicate {
     }
 
     /// Text that a field label selects by; `None` if the object has to be decoded for it, and can't be.
-    fn selected_text(&self, stored: &Entry, entry: &Entry, label: &str) -> Option<Str> {
+    fn selected_text(&self, entry: &Entry, label: &str) -> Option<Str> {
         let path = match label {
             "metadata.name" => return Some(Str::from(entry.name())),
             "metadata.namespace" => return Some(Str::from(entry.namespace())),
@@ -159,7 +153,7 @@ impl SelectionPredicate {
         }
         match self.scanned.iter().find(|scanned| scanned.name == *path) {
             Some(scanned) if self.is_served_as_stored(entry) => Some(scanned.value(entry)),
-            _ => self.text(stored, entry, path),
+            _ => self.text(entry, path),
         }
     }
 
@@ -183,12 +177,12 @@ impl SelectionPredicate {
     }
 
     /// Text of a selectable field; `None` if the object can't be decoded.
-    fn text(&self, stored: &Entry, entry: &Entry, member: &str) -> Option<Str> {
+    fn text(&self, entry: &Entry, member: &str) -> Option<Str> {
         let Some(index) = self.members().position(|selectable| selectable == member) else {
             return Some(Str::new());
         };
 
-        let texts = stored.field_texts(&self.fields_id, || match self.decode(entry) {
+        let texts = entry.field_texts(&self.fields_id, || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
         });
@@ -280,7 +274,7 @@ impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> bool {
         // A selector may skip thousands of objects.
         check_slice();
-        self.matches_converted(entry, entry)
+        self.labels_match(entry) && self.fields_match(entry)
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

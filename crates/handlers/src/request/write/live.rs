@@ -66,8 +66,9 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let revision = entry.mod_revision();
-    let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
-    let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
+    let resource = &ctx.endpoint.resource;
+    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let object = read_object(ctx, entry.key(), &readable, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
 }
 

@@ -27,7 +27,7 @@ pub(super) enum ParamEndpoint {
 pub(super) struct ParamKind {
     of_extension: ExtensionParams,
     kind: GroupVersionKind,
-    /// By the ID of the entry and the generation of its CRD, on which defaults and conversion depend.
+    /// By the ID of the converted entry and the generation of its CRD, on which defaults depend.
     decoded: EntryMemo<Value, (u64, u64)>,
 }
 
@@ -201,13 +201,13 @@ impl ParamKind {
         entry: Arc<Entry>,
         context: &AdmissionContext<'_>,
     ) -> Result<Arc<Value>, Status> {
+        let entry = context.request.conversions.entry(&endpoint.resource, endpoint.version(), entry).await?;
         let id = entry.id().map(|id| (id, endpoint.resource.generation));
         let size = entry.size();
         if let Some(object) = id.and_then(|id| self.decoded.get(id)) {
             return Ok(object);
         }
 
-        let entry = context.request.conversions.entry(&endpoint.resource, endpoint.version(), entry).await?;
         let object = Arc::new(decode_entry(&endpoint.resource, endpoint.version(), &entry)?);
         if let Some(id) = id {
             self.decoded.keep(id, size, Arc::clone(&object));
