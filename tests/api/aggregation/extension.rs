@@ -100,10 +100,7 @@ async fn respond(
             return Ok(Response::new(Body::default()));
         }
         ["apis", .., "widgets", "w"] if *has_widget.lock() => widget,
-        ["openapi", "v2"] => json!({
-            "swagger": "2.0", "paths": {"/apis/example.com/v1/widgets": {}, "/api/v1/foreign": {}},
-            "definitions": {"com.example.Widget": {"type": "object"}, "io.k8s.api.core.v1.Pod": {"type": "string"}},
-        }),
+        ["openapi", "v2"] => super::openapi::document(),
         ["openapi", "v3", "apis", "example.com", "v1"] => {
             json!({"openapi": "3.0.0", "paths": {"/apis/example.com/v1/widgets": {}}})
         }

@@ -6,6 +6,7 @@
 )]
 
 mod extension;
+mod openapi;
 mod trust;
 
 use extension::Extension;

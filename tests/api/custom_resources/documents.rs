@@ -60,3 +60,18 @@ async fn crd_does_not_replace_a_built_in_definition() {
     assert_eq!(get.text_at(&["responses", "200", "schema", "$ref"]), format!("#/definitions/{NAME}_v2"));
     cluster.server.stop().await;
 }
+
+#[tokio::test]
+async fn deeply_nested_crd_does_not_empty_openapi_v2_in_protobuf() {
+    let mut cluster = Cluster::start().await;
+    let levels = 750;
+    let opening = r#"{"type":"object","properties":{"a":"#.repeat(levels);
+    let schema = [&opening, r#"{"type":"string"}"#, &"}}".repeat(levels)].concat();
+    assert_eq!(cluster.status("POST", CRDS, &crd("foos", "Cluster", &schema, "")).await, 201);
+    cluster.server.until("/apis/example.com/v1", 200).await;
+
+    let accept = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
+    let headers = [("authorization", pintle_tests::TOKEN), ("accept", accept)];
+    let reply = cluster.client.get("/openapi/v2", &headers).await;
+    assert!(String::from_utf8_lossy(&reply.body).contains("com.example.v1.Foos"));
+}

@@ -1,7 +1,7 @@
 //! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A
 //! change of custom resources replaces only the documents that it affects.
 
-use super::merge_v2::merge_v2;
+use super::merge_v2::{Descriptions, merge_v2};
 use super::{Group, ServedVersion};
 use aws_lc_rs::digest::{self, Context, SHA512};
 use bytes::Bytes;
@@ -145,9 +145,11 @@ impl Documents {
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
             // `io.k8s.api.apps.v1.Deployment`. Upstream: builder.MergeSpecs
-            merge_v2(&mut document, &self.custom_v2());
-            for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
-                merge_v2(&mut document, extension);
+            merge_repaired(&mut document, self.custom_v2(), "CRDs", Descriptions::Compared);
+            for (name, documents) in self.extensions.iter() {
+                if let Some(extension) = &documents.v2 {
+                    merge_repaired(&mut document, Value::clone(extension), name, Descriptions::Ignored);
+                }
             }
 
             Document::new(to_json(&document), proto::v2(&document))
@@ -251,6 +253,20 @@ impl CustomDocument {
         let encoded = Document { json: to_json(&document).into(), protobuf: proto::v3(&document), hash };
         Some(self.document.get_or_init(|| encoded))
     }
+}
+
+fn merge_repaired(document: &mut Value, mut other: Value, source: &str, descriptions: Descriptions) {
+    let repaired = proto::repair_v2(&mut other, document);
+    if let Some(first) = repaired.first() {
+        let count = repaired.len();
+        tracing::warn!(
+            source,
+            first,
+            count,
+            "invalid definitions or paths in OpenAPI v2; omitting their invalid parts"
+        );
+    }
+    merge_v2(document, other, descriptions);
 }
 
 fn hexadecimal(digest: &digest::Digest) -> String {

@@ -3,21 +3,28 @@
 //! Upstream: aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters
 
 use pintle_meta::{Str, Value};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 const KINDS: &str = "x-kubernetes-group-version-kind";
 
+/// Whether two definitions that differ only in their descriptions are the same.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Descriptions {
+    Compared,
+    /// For extension servers, whose library describes the stock types in other words than we do.
+    Ignored,
+}
+
 /// Adds the paths that `document` lacks. A definition or parameter that differs from the one of the same name
 /// in `document` is added as `NAME_v2`, or with the next free number.
-pub(super) fn merge_v2(document: &mut Value, other: &Value) {
-    let mut paths = other["paths"].as_map().into_iter().flat_map(|paths| paths.keys());
-    if paths.all(|path| document["paths"].get(path).is_some()) {
+pub(super) fn merge_v2(document: &mut Value, mut other: Value, descriptions: Descriptions) {
+    if entries(&other["paths"]).keys().all(|path| document["paths"].get(path).is_some()) {
         return;
     }
 
-    let mut other = other.clone();
+    remove_known_kinds(&mut other, document);
     for section in ["definitions", "parameters"] {
-        let names = new_names(&entries(&document[section]), &entries(&other[section]));
+        let names = new_names(&entries(&document[section]), &entries(&other[section]), descriptions);
         rename_references(&mut other, &format!("#/{section}/"), &names);
 
         let renamed =
@@ -29,21 +36,46 @@ pub(super) fn merge_v2(document: &mut Value, other: &Value) {
     add(document, "paths", entries(&other["paths"]).into_iter());
 }
 
+/// Leaves each kind to the first definition that names it. Upstream's `managedfields.NewGVKParser` rejects a document
+/// with two.
+fn remove_known_kinds(other: &mut Value, document: &Value) {
+    let existing = entries(&document["definitions"]);
+    let mut known: HashSet<String> =
+        existing.values().flat_map(|definition| definition.items_at(&[KINDS])).map(kind_key).collect();
+
+    let Some(Value::Map(definitions)) = other.entry_at(&["definitions"]) else { return };
+    for definition in definitions.iter_mut().filter_map(|(_, definition)| definition.as_map_mut()) {
+        let Some(Value::List(kinds)) = definition.get_mut(KINDS) else { continue };
+        kinds.retain(|kind| known.insert(kind_key(kind)));
+        if kinds.is_empty() {
+            definition.remove(KINDS);
+        }
+    }
+}
+
+fn kind_key(kind: &Value) -> String {
+    format!("{}/{}.{}", kind.text_at(&["group"]), kind.text_at(&["version"]), kind.text_at(&["kind"]))
+}
+
 fn entries(section: &Value) -> BTreeMap<Str, Value> {
     let entries = section.as_map().into_iter().flat_map(|map| map.iter());
     entries.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// New names for the `added` entries that conflict with an `existing` one.
-fn new_names(existing: &BTreeMap<Str, Value>, added: &BTreeMap<Str, Value>) -> HashMap<String, Str> {
+fn new_names(
+    existing: &BTreeMap<Str, Value>,
+    added: &BTreeMap<Str, Value>,
+    descriptions: Descriptions,
+) -> HashMap<String, Str> {
     let mut names = HashMap::new();
     for (name, value) in added {
-        if existing.get(name).is_none_or(|present| is_same(present, value)) {
+        if existing.get(name).is_none_or(|present| is_same(present, value, descriptions)) {
             continue;
         }
 
         let is_usable = |candidate: &Str| match existing.get(candidate) {
-            Some(present) => is_same(present, value),
+            Some(present) => is_same(present, value, descriptions),
             None => !added.contains_key(candidate),
         };
         let mut candidates = (2_usize..).map(|number| Str::from(format!("{name}_v{number}")));
@@ -55,13 +87,26 @@ fn new_names(existing: &BTreeMap<Str, Value>, added: &BTreeMap<Str, Value>) -> H
 }
 
 /// Upstream: aggregator.deepEqualDefinitionsModuloGVKs
-fn is_same(first: &Value, second: &Value) -> bool {
-    let without_kinds = |definition: &Value| {
+fn is_same(first: &Value, second: &Value, descriptions: Descriptions) -> bool {
+    let structure = |definition: &Value| {
         let mut definition = definition.clone();
         definition.take_at(&[KINDS]);
+        if descriptions == Descriptions::Ignored {
+            remove_descriptions(&mut definition);
+        }
         definition
     };
-    without_kinds(first) == without_kinds(second)
+    structure(first) == structure(second)
+}
+
+fn remove_descriptions(value: &mut Value) {
+    let Value::Map(members) = value else { return };
+
+    // A property with this name is an object.
+    members.retain(|key, member| key != "description" || member.as_str().is_none());
+    for (_, member) in members.iter_mut() {
+        remove_descriptions(member);
+    }
 }
 
 fn rename_references(value: &mut Value, prefix: &str, names: &HashMap<String, Str>) {
@@ -98,11 +143,8 @@ fn add(document: &mut Value, section: &str, added: impl Iterator<Item = (Str, Va
 
 /// Upstream: aggregator.mergedGVKs
 fn add_kinds(definition: &mut Value, other: &Value) {
-    let key = |kind: &Value| {
-        format!("{}/{}.{}", kind.text_at(&["group"]), kind.text_at(&["version"]), kind.text_at(&["kind"]))
-    };
     let kinds_of = |definition: &Value| -> BTreeMap<String, Value> {
-        definition.items_at(&[KINDS]).iter().map(|kind| (key(kind), kind.clone())).collect()
+        definition.items_at(&[KINDS]).iter().map(|kind| (kind_key(kind), kind.clone())).collect()
     };
 
     let mut kinds = kinds_of(definition);
@@ -129,7 +171,11 @@ mod tests {
         for path in ["/b", "/c"] {
             let extension = r##"{"paths": {"PATH": {"get": [{"$ref": "#/definitions/A"}]}}, "definitions":
                 {"A": {"type": "object"}, "B": {"x-kubernetes-group-version-kind": [{"group": "a"}]}}}"##;
-            merge_v2(&mut document, &parse(extension.replace("PATH", path).as_bytes()).unwrap());
+            merge_v2(
+                &mut document,
+                parse(extension.replace("PATH", path).as_bytes()).unwrap(),
+                Descriptions::Ignored,
+            );
             assert_eq!(
                 document["paths"][path].items_at(&["get"])[0].text_at(&["$ref"]),
                 "#/definitions/A_v2"

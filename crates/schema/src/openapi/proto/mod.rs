@@ -4,10 +4,13 @@
 
 mod decode;
 mod encode;
+mod repair;
+mod repair_schema;
 mod table;
 mod yaml;
 
 pub use decode::{DecodeError, decode};
+pub use repair::repair_v2;
 
 use crate::protobuf::wire::ReverseWriter;
 use bytes::Bytes;

@@ -1,0 +1,144 @@
+//! Removes the parts of an OpenAPI v2 document that clients can't read. They parse all definitions at once, so one
+//! mistake of an extension server or a CRD would take all other resources from them.
+
+use super::Form;
+use super::repair_schema::repair_schema;
+use super::table::{Field, Message, Messages, Shape, Source, Ty};
+use pintle_meta::{Map, Value};
+use std::collections::HashSet;
+
+/// Deepest nesting of messages; a property takes two. With the pairs of names and values between them, it is less
+/// than protobuf's encoder allows.
+const DEPTH_MAX: usize = 500;
+
+/// Repairs the definitions, parameters and paths of `document`. Its references may also lead into `base`. Returns
+/// the names of those that had mistakes.
+pub fn repair_v2(document: &mut Value, base: &Value) -> Vec<String> {
+    let messages = Messages::of(Form::V2);
+    let mut repair =
+        Repair { messages: &messages, targets: HashSet::new(), has_changed: false, changed: Vec::new() };
+
+    // Each definition that is an object stays. A parameter may not, so these become targets after their repair.
+    repair.add_targets("definitions", [base, document]);
+    repair.section(document, "definitions", "Schema");
+    repair.section(document, "parameters", "Parameter");
+    repair.add_targets("parameters", [base, document]);
+    repair.section(document, "paths", "PathItem");
+    repair.changed
+}
+
+struct Repair<'a> {
+    messages: &'a Messages,
+    /// All valid values of `$ref`.
+    targets: HashSet<String>,
+    /// Whether the current entry of a section had a mistake.
+    has_changed: bool,
+    changed: Vec<String>,
+}
+
+impl Repair<'_> {
+    fn add_targets(&mut self, section: &str, documents: [&Value; 2]) {
+        let entries =
+            documents.into_iter().filter_map(|document| document[section].as_map()).flat_map(Map::iter);
+        let objects = entries.filter(|(_, value)| value.as_map().is_some());
+        self.targets.extend(objects.map(|(name, _)| format!("#/{section}/{name}")));
+    }
+
+    fn section(&mut self, document: &mut Value, section: &str, message: &'static str) {
+        let Some(Value::Map(entries)) = document.entry_at(&[section]) else { return };
+        entries.retain(|name, value| {
+            self.has_changed = false;
+            let stays = self.value(Ty::Message(message), value, 0);
+            if self.has_changed || !stays {
+                self.changed.push(name.to_owned());
+            }
+            stays
+        });
+    }
+
+    /// Repairs a value. Like the functions below, it returns false if the value has to be removed.
+    fn value(&mut self, ty: Ty, value: &mut Value, depth: usize) -> bool {
+        match ty {
+            Ty::String => value.as_str().is_some(),
+            Ty::Bool => value.as_bool().is_some(),
+            Ty::Int => value.as_int().is_some(),
+            Ty::Double => matches!(value, Value::Int(_) | Value::Float(_)),
+            Ty::Message(name) => depth < DEPTH_MAX && self.message(name, value, depth + 1),
+        }
+    }
+
+    fn message(&mut self, name: &str, value: &mut Value, depth: usize) -> bool {
+        if self.has_bad_reference(name, value) {
+            // Without it, a schema allows any value. Of the others, nothing would be left.
+            if name != "Schema" {
+                return false;
+            }
+            value.take_at(&["$ref"]);
+            self.has_changed = true;
+        }
+
+        let message = self.messages.get(name);
+        let stays = match message.shape {
+            Shape::Any => value.nests_within(DEPTH_MAX),
+            Shape::Choice => message.chosen(value).is_some_and(|field| self.value(field.ty, value, depth)),
+            Shape::OneOrMore if value.as_list().is_none() => self.value(message.fields[0].ty, value, depth),
+            Shape::List | Shape::OneOrMore => self.list(message.fields[0].ty, value, depth),
+            Shape::Object => self.object(message, value, depth),
+        };
+        if stays && name == "Schema" {
+            self.has_changed |= repair_schema(value);
+        }
+        stays
+    }
+
+    fn has_bad_reference(&self, message: &str, value: &Value) -> bool {
+        let Some(target) = value.get("$ref").and_then(Value::as_str) else {
+            return message == "JsonReference";
+        };
+        let prefix = match message {
+            "Schema" => "#/definitions/",
+            "ParametersItem" => "#/parameters/",
+            // Only definitions and parameters are merged.
+            "ResponseValue" | "PathItem" => return true,
+            _ => return false,
+        };
+        !target.starts_with(prefix) || !self.targets.contains(target)
+    }
+
+    fn list(&mut self, ty: Ty, value: &mut Value, depth: usize) -> bool {
+        let Value::List(items) = value else { return false };
+
+        let before = items.len();
+        items.retain(|item| self.value(ty, item, depth));
+        self.has_changed |= items.len() < before;
+        true
+    }
+
+    fn object(&mut self, message: &Message, value: &mut Value, depth: usize) -> bool {
+        let Value::Map(members) = value else { return false };
+
+        let before = members.len();
+        members.retain(|key, member| {
+            let Some(field) = field_of(message, key) else { return false };
+            match field.source {
+                Source::Member(_) if field.repeated => self.list(field.ty, member, depth),
+                Source::Member(_) => self.value(field.ty, member, depth),
+                Source::Extensions | Source::Entries => {
+                    self.value(self.messages.value_of(field.ty), member, depth)
+                }
+            }
+        });
+        self.has_changed |= members.len() < before;
+        true
+    }
+}
+
+/// The field that holds the member `key`.
+fn field_of<'a>(message: &'a Message, key: &str) -> Option<&'a Field> {
+    let specific = message.fields.iter().find(|field| match &field.source {
+        Source::Member(name) => name == key,
+        Source::Extensions => key.starts_with("x-"),
+        Source::Entries => false,
+    });
+    specific.or_else(|| message.fields.iter().find(|field| matches!(field.source, Source::Entries)))
+}
