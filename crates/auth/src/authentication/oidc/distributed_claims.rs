@@ -99,6 +99,7 @@ impl DistributedClaims {
         let issuer = unverified_issuer(&jwt);
         let cell = self.verifier_cell(issuer)?;
         let verifier = cell.get_or_try_init(|| self.discover(issuer)).await?;
+        verifier.keys.refresh_if_due().await;
         let claims = verifier.verify(&jwt, now).await?;
 
         match claims.get(claim) {

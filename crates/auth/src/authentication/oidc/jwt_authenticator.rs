@@ -3,6 +3,7 @@
 use super::client::ProviderClient;
 use super::distributed_claims::{DistributedClaims, ResolveError};
 use super::provider::{DiscoveryError, Provider, Verifiers};
+use super::remote_keys::KEY_REFRESH_INTERVAL;
 use super::user::{UserError, user};
 use super::verifier::{Verifier, VerifyError};
 use crate::authentication::configuration::JwtIssuer;
@@ -20,8 +21,6 @@ use tokio::task::JoinSet;
 const RETRY_MIN: Duration = Duration::from_millis(500);
 /// Longest wait between two requests for the discovery document.
 const RETRY_MAX: Duration = Duration::from_secs(10);
-/// Interval at which the keys are fetched again, so that a token whose key was revoked becomes invalid.
-const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Verifies the tokens of one issuer, and maps their claims to users.
 #[derive(Debug)]

@@ -6,8 +6,12 @@ use parking_lot::Mutex;
 use pintle_meta::value::parse;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
+/// Interval at which the keys are fetched again, so that a token whose key was revoked becomes invalid.
+pub(super) const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
+/// Longest time for which a request waits for that.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Period in which at most [`FETCHES_MAX`] requests are sent because of tokens that no key verifies: anybody
 /// can make up such tokens.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -20,6 +24,7 @@ pub(super) struct RemoteKeys {
     client: ProviderClient,
     url: String,
     last: Mutex<LastFetch>,
+    refreshed: Mutex<Instant>,
     /// Locked during a request, so that there is only one.
     requests: tokio::sync::Mutex<Requests>,
 }
@@ -55,7 +60,13 @@ pub(super) enum KeysError {
 impl RemoteKeys {
     pub(super) fn new(client: ProviderClient, url: String) -> RemoteKeys {
         let requests = Requests { period_start: Instant::now(), in_period: 0 };
-        RemoteKeys { client, url, last: Mutex::default(), requests: tokio::sync::Mutex::new(requests) }
+        RemoteKeys {
+            client,
+            url,
+            last: Mutex::default(),
+            refreshed: Mutex::new(Instant::now()),
+            requests: tokio::sync::Mutex::new(requests),
+        }
     }
 
     /// Checks that one of the keys signed a token with one of `algorithms`.
@@ -70,6 +81,28 @@ impl RemoteKeys {
         self.fetch_after(known.count).await?;
         self.last_fetch().keys.verify(jwt, algorithms).map_err(|_| KeysError::Signature)?;
         Ok(())
+    }
+
+    /// Fetches the keys once in each [`KEY_REFRESH_INTERVAL`], for an issuer that has no task for that.
+    pub(super) async fn refresh_if_due(&self) {
+        {
+            let mut refreshed = self.refreshed.lock();
+            if refreshed.elapsed() < KEY_REFRESH_INTERVAL {
+                return;
+            }
+            *refreshed = Instant::now();
+        }
+
+        let error = match timeout(REFRESH_TIMEOUT, self.fetch()).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(
+            url = self.url,
+            error,
+            "refresh of an issuer's keys failed; keeping the previous ones"
+        );
     }
 
     /// Fetches the keys, unless somebody else did since request number `seen`.
@@ -195,6 +228,22 @@ mod tests {
         assert!(verify(&keys, &new).await);
         assert!(verify(&keys, &new).await);
         assert_eq!(*requests.lock(), 3);
+        assert!(!verify(&keys, &old).await);
+    }
+
+    #[tokio::test]
+    async fn revoked_key_is_dropped_when_a_refresh_is_due() {
+        let old = signing_key();
+        let Remote { keys, _server, .. } = remote(vec![key_set(&old), key_set(&signing_key())]).await;
+        assert!(verify(&keys, &old).await);
+
+        keys.refresh_if_due().await;
+        assert!(verify(&keys, &old).await);
+
+        tokio::time::pause();
+        tokio::time::advance(KEY_REFRESH_INTERVAL).await;
+        tokio::time::resume();
+        keys.refresh_if_due().await;
         assert!(!verify(&keys, &old).await);
     }
 
