@@ -42,6 +42,7 @@ pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
 pub struct CachedResource {
     resource: Arc<Resource>,
     view: ResourceView,
+    /// The entry is the only input, because built-in types never change.
     decoded: EntryMemo<Value>,
 }
 

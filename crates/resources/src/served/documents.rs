@@ -18,7 +18,7 @@ use std::time::SystemTime;
 /// API version in the `info` of the documents.
 const API_VERSION: &str = "1.36";
 
-/// OpenAPI documents of one set of served resources.
+/// OpenAPI documents of one set of served resources and extension servers. A change of either makes a new value.
 #[derive(Debug)]
 pub struct Documents {
     v2: OnceLock<Document>,

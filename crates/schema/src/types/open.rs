@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Schema of one version of a custom resource.
+/// Schema of one version of a custom resource, at one revision of its CRD. What is compiled of it has no other input.
 pub struct OpenSchema {
     /// Returns the `openAPIV3Schema` of the CRD; null if it has none.
     read: Box<dyn Fn() -> Value + Send + Sync>,

@@ -28,7 +28,7 @@ impl Hash for EncodingKey {
 
 impl EncodingKey {
     /// Key of `entry`, encoded in `version` as `media_type`, for `generation` of the resource's CRD. The
-    /// caller assigns a number to each full media type, including `as=Table` and `as=PartialObjectMetadata`.
+    /// caller assigns a number to each media type.
     /// `None` for an entry that was read for a single response.
     pub fn current(entry: &Entry, generation: u64, version: Str, media_type: u32) -> Option<EncodingKey> {
         let entry = entry.id()?;

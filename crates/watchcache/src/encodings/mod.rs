@@ -20,6 +20,9 @@ const OVERHEAD: usize = 256;
 type Shard = ClockMap<EncodingKey, Bytes>;
 
 /// Cache of encoded objects with a memory limit. An encoding that is larger than its shard is not cached.
+///
+/// Nothing expires, so an encoding may depend only on its [`EncodingKey`] and on the server's flags. Tables have ages,
+/// and are not cached.
 #[derive(Debug)]
 pub struct Encodings {
     shards: Box<[Mutex<Shard>]>,

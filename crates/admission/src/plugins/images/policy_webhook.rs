@@ -35,7 +35,7 @@ struct Backend {
     backoff: WebhookRetry,
     allow_ttl: Duration,
     deny_ttl: Duration,
-    /// Responses by the digest of their request.
+    /// Responses by the digest of their request. Their expiry covers changes of the backend's policy.
     responses: TtlCache<Vec<u8>, Value>,
 }
 

@@ -25,7 +25,8 @@ const LOOKUPS_BEFORE_CLEANUP: usize = 1024;
 pub(super) type Outcome = Result<Arc<TokenUser>, TokenError>;
 type Lookup = BoxFuture<'static, Outcome>;
 
-/// Users of valid tokens.
+/// Users of valid tokens, by token and audiences. Each hit checks that the objects of a bound token exist. Only [`TTL`]
+/// covers the other inputs: the time, signing keys, the configuration, and what webhooks respond.
 #[derive(Debug)]
 pub(super) struct TokenCache {
     secret: CacheSecret,

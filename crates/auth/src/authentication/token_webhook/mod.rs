@@ -29,7 +29,7 @@ pub struct TokenWebhook {
     /// Audiences of this API server, for responses without audiences.
     implicit: Vec<String>,
     secret: CacheSecret,
-    /// Users and rejections, but no errors.
+    /// Users and rejections, but no errors, by token and audiences. `cache_ttl` covers changes in the webhook.
     responses: TtlCache<CacheKey, Option<TokenUser>>,
     cache_ttl: Duration,
     sources: Sources,

@@ -47,7 +47,7 @@ pub(super) struct NodeObjects {
     attachments: CachedResource,
     slices: CachedResource,
     certificate_requests: CachedResource,
-    /// Decoding a pod takes far longer than comparing its references.
+    /// Decoding a pod takes far longer than comparing its references. They depend only on the stored pod.
     references: EntryMemo<PodReferences>,
 }
 

@@ -22,7 +22,7 @@ impl Key {
     }
 }
 
-/// Responses by request.
+/// Responses of one webhook, by request. Their expiry covers changes of its policy.
 #[derive(Debug)]
 pub(super) struct ResponseCache {
     responses: TtlCache<Key, ReviewStatus>,
