@@ -5,7 +5,9 @@
 //! lines are queued without a wait, and dropped when the queue is full.
 
 use parking_lot::{Condvar, Mutex};
+use rustix::event::{PollFd, PollFlags, poll};
 use std::io::{self, Write};
+use std::os::fd::AsFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -28,12 +30,12 @@ static STDOUT: OnceLock<Arc<LogOutput>> = OnceLock::new();
 
 /// Writer of whole lines to standard error.
 pub(crate) fn stderr() -> &'static LogOutput {
-    STDERR.get_or_init(|| LogOutput::start(io::stderr()))
+    STDERR.get_or_init(|| LogOutput::start(Blocking(io::stderr())))
 }
 
 /// Writer of whole lines to standard output.
 pub(crate) fn stdout() -> &'static LogOutput {
-    STDOUT.get_or_init(|| LogOutput::start(io::stdout()))
+    STDOUT.get_or_init(|| LogOutput::start(Blocking(io::stdout())))
 }
 
 /// Whether a write has been blocked for two minutes.
@@ -102,7 +104,7 @@ impl LogOutput {
             lines.extend(format!("log output was blocked; lines dropped: {dropped}\n").bytes());
         }
         // An error of the log can't be reported anywhere.
-        let _ = file.write_all(&lines);
+        let _ = file.write_all(&lines).and_then(|()| file.flush());
 
         let mut state = self.state.lock();
         state.written = last;
@@ -165,9 +167,49 @@ impl Write for &LogOutput {
     }
 }
 
+/// Waits for room in a pipe or terminal, also if a process that shares it has set `O_NONBLOCK`.
+struct Blocking<W>(W);
+
+impl<W: AsFd> Blocking<W> {
+    fn retry<T>(&mut self, attempt: impl Fn(&mut W) -> io::Result<T>) -> io::Result<T> {
+        loop {
+            match attempt(&mut self.0) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    poll(&mut [PollFd::new(&self.0, PollFlags::OUT)], None)?;
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+impl<W: Write + AsFd> Write for Blocking<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.retry(|file| file.write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.retry(W::flush)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn full_pipe_that_does_not_block_loses_nothing() {
+        let (reader, writer) = io::pipe().unwrap();
+        rustix::io::ioctl_fionbio(&writer, true).unwrap();
+        let lines = "line\n".repeat(QUEUE_BYTES);
+        let log = LogOutput::default();
+        assert_eq!(log.push(lines.as_bytes()), Some(1));
+
+        let reading = std::thread::spawn(move || io::read_to_string(reader));
+        log.write_next(&mut Blocking(writer));
+
+        assert_eq!(reading.join().unwrap().unwrap().len(), lines.len());
+    }
 
     #[test]
     fn lines_are_queued_and_then_dropped_while_nothing_is_written() {
