@@ -10,8 +10,8 @@ use pintle_config::{Sources, User};
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_meta::Status;
 use pintle_resources::{
-    FinishedTrace, Purpose, Received, RequestInfo, Sensitivity, Stages, TRACE_PATH, Tracer, Verdict,
-    Warnings, is_polled_by_page,
+    FinishedTrace, ObjectRef, Purpose, Received, RequestInfo, Sensitivity, Stages, TRACE_PATH, Tracer,
+    Verdict, Warnings, is_polled_by_page,
 };
 use pintle_storage::trace::shorten;
 use pintle_transport::Response;
@@ -56,6 +56,8 @@ impl TracedRequest {
         }
 
         received.stages.start_trace();
+        received.stages.tracer().edit(|trace| trace.target = ObjectRef::named_by(&received.info));
+
         TracedRequest(Some(Box::new(Running {
             server: Arc::clone(server),
             stages: Arc::clone(&received.stages),

@@ -165,6 +165,7 @@ async fn traces_explain_requests_and_leak_nothing() {
     rejections::check(&mut fixture).await;
     outcomes::check(&mut fixture).await;
     requests_of_others_are_sampled_while_somebody_looks(&mut fixture).await;
+    viewer_sees_only_names_of_what_they_may_read(&mut fixture).await;
 }
 
 async fn dry_run_shows_each_stage(fixture: &mut Fixture) {
@@ -390,4 +391,31 @@ async fn requests_of_others_are_sampled_while_somebody_looks(fixture: &mut Fixtu
     assert_eq!(parse(&reply.body).unwrap()["code"], Value::Int(401));
     assert_in_order(reply.text(), &["rejected", "invalid bearer token"]);
     assert_lacks(reply.text(), &PASSWORD);
+}
+
+async fn viewer_sees_only_names_of_what_they_may_read(fixture: &mut Fixture) {
+    let pages = json!({"nonResourceURLs": ["/debug/trace", "/ui/state"], "verbs": ["get"]});
+    let secret =
+        json!({"apiGroups": [""], "resources": ["secrets"], "resourceNames": ["known"], "verbs": ["get"]});
+    fixture.grant("onlooker", json!([pages, secret])).await;
+    assert_eq!(fixture.get_as("onlooker", "/ui/state").await.status, 200);
+
+    for (audit_id, rest) in [("path", "/takeover"), ("selector", "?fieldSelector=metadata.name%3Dtakeover")] {
+        let headers = [("authorization", TOKEN), ("pintle-trace", "true"), ("audit-id", audit_id)];
+        fixture.cluster.client.get(&format!("{SECRETS}{rest}"), &headers).await;
+        assert_in_order(&fixture.trace_of(audit_id).await, &["secrets takeover"]);
+
+        let seen = fixture.get_as("onlooker", &format!("/debug/trace?auditID={audit_id}")).await;
+        assert_in_order(seen.text(), &["secrets (hidden) in namespace default"]);
+        assert_lacks(seen.text(), &["takeover"]);
+    }
+
+    for name in ["takeover", "known"] {
+        fixture.get_as("jane", &format!("{SECRETS}/{name}")).await;
+    }
+    for page in ["/debug/trace", "/ui/state"] {
+        let seen = fixture.get_as("onlooker", page).await;
+        assert_in_order(seen.text(), &["default/secrets/known", "default/secrets/(hidden)"]);
+        assert_lacks(seen.text(), &["takeover"]);
+    }
 }

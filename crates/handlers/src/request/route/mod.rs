@@ -12,6 +12,7 @@ mod debug_trace;
 mod debug_webhooks;
 mod discovery;
 mod health;
+mod hidden_names;
 mod index;
 mod issuer;
 mod known_apis;

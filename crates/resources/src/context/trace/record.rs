@@ -1,7 +1,9 @@
 //! What is recorded of one request, in bounded memory.
 
 use super::{Change, Purpose};
+use crate::context::RequestInfo;
 use pintle_meta::{GroupResource, Str};
+use pintle_storage::trace::shorten;
 use std::time::Duration;
 
 /// Size from which steps are recorded without their notes and changes, in bytes.
@@ -16,6 +18,8 @@ pub struct Trace {
     pub purpose: Option<Purpose>,
     /// Name of the user as whom the request acts; "" if authentication failed.
     pub user: String,
+    /// Object that the URL names. Only those who may read it see its name.
+    pub target: Option<ObjectRef>,
     /// Steps, in the order in which they ended.
     pub steps: Vec<RecordedStep>,
     /// Objects that notes and changes may quote. Only those who may read all of them see these.
@@ -130,6 +134,19 @@ impl Verdict {
 }
 
 impl ObjectRef {
+    /// The object that a request names in its path or field selector.
+    pub fn named_by(info: &RequestInfo) -> Option<ObjectRef> {
+        if info.name.is_empty() {
+            return None;
+        }
+
+        Some(ObjectRef {
+            resource: GroupResource::new(shorten(&info.group), shorten(&info.resource)),
+            namespace: shorten(&info.namespace).into(),
+            name: shorten(&info.name).into(),
+        })
+    }
+
     pub(super) fn is_of(&self, group: &str, resource: &str) -> bool {
         self.resource.group == group && self.resource.resource == resource
     }
@@ -152,7 +169,9 @@ impl Trace {
 
     /// Approximate size in memory, in bytes.
     pub(super) fn size(&self) -> usize {
-        self.size + self.user.len() + self.sources.iter().map(ObjectRef::size).sum::<usize>()
+        self.size
+            + self.user.len()
+            + self.sources.iter().chain(&self.target).map(ObjectRef::size).sum::<usize>()
     }
 
     pub(super) fn add_source(&mut self, source: ObjectRef) {

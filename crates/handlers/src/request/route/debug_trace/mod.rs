@@ -6,9 +6,10 @@
 mod diff;
 mod viewer;
 
-use super::only_get;
+use super::{hidden_names, only_get};
 use crate::server::Server;
 use pintle_auth::Authorized;
+use pintle_config::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Reason, Status, Value};
 use pintle_resources::{Change, FinishedTrace, RecordedStep, Sensitivity};
@@ -55,8 +56,11 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         (Some(id), _) => server.traces.find(|trace| u64::try_from(id) == Ok(trace.id)),
         (None, Some(audit_id)) => server.traces.find(|trace| trace.audit_id == audit_id),
         (None, None) => {
-            let traces: Value = server.traces.list().iter().map(|trace| Value::Map(summary(trace))).collect();
-            return Ok(json(&Value::from([("traces", traces)])));
+            let mut traces = Vec::new();
+            for finished in server.traces.list() {
+                traces.push(Value::Map(summary(&server, &request.user, &finished).await));
+            }
+            return Ok(json(&Value::from([("traces", traces.into_iter().collect())])));
         }
     };
 
@@ -64,7 +68,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let finished = found.ok_or_else(|| Status::failure(404, Reason::NotFound, text))?;
     let viewer = Viewer::new(&server.authorization, &request.user, &finished.trace).await;
 
-    let mut document = summary(&finished);
+    let mut document = summary(&server, &request.user, &finished).await;
     document.insert("truncated", finished.trace.is_truncated);
     document.insert("stages", stages(&finished, &viewer));
     Ok(json(&Value::Map(document)))
@@ -74,14 +78,20 @@ fn json(document: &Value) -> Response {
     response::bytes(200, "application/json", to_json(document))
 }
 
-/// What every viewer sees of a request.
-fn summary(finished: &FinishedTrace) -> Map {
+/// A request without its steps.
+async fn summary(server: &Server, viewer: &User, finished: &FinishedTrace) -> Map {
+    let path = if finished.trace.user == viewer.name {
+        finished.path.clone()
+    } else {
+        hidden_names::in_path(&server.authorization, viewer, &finished.path).await
+    };
+
     let mut summary = Map::new();
     summary.insert("id", i64::try_from(finished.id).unwrap_or(i64::MAX));
     summary.insert("auditID", finished.audit_id.as_str());
     summary.insert("user", finished.trace.user.as_str());
     summary.insert("method", finished.method.as_str());
-    summary.insert("path", finished.path.as_str());
+    summary.insert("path", path);
     summary.insert("query", finished.query.as_str());
     summary.insert("time", finished.arrival.as_str());
     summary.insert("code", i64::from(finished.code));
@@ -130,7 +140,7 @@ fn stage(finished: &FinishedTrace, name: &str, viewer: &Viewer<'_>) -> Value {
 
 fn step(recorded: &RecordedStep, viewer: &Viewer<'_>) -> Value {
     let mut step = Map::new();
-    step.insert("name", recorded.name.as_str());
+    step.insert("name", viewer.text(recorded.stage, &recorded.name));
     if let Some(verdict) = recorded.verdict {
         step.insert("verdict", verdict.as_str());
     }
@@ -140,7 +150,9 @@ fn step(recorded: &RecordedStep, viewer: &Viewer<'_>) -> Value {
 
     let mut notes: Vec<String> = Vec::new();
     for note in &recorded.notes {
-        notes.push(viewer.denial(&note.sensitivity).unwrap_or_else(|| note.text.clone()));
+        notes.push(
+            viewer.denial(&note.sensitivity).unwrap_or_else(|| viewer.text(recorded.stage, &note.text)),
+        );
     }
 
     match (&recorded.change, viewer.denial(&Sensitivity::Values)) {

@@ -1,13 +1,19 @@
 //! What a viewer may see of a trace: only what quotes objects that they may get or list.
 
+use super::super::hidden_names;
 use pintle_auth::{Attributes, Authorization, Decision};
 use pintle_config::User;
 use pintle_resources::{ObjectRef, Sensitivity, Trace};
+
+/// Stages whose steps may quote the URL of the request.
+const QUOTING_STAGES: [&str; 4] = ["impersonation", "authorization", "second authorization", "response"];
 
 /// Rights of a user to the objects of one trace.
 pub(super) struct Viewer<'a> {
     sources: &'a [ObjectRef],
     readable: Vec<&'a ObjectRef>,
+    /// Name in the URL, if the viewer may not see it.
+    hidden_name: Option<&'a str>,
 }
 
 impl<'a> Viewer<'a> {
@@ -27,7 +33,23 @@ impl<'a> Viewer<'a> {
                 readable.push(object);
             }
         }
-        Viewer { sources: &trace.sources, readable }
+
+        let mut hidden_name = None;
+        if let Some(target) = &trace.target
+            && trace.user != user.name
+            && !hidden_names::may_see(authorization, user, target).await
+        {
+            hidden_name = Some(target.name.as_str());
+        }
+        Viewer { sources: &trace.sources, readable, hidden_name }
+    }
+
+    /// The name or a note of a step in this stage, as the viewer may see it.
+    pub(super) fn text(&self, stage: &str, text: &str) -> String {
+        match self.hidden_name {
+            Some(name) if QUOTING_STAGES.contains(&stage) => hidden_names::in_text(text, name),
+            _ => text.to_owned(),
+        }
     }
 
     /// Text that replaces something of this sensitivity; `None` if the viewer may see it.

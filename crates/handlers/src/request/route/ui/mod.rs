@@ -2,12 +2,13 @@
 //! the rights of its user, and everything else from `/ui/state` and from paths below `/debug`, which need
 //! their own rights.
 
-use super::not_found;
+use super::{hidden_names, not_found};
 use crate::server::Server;
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::future::try_join_all;
 use http::{HeaderValue, Method, header};
 use pintle_auth::Authorized;
+use pintle_config::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Status, Value, base64};
 use pintle_resources::{ServedResources, UI_PATH};
@@ -78,7 +79,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let mut response = match &request.received.info.path[UI_PATH.len()..] {
         "" | "/" => response::bytes(200, "text/html; charset=utf-8", PAGE.as_str()),
-        "/state" => response::bytes(200, "application/json", to_json(&state(&server).await?)),
+        "/state" => response::bytes(200, "application/json", to_json(&state(&server, &request.user).await?)),
         _ => return Ok(not_found()),
     };
 
@@ -87,7 +88,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     Ok(response)
 }
 
-async fn state(server: &Server) -> Result<Value, Status> {
+async fn state(server: &Server, viewer: &User) -> Result<Value, Status> {
     let clusters = try_join_all(server.storage.iter().map(|(_, storage)| storage.members())).await;
     let clusters = clusters.map_err(|error| Status::service_unavailable(error.to_string()))?;
 
@@ -95,8 +96,19 @@ async fn state(server: &Server) -> Result<Value, Status> {
         ("server", server.advertised_address().to_string().into()),
         ("resources", resources(server, &server.served())),
         ("members", clusters.into_iter().flatten().map(member).collect()),
-        ("requests", server.recent_requests.read()),
+        ("requests", requests(server, viewer).await),
     ]))
+}
+
+async fn requests(server: &Server, viewer: &User) -> Value {
+    let mut requests = server.recent_requests.read().items_at(&[]).to_vec();
+    for request in &mut requests {
+        let shown = hidden_names::in_path(&server.authorization, viewer, request.text_at(&["path"])).await;
+        if let Some(path) = request.entry_at(&["path"]) {
+            *path = shown.into();
+        }
+    }
+    requests.into_iter().collect()
 }
 
 /// Each stored resource, in its preferred version.
