@@ -98,6 +98,44 @@ async fn owner_in_another_storage_cluster_waits_for_a_crd_that_is_not_served_yet
     assert_eq!(cluster.get("tabs", &dependent).await.unwrap().owner_references(), []);
 }
 
+#[tokio::test(start_paused = true)]
+async fn owner_waits_for_a_dependent_that_cannot_be_decoded() {
+    const KEY: &str = "/registry/secrets/n/a";
+
+    for propagation in ["Foreground", "Orphan"] {
+        let cluster = Cluster::start().await;
+        let owner = cluster.create("configmaps", OBJECT).await;
+        let truncated = dependent_of(&owner, r#""data":{"#);
+        cluster.storage.txn(Txn::new().then(Op::put(KEY, truncated))).await.unwrap();
+
+        cluster.delete("configmaps", &owner, propagation).await;
+        sleep(SETTLE).await;
+        assert!(cluster.get("configmaps", &owner).await.is_some(), "{propagation}");
+
+        cluster.storage.txn(Txn::new().then(Op::delete(KEY))).await.unwrap();
+        sleep(SETTLE * 2).await;
+        assert_eq!(cluster.get("configmaps", &owner).await, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn content_of_a_namespace_stays_while_a_pod_cannot_be_read() {
+    const KEY: &str = "/registry/pods/n/a";
+
+    let cluster = Cluster::start().await;
+    let namespace = cluster.get("namespaces", &loopback::named("", "n")).await.unwrap();
+    let content = cluster.create("configmaps", OBJECT).await;
+    cluster.storage.txn(Txn::new().then(Op::put(KEY, "damaged"))).await.unwrap();
+
+    cluster.delete("namespaces", &namespace, "Background").await;
+    sleep(SETTLE).await;
+    assert!(cluster.get("configmaps", &content).await.is_some());
+
+    cluster.storage.txn(Txn::new().then(Op::delete(KEY))).await.unwrap();
+    sleep(SETTLE * 2).await;
+    assert_eq!(cluster.get("namespaces", &namespace).await, None);
+}
+
 fn dependent_of(owner: &Value, fields: &str) -> String {
     let reference = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","name":"a","uid":"{}"}}"#, owner.uid());
 

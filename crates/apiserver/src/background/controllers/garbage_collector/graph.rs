@@ -15,8 +15,8 @@ pub(super) struct Graph {
     finalizing: HashMap<Str, Finalizing>,
     /// Objects whose invalid references have been reported.
     reported: BTreeSet<Key>,
-    /// Objects that can't be decrypted, so that their owners are unknown.
-    undecryptable: BTreeSet<Key>,
+    /// Objects that can't be decrypted or decoded, so that their owners are unknown.
+    unreadable: BTreeSet<Key>,
 }
 
 /// The part of an owner reference that the graph needs.
@@ -98,25 +98,25 @@ impl Graph {
         affected
     }
 
-    /// Notes whether an object exists that can't be decrypted.
-    pub(super) fn set_undecryptable(&mut self, key: Key, is_undecryptable: bool) {
-        if is_undecryptable {
-            self.undecryptable.insert(key);
+    /// Notes whether an object exists that can't be decrypted or decoded.
+    pub(super) fn set_unreadable(&mut self, key: Key, is_unreadable: bool) {
+        if is_unreadable {
+            self.unreadable.insert(key);
         } else {
-            self.undecryptable.remove(&key);
+            self.unreadable.remove(&key);
         }
     }
 
-    /// An object that can't be decrypted, and may be a dependent of an owner in `namespace`.
-    pub(super) fn undecryptable_in(&self, namespace: &str) -> Option<Key> {
-        self.undecryptable.iter().find(|key| namespace.is_empty() || key.namespace == namespace).cloned()
+    /// An object that can't be decrypted or decoded, and may be a dependent of an owner in `namespace`.
+    pub(super) fn unreadable_in(&self, namespace: &str) -> Option<Key> {
+        self.unreadable.iter().find(|key| namespace.is_empty() || key.namespace == namespace).cloned()
     }
 
     /// Forgets the objects of a resource whose watch has ended. Returns the owners that waited for them.
     pub(super) fn forget(&mut self, resource: &GroupResource) -> Vec<Key> {
         let is_of_resource = |key: &Key| key.group == resource.group && key.plural == resource.resource;
         self.finalizing.retain(|_, finalizing| !is_of_resource(&finalizing.key));
-        self.undecryptable.retain(|key| !is_of_resource(key));
+        self.unreadable.retain(|key| !is_of_resource(key));
 
         let dependents: Vec<Key> =
             self.references.keys().filter(|key| is_of_resource(key)).cloned().collect();

@@ -86,6 +86,12 @@ impl Collector<'_> {
             return Ok(None);
         }
 
+        // It may block its owner, and if it is not orphaned, it is deleted as soon as it can be read.
+        if let Some(key) = self.graph.lock().unreadable_in(object.namespace()) {
+            let unreadable = format!("{} {}/{}", key.plural, key.namespace, key.name);
+            return Err(Status::internal(format!("{unreadable} can't be read, and may be a dependent")));
+        }
+
         if finalizer == ORPHAN {
             self.orphan_dependents(object).await?;
         }
@@ -179,12 +185,6 @@ impl Collector<'_> {
 
     /// A dependent that can't be changed does not hold up the others.
     async fn orphan_dependents(&self, owner: &Value) -> Result<(), Status> {
-        // A dependent that is not orphaned would be deleted when its key is back.
-        if let Some(key) = self.graph.lock().undecryptable_in(owner.namespace()) {
-            let object = format!("{} {}/{}", key.plural, key.namespace, key.name);
-            return Err(Status::internal(format!("{object} can't be decrypted, and may be a dependent")));
-        }
-
         let mut dependents: Vec<Key> = self.graph.lock().dependents(owner.uid()).cloned().collect();
         dependents.extend(self.list_extension_dependents(owner).await?);
         dependents.sort();

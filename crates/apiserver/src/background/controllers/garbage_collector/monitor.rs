@@ -61,9 +61,10 @@ impl Collector<'_> {
     fn apply(&self, lister: &Lister, event: &WatchEvent) -> Vec<Key> {
         let entry = &event.entry;
         let is_undecryptable = |entry: &Arc<Entry>| entry.value().is_err();
-        if is_undecryptable(entry) || event.previous.as_ref().is_some_and(is_undecryptable) {
+        let may_have_owners = |entry: &Arc<Entry>| is_undecryptable(entry) || entry.has_owner_references();
+        if may_have_owners(entry) || event.previous.as_ref().is_some_and(may_have_owners) {
             let stays_undecryptable = is_undecryptable(entry) && event.kind != EventKind::Deleted;
-            self.graph.lock().set_undecryptable(lister.key(entry), stays_undecryptable);
+            self.graph.lock().set_unreadable(lister.key(entry), stays_undecryptable);
         }
 
         if event.kind == EventKind::Deleted {
@@ -78,8 +79,11 @@ impl Collector<'_> {
 
         match lister.metadata(entry) {
             Ok(object) => self.graph.lock().update(&lister.key(entry), &object),
-            // Its check fails in the same way, and says so.
-            Err(_) => vec![lister.key(entry)],
+            Err(_) => {
+                self.graph.lock().set_unreadable(lister.key(entry), may_have_owners(entry));
+                // Its check fails in the same way, and says so.
+                vec![lister.key(entry)]
+            }
         }
     }
 

@@ -110,9 +110,14 @@ impl Deleter<'_> {
             listers.retain(|lister| lister.prefix != pods.prefix);
 
             let deleted = content::delete_stored(self.client, &pods, namespace, revision).await;
-            let may_be_down = deleted.remaining.is_err() && pods.view.cluster() != revision.cluster();
+            // Their storage cluster may be down, or one of them can't be read.
+            let is_elsewhere = pods.view.cluster() != revision.cluster();
+            let are_unknown = deleted
+                .remaining
+                .as_ref()
+                .is_err_and(|status| is_elsewhere || status.code >= 500 || status.code == 429);
             progress.add(deleted);
-            if may_be_down {
+            if are_unknown {
                 return Ok(progress);
             }
             if progress.has_remaining() {
