@@ -43,6 +43,14 @@ async fn authorizers_are_reloaded_from_the_file() {
         }
         assert_eq!(get(&server, "/api/v1/nodes").await.status, 200, "the old authorizers stay");
     }
+
+    // Another file with the same error is another failure, unless the very next read finds it.
+    let begun = Instant::now();
+    while server.log().matches("unknown field").count() < 2 {
+        assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
+        write(&format!("authorisers: [] # {:?}", begun.elapsed()));
+        sleep(Duration::from_millis(2200)).await;
+    }
     server.stop().await;
 }
 

@@ -18,7 +18,8 @@ pub(crate) async fn run(
         tokio::time::sleep(POLL_INTERVAL).await;
 
         match file.reload(&authenticators).await {
-            Ok(false) => {}
+            // The same error in a later version of the file is another failure.
+            Ok(false) => last_error = None,
             Ok(true) => {
                 tracing::info!("authentication config reloaded");
                 reloads.record(true, Sources.since_epoch());

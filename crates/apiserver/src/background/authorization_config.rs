@@ -30,16 +30,20 @@ pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factor
             }
             Err(error) => {
                 tracing::error!(%error, "authorization config reload panicked; it is not read any more");
+                reloads.record(false, server.sources.since_epoch());
                 return;
             }
         };
 
         match reloaded {
-            Ok(None) => {}
+            // The same error in a later version of the file is another failure.
+            Ok(None) => last_error = None,
             Ok(Some(authorizers)) => {
-                tracing::info!(authorizers = authorizers.len(), "authorization config reloaded");
-                reloads.record(true, server.sources.since_epoch());
+                let count = authorizers.len();
                 server.authorization.replace(ControllerAuthorizer::before(authorizers));
+
+                tracing::info!(authorizers = count, "authorization config reloaded");
+                reloads.record(true, server.sources.since_epoch());
                 last_error = None;
             }
             Err(error) => {
