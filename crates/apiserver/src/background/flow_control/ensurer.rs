@@ -60,7 +60,7 @@ async fn remove_from(
     let Some(endpoint) = server.served().preferred(GROUP, plural) else { return Ok(()) };
     let resource = CachedResource::new(&server.cache, GROUP, plural);
 
-    for object in list(&resource, Freshness::Any).await? {
+    for object in list(&resource, Freshness::Any).await?.objects {
         if auto_update(&object) == Some(true) && !is_default(plural, object.name()) {
             tracing::info!(resource = plural, name = object.name(), "deleting an obsolete default object");
             loopback::delete(server, &endpoint, &object).await?;

@@ -125,10 +125,14 @@ impl ConfigController {
     }
 
     /// Puts the objects into effect, and returns them.
+    ///
+    /// # Errors
+    /// If one can't be read. The others are in effect then, but no status may call it missing.
     async fn configure(&self, freshness: Freshness) -> Result<Objects, Status> {
         let schemas = list(&self.schemas, freshness).await?;
         let levels = list(&self.levels, freshness).await?;
-        let objects = Objects { levels, schemas };
+        let failure = levels.failure.or(schemas.failure);
+        let objects = Objects { levels: levels.objects, schemas: schemas.objects };
 
         // Before a request can create the series of a new object, which a scrape would remove.
         self.series.keep_only(&objects);
@@ -136,11 +140,30 @@ impl ConfigController {
         let levels = objects.levels.iter().map(|level| specs::level(level)).collect();
         let schemas = objects.schemas.iter().map(|schema| specs::schema(schema)).collect();
         self.server.flow_control.configure(levels, schemas);
-        Ok(objects)
+
+        match failure {
+            Some(status) => Err(status),
+            None => Ok(objects),
+        }
     }
 }
 
-async fn list(resource: &CachedResource, freshness: Freshness) -> Result<Vec<Arc<Value>>, Status> {
-    let entries = resource.list("", freshness).await?;
-    entries.iter().map(|entry| resource.object(entry)).collect()
+/// The objects of a resource that can be read.
+struct Listed {
+    objects: Vec<Arc<Value>>,
+    /// Why one of the others can't.
+    failure: Option<Status>,
+}
+
+async fn list(resource: &CachedResource, freshness: Freshness) -> Result<Listed, Status> {
+    let entries = resource.list_with_unreadable(freshness).await?;
+
+    let mut listed = Listed { objects: Vec::new(), failure: None };
+    for entry in entries.iter() {
+        match resource.object(entry) {
+            Ok(object) => listed.objects.push(object),
+            Err(status) => listed.failure = Some(status),
+        }
+    }
+    Ok(listed)
 }
