@@ -141,7 +141,7 @@ fn decrypt_cbc(cbc: &PaddedBlockDecryptingKey, data: &[u8]) -> Result<Vec<u8>, U
 }
 
 /// Whether a value has the form of one of kube-apiserver's storage encodings.
-fn looks_like_an_object(value: &[u8]) -> bool {
+pub(crate) fn looks_like_an_object(value: &[u8]) -> bool {
     const SELF_DESCRIBED_CBOR: &[u8] = b"\xd9\xd9\xf7";
 
     let is_json = value.starts_with(b"{\"") && value.trim_ascii_end().ends_with(b"}");

@@ -5,12 +5,14 @@ use crate::error::DecryptError;
 use crate::keyring::Keyring;
 use crate::measure::sha256;
 use crate::plain_writes::PlainWrites;
+use crate::resources::{BUILT_IN, covers, parse};
 use crate::retries::Retries;
 use crate::storage::EncryptedStorage;
 use crate::transformer::Decrypted;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use pintle_config::{Config, EncryptionConfig};
+use pintle_meta::GroupResource;
 use pintle_storage::Storage;
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -22,7 +24,7 @@ pub struct Encryption {
     pub(crate) keyring: RwLock<Arc<Keyring>>,
     /// Empty without a configuration file.
     pub(crate) plain_writes: PlainWrites,
-    /// Without the layer.
+    /// Without the layer, in the order of their indexes.
     pub(crate) clusters: Mutex<Vec<Arc<dyn Storage>>>,
     pub(crate) retries: Arc<Retries>,
     /// Notified when many values have changed their state.
@@ -71,8 +73,8 @@ impl Encryption {
         Ok(Arc::new(encryption))
     }
 
-    /// `storage` with plain values. Call it once for each storage cluster: counts and reloads cover all of them.
-    /// Transactions can't compare encrypted values.
+    /// `storage` with plain values. Call it once for each storage cluster, in their order: counts and reloads
+    /// cover all of them. Transactions can't compare encrypted values.
     pub fn wrap(self: &Arc<Self>, storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
         self.clusters.lock().push(Arc::clone(&storage));
         Arc::new(EncryptedStorage::new(storage, Arc::clone(self)))
@@ -113,6 +115,20 @@ impl Encryption {
     /// ended.
     pub async fn retry<T>(&self, attempt: impl Future<Output = T>) -> T {
         self.retries.run(attempt).await
+    }
+
+    /// Resources and wildcards of the file that match no stored built-in resource, and none of these CRDs.
+    pub fn unmatched_resources<'a>(&self, crd_names: impl Iterator<Item = &'a str>) -> Vec<GroupResource> {
+        let mut unmatched: Vec<GroupResource> = self.keyring().resources().cloned().collect();
+        for resource in BUILT_IN.values().cloned().chain(crd_names.map(parse)) {
+            unmatched.retain(|rule| !covers(rule, &resource));
+            if unmatched.is_empty() {
+                break;
+            }
+        }
+
+        unmatched.sort();
+        unmatched
     }
 
     /// `sha256:` and the hash of the configuration file that is in use; empty without one.

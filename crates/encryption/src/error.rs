@@ -43,6 +43,11 @@ pub(crate) enum Cause {
 }
 
 impl DecryptError {
+    /// Whether a KMS plugin is known to be down or overloaded.
+    pub(crate) fn is_outage(&self) -> bool {
+        matches!(&self.cause, Cause::Kms(_, error) if error.is_outage())
+    }
+
     /// The key that has encrypted the value.
     pub fn key(&self) -> KeyName {
         match &self.cause {

@@ -7,10 +7,12 @@ use crate::encryption::Encryption;
 use crate::key_name::KeyName;
 use crate::keyring::Keyring;
 use crate::scan::Scan;
+use crate::transformer::Decrypted;
 use bytes::Bytes;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use pintle_storage::{Compare, Error as StorageError, KeyValue, Op, Storage, Txn};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 use tokio::task::coop::consume_budget;
 
 /// Most failures of each kind that an inventory describes.
@@ -18,6 +20,9 @@ const FAILURES_MAX: usize = 20;
 
 /// Most writes at a time, so that a rewrite leaves room for requests.
 const WRITES_MAX: usize = 8;
+
+/// Greatest age of the key ID of a KMS plugin, for the pages after the first.
+const KEY_ID_MAX_AGE: Duration = Duration::from_secs(5);
 
 /// State of a stored value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,6 +34,8 @@ pub enum ValueState {
     Stale,
     /// It can't be decrypted.
     Unreadable,
+    /// Its KMS plugin does not say which key ID is current.
+    Unknown,
 }
 
 impl ValueState {
@@ -38,6 +45,7 @@ impl ValueState {
             ValueState::Current => "current",
             ValueState::Stale => "stale",
             ValueState::Unreadable => "unreadable",
+            ValueState::Unknown => "unknown",
         }
     }
 }
@@ -67,6 +75,9 @@ pub struct Inventory {
     pub read_failures: Vec<String>,
     /// Why the first stale values can't be rewritten.
     pub write_failures: Vec<String>,
+    /// What the counts don't show.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 impl Inventory {
@@ -77,6 +88,7 @@ impl Inventory {
         }
         add_failures(&mut self.read_failures, other.read_failures);
         add_failures(&mut self.write_failures, other.write_failures);
+        add_failures(&mut self.warnings, other.warnings);
         self.rewritten += other.rewritten;
     }
 
@@ -95,8 +107,11 @@ impl Inventory {
 }
 
 fn add_failures(failures: &mut Vec<String>, more: impl IntoIterator<Item = String>) {
-    failures.extend(more);
-    failures.truncate(FAILURES_MAX);
+    for failure in more {
+        if failures.len() < FAILURES_MAX && !failures.contains(&failure) {
+            failures.push(failure);
+        }
+    }
 }
 
 /// Result of one step through all stored values.
@@ -150,16 +165,15 @@ enum Rewrite {
 }
 
 impl Encryption {
-    /// Counts the values of all resources that the configuration lists.
+    /// Counts the values of all resources that the configuration lists, or that had unreadable ones.
     ///
     /// # Errors
     /// Those of storage.
     pub async fn count(&self) -> Result<Inventory, StorageError> {
         let keyring = self.keyring();
-        let prefixes = keyring.resources().flat_map(|resource| keyring.key_prefixes(resource)).collect();
 
         let mut inventory = Inventory::default();
-        let mut scan = Scan::new(self, prefixes);
+        let mut scan = Scan::new(self, keyring.encrypted_prefixes());
         while let Some(page) = scan.next_page().await? {
             classify(&keyring, &page.kvs, &mut inventory).await;
         }
@@ -187,7 +201,12 @@ impl Encryption {
         }
         let Some(page) = scan.next_page().await? else { return Ok(InventoryPage::default()) };
 
-        let mut inventory = Inventory::default();
+        // The key may have been rotated just before the command, and the last probe can be a minute old.
+        let max_age = if token.is_none() { Duration::ZERO } else { KEY_ID_MAX_AGE };
+        let probes: Vec<_> = keyring.plugins.iter().map(|kms| kms.refresh(max_age)).collect();
+        join_all(probes).await;
+
+        let mut inventory = Inventory { warnings: plugin_warnings(&keyring), ..Inventory::default() };
         let stale = classify(&keyring, &page.kvs, &mut inventory).await;
         let next = scan.token();
         if action == ScanAction::Rewrite {
@@ -228,6 +247,18 @@ impl Encryption {
 
     async fn rewrite(&self, storage: &dyn Storage, stale: &Stale<'_>) -> Result<Rewrite, StorageError> {
         let KeyValue { key, mod_revision, lease, .. } = stale.kv;
+
+        // Its seed may still be that of the old key ID.
+        if let Some(transformer) = self.keyring().configured(key)
+            && let Some(kms) = transformer.providers[0].plugin()
+            && kms.health().is_err()
+        {
+            let name = &kms.settings().name;
+            return Ok(Rewrite::Failed(format!(
+                "unable to rewrite while the kms provider {name:?} is not healthy"
+            )));
+        }
+
         let put = Op::Put { key: key.clone(), value: stale.value.clone(), lease: *lease };
         let txn = Txn::new().when(Compare::unchanged(key.clone(), *mod_revision)).then(put);
 
@@ -254,11 +285,13 @@ async fn classify<'a>(keyring: &Keyring, kvs: &'a [KeyValue], inventory: &mut In
         let decrypted = keyring.unmeasured(&resource).decrypt(&kv.key, stored).await;
         let (key, state) = match decrypted {
             Ok(_) if !keyring.lists(&resource) => continue,
-            Ok(decrypted) if decrypted.stale => {
-                stale.push(Stale { kv, value: decrypted.value.clone() });
-                (decrypted.key(), ValueState::Stale)
+            Ok(decrypted) => {
+                let state = state_of(&decrypted, stored);
+                if state == ValueState::Stale {
+                    stale.push(Stale { kv, value: decrypted.value.clone() });
+                }
+                (decrypted.key(), state)
             }
-            Ok(decrypted) => (decrypted.key(), ValueState::Current),
             Err(error) => {
                 add_failures(&mut inventory.read_failures, [error.to_string()]);
                 (error.key(), ValueState::Unreadable)
@@ -267,4 +300,35 @@ async fn classify<'a>(keyring: &Keyring, kvs: &'a [KeyValue], inventory: &mut In
         inventory.add(Count { resource: resource.to_string(), key, state, values: 1 });
     }
     stale
+}
+
+/// A value of a KMS provider is only current if the plugin says so.
+fn state_of(decrypted: &Decrypted, stored: &Bytes) -> ValueState {
+    if decrypted.stale {
+        return ValueState::Stale;
+    }
+    let Some(kms) = decrypted.provider.plugin() else { return ValueState::Current };
+
+    match kms.reported_key_id() {
+        None => ValueState::Unknown,
+        reported if reported == decrypted.provider.key_id(stored) => ValueState::Current,
+        Some(_) => ValueState::Stale,
+    }
+}
+
+fn plugin_warnings(keyring: &Keyring) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for kms in &keyring.plugins {
+        if let Err(reason) = kms.health() {
+            warnings.push(reason);
+        }
+        if kms.is_rotating() {
+            warnings.push(format!(
+                "the kms provider {:?} has a new key ID, and other API servers may write with the old one for 3 \
+                 minutes; rewrite again after that, before you disable the old key",
+                kms.settings().name
+            ));
+        }
+    }
+    warnings
 }

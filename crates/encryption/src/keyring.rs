@@ -3,12 +3,13 @@
 use crate::configuration::{KmsSettings, ProviderSettings, Rule};
 use crate::kms::Kms;
 use crate::provider::Provider;
-use crate::resources::{BUILT_IN, WILDCARD, all_of, is_custom_group, resource_of};
+use crate::resources::{BUILT_IN, WILDCARD, all_of, covers, is_custom_group, resource_of};
 use crate::retries::Retries;
 use crate::transformer::Transformer;
+use parking_lot::Mutex;
 use pintle_meta::GroupResource;
 use pintle_meta::field::aggregate;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 pub(crate) struct Keyring {
@@ -21,7 +22,9 @@ pub(crate) struct Keyring {
     /// Providers of all other keys.
     identity: [Arc<Provider>; 1],
     /// In the order of the file.
-    plugins: Vec<Arc<Kms>>,
+    pub(crate) plugins: Vec<Arc<Kms>>,
+    /// Resources of which this keyring or an earlier one could not decrypt a value.
+    pub(crate) failed_resources: Arc<Mutex<BTreeSet<GroupResource>>>,
 }
 
 impl Keyring {
@@ -33,6 +36,7 @@ impl Keyring {
             rules: HashMap::new(),
             identity: [Arc::new(Provider::identity())],
             plugins: Vec::new(),
+            failed_resources: Arc::default(),
         }
     }
 
@@ -45,7 +49,11 @@ impl Keyring {
         server_id_hash: &str,
         retries: &Arc<Retries>,
     ) -> Keyring {
-        let mut keyring = Keyring { hash: hash.to_owned(), ..Keyring::empty(&self.storage_prefix) };
+        let mut keyring = Keyring {
+            hash: hash.to_owned(),
+            failed_resources: Arc::clone(&self.failed_resources),
+            ..Keyring::empty(&self.storage_prefix)
+        };
         for rule in rules {
             let mut providers = Vec::new();
             for settings in rule.providers {
@@ -73,6 +81,10 @@ impl Keyring {
 
     fn plugin(&self, settings: &KmsSettings) -> Option<Arc<Kms>> {
         self.plugins.iter().find(|kms| kms.settings() == settings).cloned()
+    }
+
+    pub(crate) fn plugin_named(&self, name: &str) -> Option<&Arc<Kms>> {
+        self.plugins.iter().find(|kms| kms.settings().name == name)
     }
 
     /// The resource of a storage key; `None` if it is no object of the API.
@@ -118,6 +130,12 @@ impl Keyring {
         self.rules.keys()
     }
 
+    /// Key prefixes of the resources of the file, and of others that were found to be encrypted.
+    pub(crate) fn encrypted_prefixes(&self) -> Vec<String> {
+        let failed = self.failed_resources.lock();
+        self.resources().chain(failed.iter()).flat_map(|resource| self.key_prefixes(resource)).collect()
+    }
+
     /// Prefixes below which all keys of a resource or wildcard are.
     pub(crate) fn key_prefixes(&self, rule: &GroupResource) -> Vec<String> {
         let base = &self.storage_prefix;
@@ -126,9 +144,7 @@ impl Keyring {
         }
 
         let is_whole_group = rule.resource == WILDCARD;
-        let covers =
-            |resource: &GroupResource| resource == rule || (is_whole_group && resource.group == rule.group);
-        let built_in = BUILT_IN.iter().filter(|(_, resource)| covers(resource));
+        let built_in = BUILT_IN.iter().filter(|(_, resource)| covers(rule, resource));
         let mut prefixes: Vec<String> = built_in.map(|(prefix, _)| format!("{base}{prefix}/")).collect();
 
         if is_custom_group(&rule.group) {

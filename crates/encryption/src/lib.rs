@@ -8,6 +8,7 @@
 //! storage        the layer; a value that can't be decrypted only fails those who read it
 //! reload         replaces the keyring, unless a stored value needs a key that it lacks
 //! inventory      counts stored values by key, and rewrites stale ones
+//! unreadable     tells damaged values from missing keys and from outages of a KMS plugin
 //! ```
 //!
 //! The crate decodes no objects, and knows nothing of requests. No key is in an error, a log or a metric.
@@ -32,6 +33,7 @@ mod storage;
 #[cfg(test)]
 mod tests;
 mod transformer;
+mod unreadable;
 
 pub use configuration::{ConfigError, ConfigFile};
 pub use encryption::Encryption;
@@ -40,3 +42,4 @@ pub use inventory::{Count, Inventory, InventoryError, InventoryPage, ScanAction,
 pub use key_name::KeyName;
 pub use reload::ReloadError;
 pub use transformer::Decrypted;
+pub use unreadable::MissingKey;

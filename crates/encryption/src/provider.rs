@@ -58,6 +58,23 @@ impl Provider {
         }
     }
 
+    /// Its plugin, if it is a KMS provider.
+    pub(crate) fn plugin(&self) -> Option<&Kms> {
+        match &self.kind {
+            Kind::Kms(kms) => Some(kms),
+            Kind::Identity | Kind::Key { .. } => None,
+        }
+    }
+
+    /// KMS key ID of a stored value that [`matches`](Self::matches); empty for other providers. `None` if the
+    /// value is too damaged to have one.
+    pub(crate) fn key_id(&self, stored: &Bytes) -> Option<String> {
+        match &self.kind {
+            Kind::Kms(_) => Kms::key_id(stored.slice(self.prefix.len()..)),
+            Kind::Identity | Kind::Key { .. } => Some(String::new()),
+        }
+    }
+
     /// Whether both are known to read the same values.
     pub(crate) fn is_same(&self, other: &Provider) -> bool {
         let has_same_key = match (&self.kind, &other.kind) {

@@ -18,6 +18,9 @@ use tokio::time::Instant;
 /// Time after its encryption in which a value may still be on its way to storage, where no scan finds it.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time for which a file that is written in place may be incomplete.
+const FILE_WRITE_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// Why the previous keys stay in use.
 #[derive(Debug, thiserror::Error)]
 pub enum ReloadError {
@@ -54,6 +57,19 @@ pub enum ReloadError {
     /// Storage does not say whether a key is in use.
     #[error("the new file drops a key, and stored values can't be checked for it: {0}")]
     Storage(#[from] pintle_storage::Error),
+}
+
+impl ReloadError {
+    /// How long a correct change of the file may fail in this way.
+    pub fn expected_for(&self) -> Duration {
+        match self {
+            ReloadError::RecentlyUsed { .. } => WRITE_TIMEOUT,
+            ReloadError::File(_) => FILE_WRITE_TIMEOUT,
+            ReloadError::Unhealthy(_) | ReloadError::KeyInUse { .. } | ReloadError::Storage(_) => {
+                Duration::ZERO
+            }
+        }
+    }
 }
 
 /// A provider that a resource or wildcard has in the old keyring, but not in the new one.
@@ -158,7 +174,12 @@ async fn check_value(old: &Keyring, new: &Keyring, kv: &KeyValue) -> Result<(), 
         Err(error) if matches!((&error.cause, &failure.cause), (Cause::Kms(..), Cause::UnknownKey(_))) => {
             error.key()
         }
+        Err(error) if error.is_outage() && changes_plugin(old, new, &error.key().name) => error.key(),
         Err(_) => return Ok(()),
     };
     Err(ReloadError::KeyInUse { key, resource, needed_by: failure.storage_key })
+}
+
+fn changes_plugin(old: &Keyring, new: &Keyring, name: &str) -> bool {
+    old.plugin_named(name).map(|kms| kms.settings()) != new.plugin_named(name).map(|kms| kms.settings())
 }

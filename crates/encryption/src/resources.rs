@@ -46,6 +46,14 @@ pub(crate) fn parse(text: &str) -> GroupResource {
     GroupResource::new(group, resource)
 }
 
+/// Whether a resource or wildcard of the file stands for `resource`.
+pub(crate) fn covers(rule: &GroupResource, resource: &GroupResource) -> bool {
+    if rule.resource == WILDCARD {
+        return rule.group == WILDCARD || rule.group == resource.group;
+    }
+    rule == resource
+}
+
 /// The rule for all resources of a group, which may be the wildcard.
 pub(crate) fn all_of(group: &str) -> GroupResource {
     GroupResource::new(group, WILDCARD)

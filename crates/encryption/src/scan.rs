@@ -5,7 +5,7 @@ use crate::encryption::Encryption;
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use pintle_storage::key::{prefix_end, successor};
-use pintle_storage::{KeyRange, KeyValue, RangeRequest, Result, Storage};
+use pintle_storage::{ClusterIndex, KeyRange, KeyValue, RangeRequest, Result, Storage};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -47,6 +47,12 @@ impl Scan {
             }
         }
         Scan { parts }
+    }
+
+    /// Skips all other clusters.
+    pub(crate) fn in_cluster(mut self, cluster: ClusterIndex) -> Scan {
+        self.parts.retain(|part| part.cluster == cluster.get());
+        self
     }
 
     /// Position of the next page; `None` at the end.

@@ -75,7 +75,12 @@ async fn decrypt(keyring: &Keyring, kv: &mut KeyValue) {
             kv.stale = decrypted.stale;
             kv.payload = Payload::Bytes(decrypted.value);
         }
-        Err(error) => kv.payload = Payload::Undecryptable(error.to_string().into()),
+        Err(error) => {
+            if let Some(resource) = keyring.resource_of(&kv.key) {
+                keyring.failed_resources.lock().insert(resource);
+            }
+            kv.payload = Payload::Undecryptable(error.to_string().into());
+        }
     }
     consume_budget().await;
 }

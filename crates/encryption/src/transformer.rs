@@ -21,7 +21,7 @@ pub struct Decrypted {
     pub value: Bytes,
     /// Whether new values of its resource are stored with another key.
     pub stale: bool,
-    provider: Arc<Provider>,
+    pub(crate) provider: Arc<Provider>,
     key_id_hash: Option<Arc<str>>,
 }
 

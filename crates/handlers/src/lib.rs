@@ -11,7 +11,7 @@ pub use request::read::all_objects;
 pub use request::route::build_info;
 pub use request::write::controller::{ControllerAuthorizer, ControllerClient};
 pub use request::write::managed_loopback::ManagedLoopback;
-pub use server::{Server, ServerParts, StorageHealth, key_prefixes};
+pub use server::{KeyCheck, KeyChecks, Server, ServerParts, StorageHealth, key_prefixes};
 pub use test_server::test_server;
 
 /// ClusterIPs and node ports, for their repair.

@@ -1,6 +1,9 @@
 //! `Server`: the state that all requests share. Built once; only the parts with their own locks change.
 
+mod key_checks;
 pub mod key_prefixes;
+
+pub use key_checks::{KeyCheck, KeyChecks};
 
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
@@ -15,14 +18,14 @@ use pintle_flowcontrol::accounts::Accounts;
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
-use pintle_meta::{Status, Value};
+use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, OpenWatches, RecentRequests, ResourceEndpoint,
     ServedResources, Traces,
 };
 use pintle_storage::{ClusterIndex, StorageClusters};
 use pintle_transport::{Kubelets, UpgradedConnections};
-use pintle_watchcache::WatchCache;
+use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -58,6 +61,8 @@ pub struct Server {
     pub crds: Crds,
     /// Encryption at rest. `storage` applies it already.
     pub encryption: Arc<Encryption>,
+    /// Whether `encryption` had the keys of the stored values at the start.
+    pub key_checks: KeyChecks,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
     /// Extension API servers.
@@ -222,6 +227,7 @@ impl Server {
             rbac: parts.rbac,
             audit: parts.audit,
             storage_health: parts.storage.indexes().map(|_| RwLock::default()).collect(),
+            key_checks: KeyChecks::new(&parts.storage),
             storage: parts.storage,
             cache: parts.cache,
             aggregation: parts.aggregation,
@@ -265,6 +271,15 @@ impl Server {
     /// Receiver that is woken by each later change of the served resources.
     pub fn served_changes(&self) -> watch::Receiver<()> {
         self.served_changes.subscribe()
+    }
+
+    /// Names in the encryption configuration that match no built-in resource and no CRD.
+    ///
+    /// # Errors
+    /// If the watch cache is not loaded.
+    pub async fn unmatched_encrypted_resources(&self) -> Result<Vec<GroupResource>, Status> {
+        let crds = self.crds.cached().list_with_unreadable(Freshness::Any).await?;
+        Ok(self.encryption.unmatched_resources(crds.iter().map(|crd| crd.name())))
     }
 
     /// Address that is published to clients.

@@ -1,8 +1,11 @@
-//! A KMS plugin that starts after the API server, as static Pods may.
+//! A KMS plugin that starts after the API server, as static Pods may, and one whose key is rotated.
 
 use super::kms_plugin::KmsPlugin;
-use super::{CONFIG_MAPS, ConfigFile, SECRETS, UNSAFE, kms_provider, object};
-use pintle_tests::{Apiserver, Cluster, Directory, Protocol};
+use super::{
+    CONFIG_MAPS, ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready,
+};
+use pintle_tests::member::{fails, good};
+use pintle_tests::{Apiserver, Cluster, Directory};
 
 // The plugin must respond while the test's thread waits for the start of a server.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -21,9 +24,8 @@ async fn server_is_ready_when_its_plugin_is() {
 
     // The start waits for the plugin until the timeout.
     config.set(&[&kms_provider(&socket, "2s")]);
-    let server = Apiserver::start(&[&storage, &config.flag()]);
-    server.until("/readyz?exclude=kms-providers", 200).await;
-    let mut api = Cluster { client: server.connect(Protocol::H2).await, server };
+    let mut api = start_unready(&[&storage, &config.flag()], "informer-sync").await;
+    api.server.until("/readyz?exclude=kms-providers&exclude=informer-sync", 200).await;
     assert_eq!(api.status("GET", "/livez", "").await, 200);
     assert_eq!(api.status("GET", "/readyz", "").await, 500);
     let check = api.send("GET", "/healthz/kms-providers", "").await;
@@ -64,4 +66,33 @@ async fn metrics_name_the_plugin(server: &Apiserver) {
     ] {
         assert!(metrics.text().lines().any(|line| line.starts_with(name) && line.contains(label)), "{name}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn rewrite_succeeds_only_with_the_key_id_that_the_plugin_reports() {
+    let directory = Directory::new();
+    let socket = directory.path().join("kms.sock");
+    let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket, "1m")]);
+    let plugin = KmsPlugin::start(&socket);
+    let mut api = Cluster::start_with(&["--embedded-storage=memory", &config.flag()]).await;
+    api.ok("POST", SECRETS, &object("a")).await;
+
+    plugin.state().denies_encrypt = true;
+    plugin.state().key_id = "2".to_owned();
+    let rewrite = encryption(&api.server, "rewrite").await;
+    fails(&rewrite, "still stale: 1");
+    assert!(rewrite.stdout.starts_with("Rewritten values: 0\n"), "{rewrite:?}");
+
+    plugin.state().is_denied = true;
+    for command in ["status", "rewrite"] {
+        let ended = encryption(&api.server, command).await;
+        fails(&ended, "reports no key ID: 1");
+        assert_eq!(rows(&ended.stdout), ["secrets kms plugin/sha256:6b86b273ff34 unknown 1"]);
+    }
+
+    plugin.state().is_denied = false;
+    plugin.state().denies_encrypt = false;
+    let rewrite = encryption(&api.server, "rewrite").await;
+    assert!(rewrite.stderr.contains("other API servers may write with the old one"), "{rewrite:?}");
+    assert_eq!(rows(&good(rewrite)), ["secrets kms plugin/sha256:d4735e3a265e current 1"]);
 }

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-const INVALID_ARGUMENT: u16 = 3;
-const PERMISSION_DENIED: u16 = 7;
+pub(crate) const UNKNOWN: u16 = 2;
+pub(crate) const INVALID_ARGUMENT: u16 = 3;
+pub(crate) const PERMISSION_DENIED: u16 = 7;
+pub(crate) const UNAVAILABLE: u16 = 14;
 
 /// Running plugin; stopped on drop.
 pub(crate) struct KmsPlugin {
@@ -22,13 +24,24 @@ pub(crate) struct State {
     pub(crate) healthz: &'static str,
     /// Whether all calls fail.
     pub(crate) is_denied: bool,
+    /// Whether Encrypt fails.
+    pub(crate) denies_encrypt: bool,
+    /// Decrypt fails for this key ID, with this code.
+    pub(crate) decrypt_failure: Option<(&'static str, u16)>,
     /// Number of Decrypt calls.
     pub(crate) decrypts: usize,
 }
 
 impl KmsPlugin {
     pub(crate) fn start(socket: &Path) -> KmsPlugin {
-        let state = State { key_id: "1".to_owned(), healthz: "ok", is_denied: false, decrypts: 0 };
+        let state = State {
+            key_id: "1".to_owned(),
+            healthz: "ok",
+            is_denied: false,
+            denies_encrypt: false,
+            decrypt_failure: None,
+            decrypts: 0,
+        };
         let state = Arc::new(Mutex::new(state));
 
         let shared = Arc::clone(&state);
@@ -70,12 +83,19 @@ fn respond(state: &mut State, method: &str, request: &Fields) -> Result<Message,
         "/v2.KeyManagementService/Status" => {
             Ok(Message::default().bytes(1, "v2").bytes(2, state.healthz).bytes(3, &state.key_id))
         }
+        "/v2.KeyManagementService/Encrypt" if state.denies_encrypt => Err(PERMISSION_DENIED),
         "/v2.KeyManagementService/Encrypt" => {
             let annotation = Message::default().bytes(1, "version.example.com").bytes(2, "1");
             Ok(Message::default().bytes(1, inverted).bytes(2, &state.key_id).message(3, annotation))
         }
         "/v2.KeyManagementService/Decrypt" => {
             state.decrypts += 1;
+            if let Some((key_id, code)) = state.decrypt_failure
+                && request.text(3) == key_id
+            {
+                return Err(code);
+            }
+
             let has_uid_and_key_id = !request.text(2).is_empty() && !request.text(3).is_empty();
             if !has_uid_and_key_id || request.message(4).text(1) != "version.example.com" {
                 return Err(INVALID_ARGUMENT);

@@ -1,5 +1,6 @@
 //! Encryption at rest. Starts are expensive, so each scenario is one test with several checks.
 
+mod deletion;
 mod files;
 #[path = "../../api/grpc.rs"]
 #[allow(dead_code, reason = "other stand-ins use more of it")]
@@ -8,12 +9,13 @@ mod kms;
 #[allow(dead_code, reason = "the tests of the crate use more of it")]
 mod kms_plugin;
 mod kube_apiserver;
+mod readiness;
 mod rotation;
 mod unreadable;
 
 use pintle_meta::base64;
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
+use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, pintle};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
@@ -118,4 +120,27 @@ async fn until_logged(server: &Apiserver, text: &str, times: usize) {
         }
     };
     timeout(TIMEOUT, logged).await.expect(text);
+}
+
+/// Starts a server that lacks a key. Checks that it is alive, and that this check of `/readyz` fails.
+async fn start_unready(flags: &[&str], check: &str) -> Cluster {
+    let server = Apiserver::start(flags);
+    server.until("/livez", 200).await;
+    until_text(&server, &format!("/readyz/{check}"), |text| {
+        assert_ne!(text, "ok", "the server is ready without its keys");
+        text.contains("need a key that this server lacks")
+    })
+    .await;
+
+    Cluster { client: server.connect(Protocol::H2).await, server }
+}
+
+/// Waits until the response for a path meets a condition.
+async fn until_text(server: &Apiserver, path: &str, condition: impl Fn(&str) -> bool) {
+    let met = async {
+        while !condition(server.get(path).await.text()) {
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    timeout(TIMEOUT, met).await.expect(path);
 }

@@ -50,6 +50,13 @@ async fn key_is_rotated_without_a_failed_request() {
     let status = good(encryption(&nodes[0].server, "status").await);
     assert_eq!(rows(&status), ["secrets aesgcm new current 2"]);
     only_the_new_key_is_in_the_metric(&mut clients[0]).await;
+
+    // Only the first server had a file that came too early. The others have just waited for their writes.
+    for (node, has_failed) in nodes.iter().zip([true, false, false]) {
+        let is_failure =
+            |line: &str| line.starts_with("apiserver_encryption_config") && line.contains("failure");
+        assert_eq!(node.server.get("/metrics").await.text().lines().any(is_failure), has_failed);
+    }
 }
 
 /// The servers change at different times: the first one a second before the others.

@@ -1,6 +1,6 @@
 //! Values that can't be decrypted: they stop only their resource, are named, come back, and can be deleted.
 
-use super::{CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows};
+use super::{CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows, start_unready};
 use pintle_tests::member::{ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, request};
 
@@ -21,7 +21,7 @@ async fn missing_key_stops_only_its_resource_until_it_is_back() {
 
     config.set(&[&key("aesgcm", "second")]);
     let gate = "--feature-gates=AllowUnsafeMalformedObjectDeletion=true";
-    let mut api = Cluster::start_with(&[&storage, &config.flag(), RELOAD, gate]).await;
+    let mut api = start_unready(&[&storage, &config.flag(), RELOAD, gate], "informer-sync").await;
     let message = api.error(500, "GET", SECRETS, "").await;
     for part in ["/registry/secrets/default/a", r#"the aesgcm key "first""#, "/registry/secrets/default/b"] {
         assert!(message.contains(part), "{message}");
@@ -35,7 +35,8 @@ async fn missing_key_stops_only_its_resource_until_it_is_back() {
     assert_eq!(rows(&status.stdout), ["secrets aesgcm first unreadable 2"]);
 
     config.set(&[&key("aesgcm", "first")]);
-    api.until(SECRETS, |list| list.items_at(&["items"]).len() == 2).await;
+    api.server.until("/readyz", 200).await;
+    assert_eq!(api.names(SECRETS).await, ["a", "b"]);
     gate_rejects_the_option_for_other_objects(&mut api).await;
 }
 

@@ -1,20 +1,23 @@
 //! Creates the bootstrap objects of a cluster: namespaces, priority classes, flow control, RBAC policy,
 //! APIServices, the Service `kubernetes`. Existing objects are not changed, except that roles, bindings and
 //! flow control objects are reconciled, and a status is added that an interrupted start did not write.
-//! APIServices follow the served versions.
+//! APIServices follow the served versions. An object that can't be read is skipped, and created after its
+//! deletion.
 
 mod api_services;
 
 use super::flow_control::{self, ConfigController, ensurer};
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
+use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use pintle_auth::rbac::GROUP as RBAC;
 use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
-use pintle_handlers::{Server, loopback};
+use pintle_handlers::{KeyCheck, Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, ServedResources};
+use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, ServedResources, decode_entry};
 use pintle_retry::{Backoff, Outage};
+use pintle_watchcache::{Error as CacheError, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +36,12 @@ const RECREATED: [&str; 5] =
 /// Interval at which they are checked.
 const RECREATE_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Interval at which unreadable objects are looked up in the watch cache.
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Bootstrap object whose stored value can't be decrypted or decoded.
+struct Unreadable<'a>(&'a BootstrapObject);
+
 /// Object that every cluster has from its first start.
 pub(super) struct BootstrapObject {
     /// API group of its resource.
@@ -50,6 +59,21 @@ impl BootstrapObject {
             API_REGISTRATION_GROUP => api_services::is_served(&self.object, served),
             RBAC | "scheduling.k8s.io" | flow_control::GROUP => served.is_served(&self.group, &self.resource),
             _ => true,
+        }
+    }
+
+    /// Whether it is stored, but can't be decrypted or decoded.
+    async fn is_unreadable(&self, server: &Server) -> bool {
+        let Some(endpoint) = server.served().preferred(&self.group, &self.resource) else { return false };
+        let Some(prefix) = endpoint.storage_prefix() else { return false };
+        let view = server.cache.resource(prefix);
+
+        let namespace = if endpoint.is_namespaced() { Some(self.object.namespace()) } else { None };
+        match view.get(&view.key(namespace, self.object.name()), Freshness::Any).await {
+            Ok(found) => found
+                .entry
+                .is_some_and(|entry| decode_entry(&endpoint.resource, endpoint.version(), &entry).is_err()),
+            Err(error) => matches!(error, CacheError::Undecryptable(_)),
         }
     }
 
@@ -101,10 +125,25 @@ async fn ensure_all(
     flow_controller: Option<Arc<ConfigController>>,
 ) {
     let queue = WorkQueue::new("bootstrap_objects");
-    loopback::without_webhooks(start(&server, &wanted, &queue, flow_controller.as_deref())).await;
+    let skipped =
+        loopback::without_webhooks(start(&server, &wanted, &queue, flow_controller.as_deref())).await;
     tracing::debug!("all bootstrap objects exist");
 
-    tokio::join!(recreate(&server, &wanted, &queue), authentication_trust::run(&server));
+    let repairs: Vec<_> =
+        skipped.into_iter().map(|object| ensure_after_repair(&server, object, &queue)).collect();
+    tokio::join!(recreate(&server, &wanted, &queue), join_all(repairs), authentication_trust::run(&server));
+}
+
+/// Ensures an unreadable object when it is deleted, or readable again.
+async fn ensure_after_repair(server: &Arc<Server>, wanted: &BootstrapObject, queue: &WorkQueue) {
+    loop {
+        while wanted.is_unreadable(server).await {
+            tokio::time::sleep(REPAIR_POLL_INTERVAL).await;
+        }
+        if ensure_with_retries(server, wanted, queue).await.is_ok() {
+            return;
+        }
+    }
 }
 
 async fn recreate(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
@@ -131,16 +170,18 @@ async fn remove_obsolete_flow_control(server: &Arc<Server>, wanted: &[BootstrapO
     ensurer::remove_obsolete(server, is_default).await;
 }
 
-/// Creates all bootstrap objects, and passes their start hooks.
-async fn start(
+/// Creates all bootstrap objects, and passes their start hooks. Returns those that are unreadable.
+async fn start<'a>(
     server: &Arc<Server>,
-    wanted: &[BootstrapObject],
+    wanted: &'a [BootstrapObject],
     queue: &WorkQueue,
     flow_controller: Option<&ConfigController>,
-) {
+) -> Vec<&'a BootstrapObject> {
     server.cache.wait_ready().await;
     server.start_hooks.pass(StartHook::Informers);
     server.start_hooks.pass(StartHook::StorageReadiness);
+
+    wait_for_keys(server, wanted).await;
 
     // The defaults must not be created before this has succeeded: they may grant more.
     for predecessor in &PREDECESSORS {
@@ -152,7 +193,7 @@ async fn start(
 
     api_services::sync_stored(server, wanted).await;
 
-    create_in_order(server, wanted, queue).await;
+    let skipped = create_in_order(server, wanted, queue).await;
 
     remove_obsolete_flow_control(server, wanted).await;
     if let Some(controller) = flow_controller {
@@ -166,15 +207,46 @@ async fn start(
 
     server.start_hooks.pass(StartHook::ServiceIpRepair);
     server.start_hooks.pass(StartHook::BootstrapObjects);
+    skipped
+}
+
+/// With a wrong key, the server would write objects that no other server can read.
+async fn wait_for_keys(server: &Server, wanted: &[BootstrapObject]) {
+    for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
+        let Some(endpoint) = server.served().preferred(&objects[0].group, &objects[0].resource) else {
+            continue;
+        };
+        let Some(prefix) = endpoint.storage_prefix() else { continue };
+
+        let resource = endpoint.group_resource();
+        let has_keys = |check: &KeyCheck| match check {
+            KeyCheck::Pending => false,
+            KeyCheck::Failed(missing) => missing.iter().all(|key| key.resource != resource),
+            KeyCheck::Passed => true,
+        };
+        server.key_checks.wait_for(server.storage.index_of(prefix), has_keys).await;
+    }
 }
 
 /// Creates the objects resource by resource, since an object only depends on those of earlier resources. A
-/// start hook passes when its last object exists.
-async fn create_in_order(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
+/// start hook passes when its last object exists. Returns those that are unreadable.
+async fn create_in_order<'a>(
+    server: &Arc<Server>,
+    wanted: &'a [BootstrapObject],
+    queue: &WorkQueue,
+) -> Vec<&'a BootstrapObject> {
+    let mut skipped = Vec::new();
     let mut remaining = wanted;
     for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
-        let create = |object| ensure_with_retries(server, object, queue);
-        queue.run(stream::iter(objects).for_each_concurrent(PARALLEL_CREATES, create)).await;
+        let creates: Vec<_> =
+            objects.iter().map(|object| ensure_with_retries(server, object, queue)).collect();
+        let outcomes: Vec<_> =
+            queue.run(stream::iter(creates).buffer_unordered(PARALLEL_CREATES).collect()).await;
+        for outcome in outcomes {
+            if let Err(Unreadable(object)) = outcome {
+                skipped.push(object);
+            }
+        }
 
         remaining = &remaining[objects.len()..];
         for hooks in objects.iter().map(BootstrapObject::start_hooks) {
@@ -186,6 +258,7 @@ async fn create_in_order(server: &Arc<Server>, wanted: &[BootstrapObject], queue
             }
         }
     }
+    skipped
 }
 
 /// Creates a missing role or binding from the one that it was split from, if that exists.
@@ -200,7 +273,9 @@ async fn prime(
     };
     let Some(default) = wanted.iter().find(is_successor) else { return Ok(()) };
 
-    if loopback::get_stored(server, &endpoint, &default.object).await?.is_some() {
+    if default.is_unreadable(server).await
+        || loopback::get_stored(server, &endpoint, &default.object).await?.is_some()
+    {
         return Ok(());
     }
 
@@ -217,7 +292,11 @@ async fn prime(
 }
 
 /// Creates one object. Retries until it exists or is rejected.
-async fn ensure_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue: &WorkQueue) {
+async fn ensure_with_retries<'a>(
+    server: &Arc<Server>,
+    wanted: &'a BootstrapObject,
+    queue: &WorkQueue,
+) -> Result<(), Unreadable<'a>> {
     let mut backoff = BACKOFF;
     let mut outage = Outage::default();
 
@@ -225,11 +304,16 @@ async fn ensure_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, que
         let resource = &wanted.resource;
         let name = wanted.object.name();
 
+        if wanted.is_unreadable(server).await {
+            tracing::error!(%resource, name, %status, "bootstrap object can't be read; delete it, and it is created again");
+            return Err(Unreadable(wanted));
+        }
+
         // Another API server creates the object at the same time.
         let raced = status.code == 409;
         if !is_temporary(&status) && !raced {
             tracing::error!(%resource, name, %status, "bootstrap object rejected; skipping it");
-            return;
+            return Ok(());
         }
 
         // One warning per object is enough: `storage_health` logs the outage, too.
@@ -243,6 +327,7 @@ async fn ensure_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, que
         queue.retry();
         tokio::time::sleep(backoff.next_delay()).await;
     }
+    Ok(())
 }
 
 fn is_temporary(status: &Status) -> bool {

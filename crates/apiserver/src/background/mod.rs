@@ -41,6 +41,9 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     };
     let shared = || Arc::clone(server);
 
+    // First, because other loops wait for its check of the keys.
+    spawn(encryption::start(shared()).boxed());
+
     let flow_controller = flow_control::ConfigController::new(server);
     spawn(bootstrap::run(shared(), flow_controller.clone()).boxed());
     spawn(server.rbac.clone().run_informers().boxed());
@@ -61,9 +64,6 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     }
     if let Some(controller) = flow_controller {
         spawn(controller.run().boxed());
-    }
-    if server.config.encryption.file.is_some() {
-        spawn(encryption::start(shared()).boxed());
     }
     if server.config.controllers.is_some() {
         spawn(controllers::run(shared()).boxed());

@@ -284,7 +284,9 @@ async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) 
 async fn wait_started(server: &Server) {
     let is_ready = |cluster| {
         let is_loaded = !server.storage.is_used(cluster) || server.cache.cluster(cluster).is_ready();
-        is_loaded && server.storage_health(cluster).readiness.is_ok()
+        is_loaded
+            && server.key_checks.get(cluster).has_passed()
+            && server.storage_health(cluster).readiness.is_ok()
     };
 
     while !(server.start_hooks.have_all_passed() && server.storage.indexes().all(is_ready)) {

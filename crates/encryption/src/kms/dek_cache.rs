@@ -31,7 +31,7 @@ pub(super) struct Dek {
 impl Dek {
     pub(super) fn new(source: &DekSource, secret: &[u8]) -> Result<Arc<Dek>, KmsError> {
         let cipher = if source.source_type == SEED { Cipher::seed(secret) } else { Cipher::gcm(secret) };
-        let invalid = |_| KmsError::Invalid(format!("the plugin returned a key of {} bytes", secret.len()));
+        let invalid = |_| KmsError::KeyLength(secret.len());
 
         let key_id_hash = sha256(source.key_id.as_bytes()).into();
         Ok(Arc::new(Dek { cipher: cipher.map_err(invalid)?, key_id_hash }))

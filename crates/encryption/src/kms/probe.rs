@@ -13,13 +13,15 @@ use pintle_meta::field::aggregate;
 use pintle_retry::{Outage, OutageChange};
 use prost::Message;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
 /// Time after the last valid Status for which the seed encrypts. So 3 minutes after a change of the key ID,
 /// no server writes with the old one.
-const WRITE_SEED_TTL: Duration = Duration::from_secs(3 * 60);
+pub(super) const WRITE_SEED_TTL: Duration = Duration::from_secs(3 * 60);
 
 /// Time between two calls: the shortest while health checks ask for the result, and the longest.
 struct Intervals {
@@ -30,29 +32,44 @@ struct Intervals {
 const HEALTHY: Intervals = Intervals { min: Duration::from_secs(20), max: Duration::from_secs(60) };
 const FAILING: Intervals = Intervals { min: Duration::from_secs(3), max: Duration::from_secs(10) };
 
+/// Precision of these intervals.
+const STEP: Duration = Duration::from_secs(1);
+
 pub(super) struct Probe {
     plugin: Arc<Plugin>,
     retries: Arc<Retries>,
     /// Version of the API in the first response.
     version: Option<String>,
     outage: Outage,
+    /// End of the last check.
+    pub(super) ended: Instant,
+}
+
+/// Repeats [`Probe::check`] until the future is dropped.
+pub(super) async fn run(plugin: Arc<Plugin>, probe: Arc<Mutex<Probe>>) {
+    loop {
+        // In short steps, because the check of a scan may find the plugin unhealthy meanwhile.
+        let begun = Instant::now();
+        let mut was_asked = false;
+        loop {
+            sleep(STEP).await;
+            was_asked |= plugin.health_asked.swap(false, Ordering::Relaxed);
+
+            let is_healthy = plugin.state.read().health.is_ok();
+            let Intervals { min, max } = if is_healthy { HEALTHY } else { FAILING };
+            let interval = if was_asked { min } else { max };
+            if begun.elapsed() >= interval {
+                break;
+            }
+        }
+
+        probe.lock().await.check().await;
+    }
 }
 
 impl Probe {
     pub(super) fn new(plugin: Arc<Plugin>, retries: Arc<Retries>) -> Probe {
-        Probe { plugin, retries, version: None, outage: Outage::default() }
-    }
-
-    /// Repeats [`check`](Self::check) until the future is dropped.
-    pub(super) async fn run(mut self) {
-        loop {
-            let is_healthy = self.plugin.state.read().health.is_ok();
-            let Intervals { min, max } = if is_healthy { HEALTHY } else { FAILING };
-            sleep(min).await;
-            let _was_asked = timeout(max - min, self.plugin.health_asked.notified()).await;
-
-            self.check().await;
-        }
+        Probe { plugin, retries, version: None, outage: Outage::default(), ended: Instant::now() }
     }
 
     /// Calls Status, and publishes the health.
@@ -73,13 +90,21 @@ impl Probe {
             None => {}
         }
         self.plugin.state.write().health = health;
+        self.ended = Instant::now();
     }
 
     /// Upstream: kmsv2PluginProbe.isKMSv2ProviderHealthyAndMaybeRotateDEK
     async fn health(&mut self) -> Result<(), String> {
         // Before the call, because the limit is an upper bound.
         let expires = Instant::now() + WRITE_SEED_TTL;
-        let status = self.plugin.client.status().await.map_err(|error| format!("Status failed: {error}"))?;
+        let status = self.plugin.client.status().await;
+
+        let valid = status
+            .as_ref()
+            .ok()
+            .filter(|status| status.healthz == "ok" && check_key_id(&status.key_id).is_ok());
+        self.plugin.state.write().reported_key_id = valid.map(|status| status.key_id.clone());
+        let status = status.map_err(|error| format!("Status failed: {error}"))?;
 
         let mut problems = Vec::new();
         if status.healthz != "ok" {
@@ -122,7 +147,12 @@ impl Plugin {
             Some(seed) if *seed.key_id == *key_id => WriteSeed { expires, ..seed },
             _ => self.new_seed(key_id, expires).await?,
         };
-        self.state.write().seed = Some(seed);
+
+        let mut state = self.state.write();
+        let previous = state.seed.replace(seed);
+        if previous.is_some_and(|previous| *previous.key_id != *key_id) {
+            state.rotated = Some(Instant::now());
+        }
         Ok(())
     }
 

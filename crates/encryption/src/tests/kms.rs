@@ -12,7 +12,7 @@ fn provider(socket: &Path) -> String {
 }
 
 /// A plugin, and the configuration that uses it for Secrets.
-fn start_plugin(directory: &TempDir) -> (KmsPlugin, String) {
+pub(super) fn start_plugin(directory: &TempDir) -> (KmsPlugin, String) {
     let socket = directory.path().join("kms.sock");
     (KmsPlugin::start(&socket), for_secrets(&[&provider(&socket)]))
 }

@@ -10,6 +10,7 @@ mod kms;
 mod kms_plugin;
 mod layer;
 mod reload;
+mod unreadable;
 
 use crate::{ConfigFile, Encryption, ReloadError};
 use bytes::Bytes;

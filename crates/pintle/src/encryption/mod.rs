@@ -61,10 +61,15 @@ pub(crate) enum EncryptionFailure {
     )]
     Unreadable(u64),
     #[error(
-        "stored values that are still stale: {0}\nhelp: check that all API servers encrypt with the same key, \
-         and run the command again"
+        "stored values that are still stale: {0}\nhelp: check that all API servers encrypt with the same key \
+         and have healthy KMS plugins, and run the command again"
     )]
     Stale(u64),
+    #[error(
+        "stored values that may be stale, because their KMS plugin reports no key ID: {0}\nhelp: repair the \
+         plugin, and run the command again"
+    )]
+    Unknown(u64),
 }
 
 pub(crate) fn run(args: &EncryptionArgs) -> Result<(), Failure> {
@@ -82,10 +87,17 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), EncryptionFailure> {
     // After a rewrite, this finds what other servers have written with an old key in the meantime.
     let inventory = client.scan(ScanAction::Count).await?;
     print!("{}", report::status(client.config_hash(), &inventory));
+    for warning in &inventory.warnings {
+        eprintln!("warning: {warning}");
+    }
 
     let unreadable = inventory.total(ValueState::Unreadable);
     if unreadable > 0 {
         return Err(EncryptionFailure::Unreadable(unreadable));
+    }
+    let unknown = inventory.total(ValueState::Unknown);
+    if unknown > 0 {
+        return Err(EncryptionFailure::Unknown(unknown));
     }
     let stale = inventory.total(ValueState::Stale);
     if is_rewrite && stale > 0 {

@@ -21,8 +21,9 @@ mod type_checking;
 use super::leader::{self, Observation};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use pintle_handlers::Server;
+use pintle_handlers::{KeyCheck, Server};
 use pintle_resources::CachedResource;
+use pintle_storage::ClusterIndex;
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -33,6 +34,9 @@ const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
 /// Runs until the shutdown is announced.
 pub(super) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
+    // A leader without its keys would keep the work from servers that can do it.
+    server.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
+
     let work = || server.cache.restart_on_reload(|| run_without_controller_manager(&server));
     leader::lead(&server, LEASE, work, std::future::pending()).await;
 }

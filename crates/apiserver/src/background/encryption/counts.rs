@@ -53,4 +53,5 @@ fn export(server: &Server, inventory: Inventory) {
     }
 
     server.metrics.exporter.retain(|key| key.name() != METRIC || series.contains(key));
+    gauge!("pintle_encryption_last_count_timestamp_seconds").set(server.sources.since_epoch());
 }

@@ -1,8 +1,10 @@
-//! Loops of encryption at rest, for a server with a configuration file.
+//! Loops of encryption at rest. A server without a configuration file only looks for values that need one.
 
 mod counts;
+mod key_check;
 mod reload;
 mod retry;
+mod unmatched;
 
 use metrics::{Key, gauge};
 use pintle_config::StartHook;
@@ -11,13 +13,22 @@ use std::sync::Arc;
 
 /// Publishes the configuration that is in use, and returns the loops.
 pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
-    export_config_hash(&server);
-    if server.config.encryption.automatic_reload {
-        server.start_hooks.pass(StartHook::EncryptionReload);
+    let has_file = server.config.encryption.file.is_some();
+    if has_file {
+        export_config_hash(&server);
+        if server.config.encryption.automatic_reload {
+            server.start_hooks.pass(StartHook::EncryptionReload);
+        }
     }
+    let checking_keys = key_check::start(Arc::clone(&server));
 
     async move {
-        tokio::join!(reload::run(&server), retry::run(&server), counts::run(&server));
+        let using_file = async {
+            if has_file {
+                tokio::join!(reload::run(&server), retry::run(&server), unmatched::run(&server));
+            }
+        };
+        tokio::join!(checking_keys, counts::run(&server), using_file);
     }
 }
 

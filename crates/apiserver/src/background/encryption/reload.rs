@@ -22,6 +22,8 @@ const PAUSE_FACTOR: u32 = 4;
 struct Rejected {
     /// `None` if it can't be read.
     hash: Option<String>,
+    /// End of the first attempt.
+    since: Instant,
     /// The error that is in the log.
     logged: String,
     backoff: Backoff,
@@ -36,6 +38,7 @@ pub(super) async fn run(server: &Server) {
         return;
     }
 
+    let reloads = ConfigReloads::new("encryption", &server.config.membership.server_id());
     let mut rejected: Option<Rejected> = None;
     loop {
         sleep(READ_INTERVAL).await;
@@ -50,22 +53,26 @@ pub(super) async fn run(server: &Server) {
         }
 
         let started = Instant::now();
-        if let Err(error) = reload(server, file).await {
-            let first = || Rejected { hash, logged: String::new(), backoff: BACKOFF, retry_at: started };
-            rejected.get_or_insert_with(first).record(&error, started.elapsed());
+        let Err(error) = reload(server, file).await else {
+            reloads.record(true, server.sources.since_epoch());
+            continue;
+        };
+
+        let rejected = rejected.get_or_insert_with(|| Rejected::new(hash));
+        rejected.postpone(started.elapsed());
+
+        // k3s and RKE2 take one counted failure for a failed rotation.
+        if started.saturating_duration_since(rejected.since) < error.expected_for() {
+            tracing::info!(reason = %error, "encryption config reload postponed");
+        } else {
+            reloads.record(false, server.sources.since_epoch());
+            rejected.log(&error);
         }
     }
 }
 
 async fn reload(server: &Server, file: Result<ConfigFile, ConfigError>) -> Result<(), ReloadError> {
-    let reloaded = match file {
-        Ok(file) => server.encryption.reload(&file).await,
-        Err(error) => Err(error.into()),
-    };
-
-    let reloads = ConfigReloads::new("encryption", &server.config.membership.server_id());
-    reloads.record(reloaded.is_ok(), server.sources.since_epoch());
-    reloaded?;
+    server.encryption.reload(&file?).await?;
 
     super::export_config_hash(server);
     tracing::info!(hash = server.encryption.config_hash(), "encryption config reloaded");
@@ -73,9 +80,17 @@ async fn reload(server: &Server, file: Result<ConfigFile, ConfigError>) -> Resul
 }
 
 impl Rejected {
-    fn record(&mut self, error: &ReloadError, duration: Duration) {
-        self.retry_at = Instant::now() + self.backoff.next_delay().max(duration * PAUSE_FACTOR);
+    fn new(hash: Option<String>) -> Rejected {
+        let now = Instant::now();
+        Rejected { hash, since: now, logged: String::new(), backoff: BACKOFF, retry_at: now }
+    }
 
+    /// Plans the attempt after one that took `duration`.
+    fn postpone(&mut self, duration: Duration) {
+        self.retry_at = Instant::now() + self.backoff.next_delay().max(duration * PAUSE_FACTOR);
+    }
+
+    fn log(&mut self, error: &ReloadError) {
         let error = error.to_string();
         if error != self.logged {
             tracing::error!(%error, "encryption config reload failed; keeping the previous keys, and retrying");

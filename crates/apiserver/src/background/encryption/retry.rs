@@ -69,7 +69,7 @@ async fn reload_all(server: &Server) -> Result<(), MissingValue> {
 }
 
 /// Key prefixes of all built-in and custom resources.
-fn prefixes(server: &Server) -> BTreeSet<Str> {
+pub(super) fn prefixes(server: &Server) -> BTreeSet<Str> {
     let served = server.served();
     let versions = served.groups().flat_map(|group| &group.versions);
     let resources = versions.flat_map(|version| &version.resources).map(|(resource, _)| resource);

@@ -15,8 +15,8 @@ mod peer_endpoint;
 mod server_key;
 
 use pintle_config::{StartHook, WorkQueue};
-use pintle_handlers::Server;
 use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES};
+use pintle_handlers::{KeyCheck, Server};
 use pintle_meta::Status;
 use pintle_retry::Outage;
 use pintle_storage::ClusterIndex;
@@ -47,10 +47,17 @@ pub(super) fn start(server: &Arc<Server>) {
 /// Waits until the server is ready for the resources of its main storage cluster. Returns false if a shutdown
 /// begins before.
 async fn ready(server: &Server) -> bool {
+    let may_lack_keys = |cluster| match server.key_checks.get(cluster) {
+        KeyCheck::Passed => false,
+        KeyCheck::Failed(_) => true,
+        // A further cluster that is down must not hold up the endpoints.
+        KeyCheck::Pending => server.storage_health(cluster).readiness.is_ok(),
+    };
     let is_ready = || {
         server.start_hooks.have_all_passed()
             && server.storage_health(ClusterIndex::MAIN).readiness.is_ok()
             && server.cache.is_ready()
+            && !server.storage.indexes().any(may_lack_keys)
     };
     let ready = async {
         while !is_ready() {

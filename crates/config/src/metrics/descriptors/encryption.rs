@@ -114,9 +114,20 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     )
     .with_labels(&["resource", "status", "transformation_type", "transformer_prefix"]),
     ours(
+        "pintle_encryption_last_count_timestamp_seconds",
+        Gauge,
+        "Time of the last successful count of encrypted values.",
+    ),
+    ours(
         "pintle_encryption_stored_values",
         Gauge,
         "Stored values of the resources in the encryption configuration, by key and state.",
     )
     .with_labels(&["key", "provider", "resource", "state"]),
+    ours(
+        "pintle_encryption_unmatched_resources",
+        Gauge,
+        "1 for each name in the encryption configuration that matches no resource, and so encrypts nothing.",
+    )
+    .with_labels(&["resource"]),
 ];

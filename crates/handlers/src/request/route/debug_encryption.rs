@@ -19,10 +19,19 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     };
 
     let token = received.query.first("continue").map(str::to_owned);
-    let page = server.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
-        InventoryError::InvalidToken => Status::bad_request(error.to_string()),
-        InventoryError::Storage(error) => storage_status(&error),
-    })?;
+    let mut page =
+        server.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
+            InventoryError::InvalidToken => Status::bad_request(error.to_string()),
+            InventoryError::Storage(error) => storage_status(&error),
+        })?;
+
+    if token.is_none() {
+        for resource in server.unmatched_encrypted_resources().await? {
+            let warning =
+                format!("`{resource}` in the configuration matches no resource, and encrypts nothing");
+            page.inventory.warnings.push(warning);
+        }
+    }
 
     let body = serde_json::to_vec(&page).map_err(|error| Status::internal(error.to_string()))?;
     Ok(response::bytes(200, "application/json", body))

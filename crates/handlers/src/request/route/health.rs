@@ -66,8 +66,9 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         checks.push(Check::with_outcome("kms-providers", outcome));
     }
 
-    // A restart would only delay a long start.
-    let is_starting = path == "livez" && server.started.elapsed() <= server.config.livez_grace_period;
+    // A restart would only delay a long start. One that waits for a key must stay up, so that it can be repaired.
+    let is_in_grace_period = server.started.elapsed() <= server.config.livez_grace_period;
+    let is_starting = path == "livez" && (is_in_grace_period || server.key_checks.has_failure());
     for (hook, has_passed) in server.start_hooks.all() {
         checks.push(Check::new(hook.check_name(), has_passed || is_starting, "not finished"));
     }
@@ -109,6 +110,9 @@ fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
     if outcome.is_ok() && server.storage.is_used(cluster) && !server.cache.cluster(cluster).is_ready() {
         outcome = Err("the watch cache is not loaded".to_owned());
     }
+    if outcome.is_ok() {
+        outcome = server.key_checks.get(cluster).readiness();
+    }
     Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome).in_group(NAME)
 }
 
@@ -119,6 +123,9 @@ fn informer_sync(server: &Server) -> Check {
 
     if !server.cache.is_ready() {
         return Check::new(NAME, false, "the watch cache is not loaded");
+    }
+    if let Err(reason) = server.key_checks.get(ClusterIndex::MAIN).readiness() {
+        return Check::new(NAME, false, &reason);
     }
 
     // Without progress notifications, a quiet watch may look like one that is behind.

@@ -59,7 +59,7 @@ pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Resul
 /// Revision of the object in storage, if it exists and can't be read.
 async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status> {
     let Some(kv) = live::read(ctx, &ctx.name).await? else { return Ok(None) };
-    if !is_gate_on(ctx) && may_fail_by_an_outage(ctx, &kv) {
+    if !is_gate_on(ctx) && may_fail_by_an_outage(ctx, &kv).await? {
         return Ok(None);
     }
 
@@ -72,11 +72,15 @@ async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status
 }
 
 /// Whether an intact value may be unreadable, because a KMS plugin or a conversion webhook is down.
-fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> bool {
-    match kv.bytes() {
-        Ok(_) => ctx.endpoint.resource.strategy.conversion_webhook().is_some(),
-        Err(_) => ctx.server.encryption.health().is_some_and(|health| health.is_err()),
+async fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> Result<bool, Status> {
+    if kv.bytes().is_ok() {
+        return Ok(ctx.endpoint.resource.strategy.conversion_webhook().is_some());
     }
+
+    // Boxed, because this future is a part of every delete.
+    let checked = Box::pin(ctx.server.encryption.stays_undecryptable(ctx.view().cluster(), kv)).await;
+    let stays_undecryptable = checked.map_err(|error| storage_status(&error))?;
+    Ok(!stays_undecryptable)
 }
 
 /// Upstream: handlers.authorizeUnsafeDelete

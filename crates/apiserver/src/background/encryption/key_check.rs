@@ -1,0 +1,132 @@
+//! Keeps a starting server unready while it lacks a key of the stored values, so that a rollout stops at the
+//! first such server. If the watch cache could decrypt all values, nothing is read.
+
+use super::retry::prefixes;
+use futures_util::future::join_all;
+use pintle_encryption::MissingKey;
+use pintle_handlers::{KeyCheck, Server};
+use pintle_meta::GroupResource;
+use pintle_resources::ResourceEndpoint;
+use pintle_retry::{Backoff, Outage};
+use pintle_storage::{ClusterIndex, ClusterRevision, Revision};
+use pintle_watchcache::{Error, Freshness};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Delays between checks. A reload or a KMS plugin may bring the key, or its values may be deleted.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(3));
+
+/// A check reads all encrypted values, so the next one waits at least this many times its duration.
+const PAUSE_FACTOR: u32 = 4;
+
+/// Sets the checks to pending at once. The returned task ends when all have passed.
+pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
+    let clusters: Vec<ClusterIndex> =
+        server.storage.indexes().filter(|cluster| server.storage.is_used(*cluster)).collect();
+    for cluster in &clusters {
+        server.key_checks.set(*cluster, KeyCheck::Pending);
+    }
+
+    async move {
+        join_all(clusters.into_iter().map(|cluster| check_until_passed(&server, cluster))).await;
+    }
+}
+
+async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
+    server.cache.cluster(cluster).wait_ready().await;
+
+    let mut first_revision = None;
+    let mut backoff = BACKOFF;
+    let mut outage = Outage::default();
+    loop {
+        let started = Instant::now();
+        match check(server, cluster, &mut first_revision).await {
+            Ok(missing) => {
+                let Some(error) = missing.first() else { break };
+                if outage.begin() {
+                    tracing::error!(
+                        %cluster, %error,
+                        "encryption key is missing; the server is not ready until it has the key, or its values are deleted"
+                    );
+                }
+                server.key_checks.set(cluster, KeyCheck::Failed(missing));
+            }
+            // The health check of storage logs an outage.
+            Err(error) => tracing::debug!(%cluster, %error, "check of the encryption keys failed; retrying"),
+        }
+
+        sleep(backoff.next_delay().max(started.elapsed() * PAUSE_FACTOR)).await;
+    }
+
+    server.key_checks.set(cluster, KeyCheck::Passed);
+}
+
+/// The keys that keep the server unready. `first_revision` is that of the cluster at the first call.
+async fn check(
+    server: &Server,
+    cluster: ClusterIndex,
+    first_revision: &mut Option<Revision>,
+) -> Result<Vec<MissingKey>, Error> {
+    if !server.encryption.has_met_undecryptable() {
+        return Ok(Vec::new());
+    }
+
+    let revision = match *first_revision {
+        Some(revision) => revision,
+        None => *first_revision.insert(server.storage.get(cluster).revision().await?),
+    };
+
+    let mut missing = Vec::new();
+    for key in server.encryption.missing_keys(cluster, revision).await? {
+        if is_needed(server, cluster, &key.resource).await {
+            missing.push(key);
+        }
+    }
+
+    if missing.is_empty() {
+        load_recovered(server, cluster, revision).await?;
+    }
+    Ok(missing)
+}
+
+/// Brings the values of a key that has just come back into the watch cache.
+async fn load_recovered(server: &Server, cluster: ClusterIndex, revision: Revision) -> Result<(), Error> {
+    // First, because they add resources.
+    let crds = server.crds.cached().view();
+    if crds.cluster() == cluster {
+        crds.reload_undecryptable().await?;
+
+        // With a damaged CRD the sync is never complete, so its timeout is no failure.
+        let synced =
+            server.crds.synced_revision().wait_for(crds, ClusterRevision::new(cluster, revision)).await;
+        if let Err(status) = synced {
+            tracing::debug!(%status, "not all CRDs are synced after the check of the encryption keys");
+        }
+    }
+
+    for prefix in prefixes(server) {
+        let view = server.cache.resource(&prefix);
+        if view.cluster() == cluster {
+            view.reload_undecryptable().await?;
+        }
+    }
+    Ok(())
+}
+
+/// False for Events, which expire, and for values that no client can read or delete: those without a CRD, and
+/// those left behind in another cluster.
+async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResource) -> bool {
+    let served = server.served();
+    let endpoint = served.preferred(&resource.group, &resource.resource);
+    if let Some(prefix) = endpoint.as_ref().and_then(ResourceEndpoint::storage_prefix) {
+        let view = server.cache.resource(prefix);
+        return view.cluster() == cluster
+            && view.is_cached()
+            && served.is_served(&resource.group, &resource.resource);
+    }
+
+    // Its CRD may not be synced yet, or be unreadable itself.
+    let crd = server.crds.cached().get("", &resource.to_string(), Freshness::Any).await;
+    cluster == ClusterIndex::MAIN && !matches!(crd, Ok(None))
+}
