@@ -43,7 +43,7 @@ fn build(program: &str) -> PathBuf {
 }
 
 /// Cargo's target directory. A test lies in `<target>/<profile>/deps`, a program in `<target>/<profile>`.
-pub(crate) fn target() -> PathBuf {
+pub fn target() -> PathBuf {
     let mut path = std::env::current_exe().unwrap();
     path.pop();
     if path.ends_with("deps") {

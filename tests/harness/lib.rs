@@ -14,6 +14,7 @@
 //! Route       every route that a server has, from its discovery
 //! Kubectl     real kubectl, when installed
 //! WebhookServer  responds to an API server as the test plans
+//! manual      the commands of a page in docs/
 //! program     any other program, with a time limit
 //! wait_for_turn  keeps tests with many busy processes from running all at once
 //! skip        reports that a test lacks a program; `shared` finds reference data
@@ -35,6 +36,7 @@ mod http;
 mod kubeadm_node;
 mod kubectl;
 mod log;
+pub mod manual;
 pub mod member;
 pub mod program;
 mod released;
@@ -49,7 +51,7 @@ pub use crate::balancer::Balancer;
 pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
-pub use binary::{pintle, pintle_chaos, pintle_load, xtask};
+pub use binary::{pintle, pintle_chaos, pintle_load, target, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};

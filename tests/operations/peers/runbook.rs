@@ -2,6 +2,7 @@
 
 use super::{CONFIG_MAPS, config_map, exists, kube_apiserver, name};
 use pintle_meta::Value;
+use pintle_tests::manual;
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Cluster, Connection, ControlPlane, Directory, Etcd, KubeadmNode, Kubectl, Protocol};
@@ -10,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
-const RUNBOOK: &str = include_str!("../../../docs/install/kubeadm.md");
+const RUNBOOK: &str = "install/kubeadm.md";
 const MIGRATE: &str = "deploy/kubeadm/migrate.sh";
 
 /// Time limit for a command. It is above that of the script's waits, whose errors tell more.
@@ -146,7 +147,7 @@ impl Nodes {
         let before = objects(&mut api).await;
         assert!(before.contains_key("/apis/example.com/v1/widgets default/w"), "{:?}", before.keys());
 
-        for line in commands(heading) {
+        for line in &manual::commands(RUNBOOK, heading) {
             if line.starts_with(&format!("{MIGRATE} save ")) {
                 good(self.run(0, line).await);
             } else {
@@ -204,15 +205,6 @@ impl Nodes {
         };
         self.nodes.iter().flat_map(of_node).collect()
     }
-}
-
-/// Lines of the code blocks between a heading of the runbook and the next one.
-fn commands(heading: &str) -> Vec<&'static str> {
-    let (_, rest) = RUNBOOK.split_once(&format!("# {heading}\n")).expect(heading);
-    let section = rest.lines().take_while(|line| !line.starts_with('#'));
-    let commands: Vec<_> = section.filter(|line| line.starts_with("    ")).map(str::trim).collect();
-    assert!(!commands.is_empty(), "{heading:?} has no commands");
-    commands
 }
 
 /// All objects of all stored resources in discovery, except those that API servers write.
