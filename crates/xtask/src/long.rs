@@ -1,9 +1,11 @@
 //! `cargo xtask long`: the runs that take too long for `cargo verify`.
 
 use crate::Outcome;
+use crate::failure::Failure;
 use crate::program::{self, cargo};
 use crate::stages::Stages;
 use clap::ValueEnum;
+use std::fs::File;
 use std::process::Command;
 
 /// Flags of `cargo xtask long`.
@@ -21,6 +23,7 @@ enum Run {
     Tests,
     Simulation,
     Chaos,
+    Cluster,
     Differences,
     Benchmarks,
     Fuzzing,
@@ -54,6 +57,15 @@ pub(crate) fn run(args: &Args) -> Outcome {
             program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(&server))?;
             program::run(cargo(&["chaos", "control-plane", "--minutes", &minutes, "--binary"]).arg(&server))
         }),
+        Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
+            if !can_run_nodes() {
+                return Err(Failure::Missing("root and cgroup v1, for `cargo cluster`".to_owned()));
+            }
+            build()?;
+            let server = program::server()?.with_file_name("../release/pintle");
+
+            program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server))
+        }),
         Run::Differences => {
             stages.run("differences", "run the printed command, which replays the case", || {
                 program::run(&mut cargo(&["differences", "--seconds", &seconds]))
@@ -73,4 +85,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
     });
     print!("\n{}", stages.table());
     outcome
+}
+
+fn can_run_nodes() -> bool {
+    // Only cgroup v1 has this file, and only root may write to it.
+    File::options().write(true).open("/sys/fs/cgroup/memory/tasks").is_ok()
 }

@@ -44,13 +44,13 @@ enum Task {
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
     Install(install::Args),
-    /// Run the tests, the simulation, the chaos test, the benchmarks and the fuzzers at full length
+    /// Run the tests, the simulation, the chaos and cluster tests, the benchmarks and the fuzzers at full length
     Long(long::Args),
     /// Build a release: archive, Debian package and container image
     Package(package::Args),
     /// Record the profile of a server under load, for `package --profile-data`
     Profile(package::profile::Args),
-    /// Run all checks of CI; does not change the work tree
+    /// Run the checks of CI, except shellcheck and `cargo cluster`; does not change the work tree
     Verify(verify::Args),
     /// Generate the gRPC messages and services of the crate wire from proto/
     Wire {

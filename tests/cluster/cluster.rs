@@ -1,0 +1,214 @@
+//! A kubeadm cluster, created with the commands of docs/install/kubeadm.md.
+//!
+//! ```text
+//! gateway   10.0.0.254   bridge without an uplink, load balancer, kubectl and helm
+//! node-N    10.0.0.N     containerd, kubelet, Pods in 10.244.N.0/24
+//! ```
+
+use crate::Fallible;
+use crate::files::{self, Files};
+use crate::host::{GATEWAY, Host};
+use crate::kubeadm_config::kubeadm_config;
+use crate::progress::step;
+use futures_util::future::join_all;
+use pintle_tests::{Implementation, manual};
+
+/// The containers that Pintle replaces.
+pub(crate) const TIERS: [&str; 2] = ["kube-apiserver", "etcd"];
+
+/// With these variables, `pintle ctl` reaches the member on its node.
+pub(crate) const CTL_VARIABLES: &str = "export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 \
+    ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt \
+    ETCDCTL_CERT=/etc/kubernetes/pki/etcd/healthcheck-client.crt \
+    ETCDCTL_KEY=/etc/kubernetes/pki/etcd/healthcheck-client.key";
+
+/// Checks of the machine's kernel and size.
+const IGNORED_CHECKS: &str = "--ignore-preflight-errors=SystemVerification,NumCPU";
+
+#[derive(Clone, Copy)]
+pub(crate) struct Topology {
+    /// The first nodes. They also run Pods.
+    pub(crate) control_planes: usize,
+    pub(crate) workers: usize,
+    /// What kubeadm starts as the API server and as the storage.
+    pub(crate) implementation: Implementation,
+}
+
+pub(crate) struct Cluster {
+    pub(crate) nodes: Vec<Host>,
+    /// Dropped after the nodes, because their `/shared` is removed with it.
+    pub(crate) gateway: Host,
+    topology: Topology,
+}
+
+impl Cluster {
+    /// Starts empty hosts.
+    pub(crate) fn boot(files: &Files, topology: Topology) -> Fallible<Cluster> {
+        step("Starting the hosts");
+        if files::logs().exists() {
+            std::fs::remove_dir_all(files::logs())?;
+        }
+
+        let gateway = Host::boot(GATEWAY, files)?;
+        let mut nodes = Vec::new();
+        for number in 1..=topology.control_planes + topology.workers {
+            nodes.push(Host::boot(&format!("node-{number}"), files)?);
+        }
+        Ok(Cluster { nodes, gateway, topology })
+    }
+
+    /// Turns the hosts into a cluster whose nodes are ready.
+    pub(crate) async fn create(&self) {
+        self.start_network().await;
+
+        step("Importing the images");
+        let version = self.gateway.run("kubeadm version --output short").await;
+        self.nodes[0].write("config.yaml", &kubeadm_config(&version, self.topology.control_planes)).await;
+        let images = self.nodes[0].run("kubeadm config images list --config config.yaml").await;
+        join_all(self.nodes.iter().map(|node| import_images(node, &images))).await;
+
+        self.init().await;
+        for node in &self.nodes[1..] {
+            self.join(node).await;
+        }
+        self.wait_for_addons().await;
+    }
+
+    async fn start_network(&self) {
+        self.gateway.run("start-gateway").await;
+
+        for (node, number) in self.nodes.iter().zip(1..) {
+            self.gateway.connect(node).await;
+            self.gateway.run(&format!("ip link set {} master bridge0 up", node.name)).await;
+            self.gateway.run(&format!("echo 10.0.0.{number} {} >>/etc/hosts", node.name)).await;
+            node.run(&format!("start-node {number} {}", self.nodes.len())).await;
+        }
+    }
+
+    async fn init(&self) {
+        step("kubeadm init on node-1");
+        if self.topology.implementation == Implementation::Pintle {
+            self.on_control_planes(&command_of_manual("install ")).await;
+        }
+
+        let first = &self.nodes[0];
+        first.run(&format!("{} {IGNORED_CHECKS}", command_of_manual("kubeadm init "))).await;
+        first.run("cp /etc/kubernetes/admin.conf /shared").await;
+        self.gateway.run("install -D --mode=0600 /shared/admin.conf .kube/config").await;
+        self.wait_for_node(first).await;
+    }
+
+    /// Adds a node other than the first, and waits until it is ready.
+    pub(crate) async fn join(&self, node: &Host) {
+        step(&format!("kubeadm join on {}", node.name));
+        let first = &self.nodes[0];
+        let mut join = first.until("kubeadm token create --print-join-command").await;
+
+        if self.is_control_plane(node) {
+            let upload = "kubeadm init phase upload-certs --upload-certs --config config.yaml";
+            let key = first.run(&format!("{upload} | tail --lines 1")).await;
+            let with_key = format!("{join} --certificate-key {key}");
+            join = manual::replace(&command_of_manual("kubeadm join "), "kubeadm join ...", &with_key);
+        }
+        node.run(&format!("{join} {IGNORED_CHECKS}")).await;
+        self.wait_for_node(node).await;
+    }
+
+    async fn wait_for_node(&self, node: &Host) {
+        let name = &node.name;
+        self.gateway.until(&format!("kubectl wait node/{name} --for condition=Ready")).await;
+
+        if self.is_control_plane(node) {
+            self.gateway
+                .until(&format!("kubectl taint node {name} node-role.kubernetes.io/control-plane-"))
+                .await;
+        }
+    }
+
+    async fn wait_for_addons(&self) {
+        step("Waiting for kube-proxy and CoreDNS");
+        for addon in ["daemonset/kube-proxy", "deployment/coredns"] {
+            self.gateway
+                .run(&format!("kubectl --namespace kube-system rollout status {addon} --timeout 4m"))
+                .await;
+        }
+    }
+
+    pub(crate) fn control_planes(&self) -> &[Host] {
+        &self.nodes[..self.topology.control_planes]
+    }
+
+    fn is_control_plane(&self, node: &Host) -> bool {
+        self.control_planes().iter().any(|other| other.name == node.name)
+    }
+
+    /// Runs a script on all control plane nodes at once.
+    pub(crate) async fn on_control_planes(&self, script: &str) {
+        join_all(self.control_planes().iter().map(|node| node.run(script))).await;
+    }
+
+    /// Waits until each API server is ready, and the load balancer has noticed one.
+    pub(crate) async fn wait_for_apiservers(&self) {
+        for node in self.control_planes() {
+            self.gateway.until(&format!("{} get --raw /readyz", kubectl_at(node))).await;
+        }
+        self.gateway.until("kubectl get --raw /readyz").await;
+    }
+
+    /// Kills all API servers and storage members, and waits until the kubelets have replaced them.
+    pub(crate) async fn kill_both_tiers(&self) {
+        step("Killing all API servers and storage members");
+        join_all(self.control_planes().iter().map(kill_both_tiers)).await;
+        self.wait_for_apiservers().await;
+    }
+
+    /// Prints what most often explains a failure, since CI keeps no files.
+    pub(crate) async fn print_state(&self) {
+        let logs =
+            "cd /var/log; tail --lines 10 kubelet.log pods/*/{etcd,kube-apiserver}/*.log | cut -c -300";
+        for node in &self.nodes {
+            eprintln!("--- {}\n{}", node.name, node.try_run(logs).await.stdout);
+        }
+
+        let pods = self.gateway.try_run("timeout 20 kubectl get pods --all-namespaces").await;
+        eprint!("--- Pods\n{}{}", pods.stdout, pods.stderr);
+    }
+}
+
+/// kubectl on the gateway, for the API server of one node.
+pub(crate) fn kubectl_at(node: &Host) -> String {
+    format!("kubectl --server https://{}:6443 --request-timeout 30s", node.name)
+}
+
+/// Script that prints the ID of a running container in kube-system, or nothing.
+pub(crate) fn container_id(name: &str) -> String {
+    format!("crictl ps --quiet --label io.kubernetes.pod.namespace=kube-system --name '^{name}$'")
+}
+
+/// kubeadm wants all of its images, also those that the patches replace.
+async fn import_images(node: &Host, of_kubeadm: &str) {
+    node.until("ctr version").await;
+    node.run("tar --create --directory /opt/pintle/image . | ctr --namespace k8s.io images import -").await;
+
+    for image in of_kubeadm.lines().chain(["stand-in.test/pause:1", "stand-in.test/busybox:1"]) {
+        node.run(&format!("import-stand-in {image}")).await;
+    }
+}
+
+async fn kill_both_tiers(node: &Host) {
+    let mut killed = Vec::new();
+    for tier in TIERS {
+        let id = node.run(&container_id(tier)).await;
+        node.run(&format!("ctr --namespace k8s.io tasks kill --signal KILL {id}")).await;
+        killed.push((tier, id));
+    }
+
+    for (tier, id) in killed {
+        node.until(&format!("{} | grep --invert-match {id}", container_id(tier))).await;
+    }
+}
+
+fn command_of_manual(start: &str) -> String {
+    let commands = manual::commands("install/kubeadm.md", "Create a cluster");
+    commands.into_iter().find(|command| command.starts_with(start)).expect(start)
+}

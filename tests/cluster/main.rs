@@ -1,0 +1,118 @@
+//! `cargo cluster`: tests Pintle in a kubeadm cluster with real kubelets. README.md says how to use it.
+//!
+//! ```text
+//! files       downloads, and the image of the program under test
+//! host        namespaces in which commands run
+//! cluster     a gateway and nodes, and the commands of kubeadm
+//! workload    Pods that must outlast whatever happens to the control plane
+//! scenarios   the tests
+//! ```
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod args;
+mod cluster;
+mod files;
+mod host;
+mod kubeadm_config;
+mod progress;
+mod scenarios;
+mod workload;
+
+use args::{Args, Task, TestArgs, UpArgs};
+use clap::Parser;
+use cluster::Cluster;
+use files::Files;
+use futures_util::FutureExt;
+use progress::step;
+use std::os::unix::process::CommandExt;
+use std::panic::AssertUnwindSafe;
+use std::process::ExitCode;
+
+/// Result of a step that can keep the tests from running. A failed test panics instead.
+type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    let args = Args::parse();
+    // Dropping the run removes its hosts.
+    let outcome = tokio::select! {
+        biased;
+        _ = tokio::signal::ctrl_c() => Err("interrupted".into()),
+        outcome = run(&args) => outcome,
+    };
+
+    outcome.unwrap_or_else(|error| {
+        eprintln!("error: {error}");
+        ExitCode::from(2)
+    })
+}
+
+async fn run(args: &Args) -> Fallible<ExitCode> {
+    host::check_machine()?;
+
+    match &args.task {
+        None => test(&args.test).await,
+        Some(Task::Up(args)) => up(args).await,
+        Some(Task::Exec { on, command }) => Err(host::enter(on).args(command).exec().into()),
+    }
+}
+
+/// Runs each scenario in a new cluster, until one fails.
+async fn test(args: &TestArgs) -> Fallible<ExitCode> {
+    let files = Files::prepare(&args.programs).await?;
+
+    for scenario in args.scenarios() {
+        println!("=== {scenario}");
+        let cluster = Cluster::boot(&files, scenario.topology())?;
+        let has_passed =
+            passes(&cluster, cluster.create()).await && passes(&cluster, scenario.run(&cluster)).await;
+
+        if !has_passed {
+            eprintln!("error: the scenario {scenario} has failed");
+            if args.keep {
+                keep_running(&cluster).await;
+            }
+            eprintln!("help: to look into the cluster, run `cargo cluster {scenario} --keep`");
+            return Ok(ExitCode::FAILURE);
+        }
+        step("Removing the cluster");
+    }
+
+    println!("cluster: {} passed, 0 failed", args.scenarios().len());
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn up(args: &UpArgs) -> Fallible<ExitCode> {
+    let files = Files::prepare(&args.programs).await?;
+    let cluster = Cluster::boot(&files, args.topology())?;
+
+    if passes(&cluster, cluster.create()).await {
+        keep_running(&cluster).await;
+    }
+    Ok(ExitCode::FAILURE)
+}
+
+/// After a panic, prints the state of the cluster, and then the message again.
+async fn passes(cluster: &Cluster, steps: impl Future<Output = ()>) -> bool {
+    let Err(panic) = AssertUnwindSafe(steps).catch_unwind().await else {
+        return true;
+    };
+
+    cluster.print_state().await;
+    eprintln!("\nAll logs and commands are in {}\n", files::logs().display());
+    if let Some(message) = panic.downcast_ref::<String>() {
+        eprintln!("{message}");
+    }
+    false
+}
+
+/// Never returns.
+async fn keep_running(cluster: &Cluster) {
+    let names: Vec<_> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
+    println!("\nThe hosts gateway, {} run until you press Ctrl-C. In another terminal:\n", names.join(", "));
+    println!("    cargo cluster exec kubectl get pods --all-namespaces");
+    println!("    cargo cluster exec --on node-1 bash");
+
+    std::future::pending().await
+}

@@ -1,0 +1,55 @@
+//! The tests. Each gets a new cluster, and panics if it fails.
+
+mod chart;
+mod high_availability;
+mod migration;
+mod pods;
+mod restore;
+
+use crate::cluster::{Cluster, Topology};
+use clap::ValueEnum;
+use pintle_tests::Implementation::{Pintle, Stock};
+use std::fmt;
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Scenario {
+    /// One node: logs, exec, port-forward, tokens, ConfigMaps, and a crash
+    Pods,
+    /// Three control plane nodes: a replaced node, a partition, and a crash
+    HighAvailability,
+    /// The move from kube-apiserver and etcd to Pintle, and back
+    Migration,
+    /// The restore of a backup, under running kubelets
+    Restore,
+    /// The Helm chart: installation, restarts, backup and restore
+    Chart,
+}
+
+impl Scenario {
+    pub(crate) fn topology(self) -> Topology {
+        match self {
+            Scenario::Pods => Topology { control_planes: 1, workers: 0, implementation: Pintle },
+            Scenario::HighAvailability | Scenario::Restore => {
+                Topology { control_planes: 3, workers: 0, implementation: Pintle }
+            }
+            Scenario::Migration => Topology { control_planes: 3, workers: 0, implementation: Stock },
+            Scenario::Chart => Topology { control_planes: 1, workers: 2, implementation: Pintle },
+        }
+    }
+
+    pub(crate) async fn run(self, cluster: &Cluster) {
+        match self {
+            Scenario::Pods => pods::run(cluster).await,
+            Scenario::HighAvailability => high_availability::run(cluster).await,
+            Scenario::Migration => migration::run(cluster).await,
+            Scenario::Restore => restore::run(cluster).await,
+            Scenario::Chart => chart::run(cluster).await,
+        }
+    }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.to_possible_value().unwrap().get_name())
+    }
+}
