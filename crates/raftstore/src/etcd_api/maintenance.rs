@@ -78,6 +78,8 @@ impl Maintenance for Service {
             errors.push(error.to_string());
             in_use
         });
+        let node = self.node.clone();
+        let quota = self.node.run_blocking(move |_| node.quota_bytes()).await?;
         let mut response = Response::new(StatusResponse {
             header: Some(self.node.header()),
             version: ETCD_VERSION.to_owned(),
@@ -90,7 +92,7 @@ impl Maintenance for Service {
             db_size_in_use: signed(in_use),
             is_learner: self.node.is_learner(),
             storage_version: STORAGE_VERSION.to_owned(),
-            db_size_quota: signed(self.node.quota_bytes()),
+            db_size_quota: signed(quota),
             downgrade_info: Some(DowngradeInfo::default()),
         });
 

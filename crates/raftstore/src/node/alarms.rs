@@ -48,7 +48,7 @@ impl Corrupt {
 }
 
 impl Node {
-    /// Maximum size of the data in bytes: the quota, or what the disk has space for.
+    /// Maximum size of the data in bytes: the quota, or what the disk has space for. May block on the disk.
     pub fn quota_bytes(&self) -> u64 {
         self.inner.size_limit()
     }
