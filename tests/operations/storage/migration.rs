@@ -6,6 +6,7 @@ use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn
 use pintle_tests::member::{Plan, ctl, fails, good, one};
 use pintle_tests::{Apiserver, Directory, Etcd, program};
 use std::fs;
+use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 use tokio::process::Command;
@@ -39,24 +40,25 @@ async fn every_data_directory_is_guarded_against_etcd() {
     let server = Apiserver::start(&[&format!("--embedded-storage={}", text("embedded"))]);
     server.until("/livez/ping", 200).await;
     for name in ["first", "restored", "embedded"] {
-        assert!(path(name).join("member").is_file(), "{name}");
+        assert!(path(name).join("member/snap").is_file(), "{name}");
+        // RKE2 exits on any other error.
+        assert_eq!(fs::metadata(path(name).join("member/wal")).unwrap_err().kind(), ErrorKind::NotFound);
     }
 
     // A directory of an earlier release, on which etcd has run.
-    fs::remove_file(path("first/member")).unwrap();
+    fs::remove_file(path("first/member/snap")).unwrap();
     fs::create_dir_all(path("first/member/snap")).unwrap();
     fs::write(path("first/member/snap/db"), "etcd's").unwrap();
     let member = plan.start(0, &path("first"));
     plan.healthy().await;
-    assert!(path("first/member").is_file());
+    assert!(path("first/member/snap").is_file());
     assert_eq!(fs::read_to_string(path("first/member.etcd/snap/db")).unwrap(), "etcd's");
     member.stop().await;
 
-    fs::remove_file(path("first/member")).unwrap();
-    fs::create_dir_all(path("first/member/wal")).unwrap();
-    let _member = plan.start(0, &path("first"));
-    plan.healthy().await;
-    assert!(path("first/member/snap").is_file());
+    // The guard is not taken for data of etcd.
+    fs::remove_file(path("first/member.json")).unwrap();
+    let ended = Apiserver::run(&[&format!("--embedded-storage={}", text("first"))]).await;
+    assert!(ended.stderr.contains("member.json can't be read"), "{ended:?}");
 }
 
 fn put(key: &str, value: &[u8], lease: Option<LeaseId>) -> Txn {

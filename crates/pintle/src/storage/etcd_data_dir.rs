@@ -5,8 +5,8 @@ use super::args::MEMBER_FILE;
 use crate::failure::Failure;
 use std::path::Path;
 
-/// Paths that etcd creates in its data directory.
-const ETCD_PATHS: [&str; 4] = ["member/wal", "member/snap", "wal", "snap/db"];
+/// Paths that etcd creates in its data directory. The slash excludes the file `member/snap`, which is Pintle's guard.
+const ETCD_PATHS: [&str; 4] = ["member/wal", "member/snap/", "wal", "snap/db"];
 
 /// Rejects the data directory of an etcd, unless a member of `pintle storage` has run on it before.
 ///

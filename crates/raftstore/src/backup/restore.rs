@@ -11,7 +11,7 @@ use super::{BackupError, Progress, Stage};
 use crate::etcd_snapshot::EtcdAuth;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
-use crate::node::etcd_guard::GUARD_FILE;
+use crate::node::etcd_guard::GUARD_DIRECTORY;
 use crate::node::local_data_dir::{BootstrapState, LocalDataDir};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
@@ -335,10 +335,10 @@ impl Drop for NewDataDir {
         }
         // All files were created here, because the directory was empty and is locked. Ignore errors: a node
         // does not start with what is left.
-        for directory in ["log", "snapshots"] {
+        for directory in ["log", "snapshots", GUARD_DIRECTORY] {
             let _ = fs::remove_dir_all(self.path.join(directory));
         }
-        for file in ["member.json", "member.json.new", GUARD_FILE, "lock"] {
+        for file in ["member.json", "member.json.new", "lock"] {
             let _ = fs::remove_file(self.path.join(file));
         }
         if !self.existed {

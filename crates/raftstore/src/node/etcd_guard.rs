@@ -1,33 +1,36 @@
 //! A file that keeps etcd from starting on a data directory, as after `kubeadm upgrade` without the patches.
 //! etcd would serve an empty store beside the data, and kubelets would stop all Pods.
 //!
-//! The file has the name of a directory that etcd needs.
+//! The file is `member/snap`, where etcd needs a directory. It is not `member` itself: RKE2 looks for
+//! `member/wal` at each start, and exits on any error but "not found".
 
 use crate::files::permissions;
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-/// Name of the file in the data directory.
-pub(crate) const GUARD_FILE: &str = "member";
+/// Directory of the file, in the data directory.
+pub(crate) const GUARD_DIRECTORY: &str = "member";
 
 const TEXT: &str = "This directory has the data of Pintle. This file keeps etcd from starting on it.\n";
 
-/// Creates the file in a locked data directory, unless it exists. The caller syncs the directory.
-pub(super) fn create(directory: &Path) -> io::Result<()> {
-    let mut path = directory.join(GUARD_FILE);
-    if path.join("snap").is_dir() {
-        set_aside(&path)?;
-    } else if path.is_dir() {
-        // A mount point, or a directory that a supervisor of etcd expects.
-        path.push("snap");
+/// Creates the file durably in a locked data directory, unless it exists.
+pub(super) fn create(data_dir: &Path) -> io::Result<()> {
+    let directory = data_dir.join(GUARD_DIRECTORY);
+    let path = directory.join("snap");
+    // Earlier releases of kubeadm's migration script wrote `member` as a file, which stops etcd, too.
+    if path.is_file() || directory.is_file() {
+        return Ok(());
+    }
+    if path.is_dir() {
+        set_aside(&directory)?;
     }
 
-    match permissions::file_options().write(true).create_new(true).open(path) {
-        Ok(mut file) => file.write_all(TEXT.as_bytes()),
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        Err(error) => Err(error),
-    }
+    permissions::create_directory(&directory)?;
+    let mut file = permissions::file_options().write(true).create_new(true).open(path)?;
+    file.write_all(TEXT.as_bytes())?;
+    File::open(directory)?.sync_all()?;
+    File::open(data_dir)?.sync_all()
 }
 
 /// Keeps the data of an etcd that has run on a directory without the file. Fails instead of replacing data.

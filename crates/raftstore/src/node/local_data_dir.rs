@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/lock         locked by the process that uses the directory
 //! DIR/member.json  identity of the member
-//! DIR/member       keeps etcd from starting on the directory
+//! DIR/member/snap  keeps etcd from starting on the directory
 //! DIR/log/         the Raft log
 //! DIR/snapshots/   snapshot files
 //! DIR/state/       the state database; built from snapshots and log if it is lost
@@ -128,13 +128,20 @@ impl LocalDataDir {
             // For example if the directory belongs to another user who gave this one access.
             tracing::warn!(directory = %path.display(), %error, "can't restrict permissions to the owner; others may read Secrets");
         }
-        if let Err(error) = etcd_guard::create(path) {
-            // A member must also start on a full disk.
-            tracing::warn!(directory = %path.display(), %error, "can't create the file `member`; etcd could start on this directory with no data");
+        if directory.member_file().exists() {
+            directory.guard_against_etcd();
         }
         // A crash may have come after the renaming of member.json and before this.
         File::open(path).and_then(|directory| directory.sync_all()).map_err(failed(path))?;
         Ok(directory)
+    }
+
+    /// Only call it when `member.json` exists: without that, earlier releases take the guard for data of etcd.
+    fn guard_against_etcd(&self) {
+        if let Err(error) = etcd_guard::create(&self.path) {
+            // A member must also start on a full disk.
+            tracing::warn!(directory = %self.path.display(), %error, "can't create the file `member/snap`; etcd could start on this directory with no data");
+        }
     }
 
     /// Locks an existing data directory to read it. Creates nothing.
@@ -211,7 +218,9 @@ impl LocalDataDir {
             lost: matches!(bootstrap_state, BootstrapState::Lost | BootstrapState::Contested),
             log: self.read()?.is_some_and(|written| written.log),
         };
-        self.write(&written)
+        self.write(&written)?;
+        self.guard_against_etcd();
+        Ok(())
     }
 
     /// Whether a log was created.
@@ -305,6 +314,7 @@ mod tests {
         let path = std::env::temp_dir().join(format!("pintle-directory-{}", std::process::id()));
         let directory = LocalDataDir::lock(&path).unwrap();
         assert!(directory.identity().unwrap().is_none());
+        assert!(!path.join("member").exists(), "the guard must not come before member.json");
         let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
         assert_eq!(directory.bootstrap_state().unwrap(), BootstrapState::Pending);
         for bootstrap_state in [
