@@ -7,6 +7,7 @@ use pintle_schema::{decode, protobuf, yaml};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{self, Plan};
 use pintle_tests::{Cluster, Directory, TOKEN};
+use serde_json::json;
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 
@@ -96,6 +97,52 @@ async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
         "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
     cluster.ok("PATCH", path, repair).await;
     cluster.until(path, |crd| violations(crd).is_none()).await;
+}
+
+#[tokio::test]
+async fn unsupported_keyword_in_a_stored_crd_does_not_turn_validation_off() {
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
+    let cases = [
+        (
+            "dialect.test",
+            json!({"$schema": "http://json-schema.org/schema#"}),
+            201,
+            "must be of type integer",
+        ),
+        ("type.test", json!({"type": "int"}), 201, "must be of type integer"),
+        ("id.test", json!({"id": "a"}), 422, "'id' is not supported"),
+    ];
+    for (group, other, ..) in &cases {
+        let names = json!({"plural": "tabs", "singular": "tab", "kind": "Tab", "listKind": "TabList"});
+        let schema = json!({"type": "object", "properties": {"size": {"type": "integer"}, "other": other}});
+        let crd = json!({
+            "apiVersion": "apiextensions.k8s.io/v1beta1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": format!("tabs.{group}"), "uid": group},
+            "spec": {"group": group, "version": "v1", "names": names, "validation": {"openAPIV3Schema": schema}},
+            "status": {"acceptedNames": names, "conditions": [
+                {"type": "NamesAccepted", "status": "True"},
+                {"type": "Established", "status": "True"},
+            ]},
+        });
+        let key = format!("apiextensions.k8s.io/customresourcedefinitions/tabs.{group}");
+        put(&plan, &key, crd.to_string().into_bytes()).await;
+    }
+    let mut cluster = start(&plan).await;
+
+    for (group, _, status_of_valid, expected) in cases {
+        let path = format!("/apis/{group}/v1/namespaces/default/tabs");
+        let mut tab = json!({"apiVersion": format!("{group}/v1"), "kind": "Tab", "metadata": {"name": "a"}});
+
+        tab["size"] = json!("large");
+        let error = cluster.error(422, "POST", &path, &tab.to_string()).await;
+        assert!(error.contains(expected), "{error}");
+
+        tab["size"] = json!(1);
+        assert_eq!(cluster.status("POST", &path, &tab.to_string()).await, status_of_valid, "{group}");
+        cluster.ok("GET", &path, "").await;
+    }
 }
 
 pub(super) async fn start(plan: &Plan) -> Cluster {

@@ -99,6 +99,11 @@ impl CustomValidation {
 
         let open =
             object.api_version().split_once('/').and_then(|(_, version)| schema_of(&self.schemas, version));
+        if let Some(reason) = open.and_then(OpenSchema::compile_error) {
+            let detail = format!("the schema of the CRD does not compile, and must be corrected: {reason}");
+            return errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
+        }
+
         let schema = open.and_then(OpenSchema::structural);
         if let Some(schema) = schema {
             validate_values(schema, object, old, scope, errors);

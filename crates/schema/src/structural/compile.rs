@@ -43,12 +43,21 @@ impl Structural {
         let mut compiler = Compiler { accepts_unknown_types: true, ..Compiler::default() };
         compiler.schema(open_api_v3_schema).map(Arc::new)
     }
+
+    /// [`Structural::compile`] for a stored CRD. It ignores `$schema` and unknown types, which v1beta1 accepted, so
+    /// that the rest of the schema applies.
+    pub(crate) fn compile_stored(open_api_v3_schema: &Value) -> Result<Arc<Structural>, String> {
+        let mut compiler =
+            Compiler { accepts_unknown_types: true, ignores_dialect: true, ..Compiler::default() };
+        compiler.schema(open_api_v3_schema).map(Arc::new)
+    }
 }
 
 #[derive(Default)]
 struct Compiler {
     depth: usize,
     accepts_unknown_types: bool,
+    ignores_dialect: bool,
     /// Generated schemas repeat the same patterns hundreds of times.
     patterns: HashMap<Str, Arc<Regexp>>,
 }
@@ -60,6 +69,9 @@ impl Compiler {
             return Err(format!("OpenAPIV3Schema is nested more than {DEPTH_MAX} levels deep"));
         }
         for (key, name) in UNSUPPORTED {
+            if self.ignores_dialect && key == "$schema" {
+                continue;
+            }
             if json.get(key).is_some_and(|value| !value.is_empty()) {
                 return Err(format!("OpenAPIV3Schema '{name}' is not supported"));
             }

@@ -18,7 +18,7 @@ pub struct OpenSchema {
     keeps_unknown: bool,
     /// Type of the metadata of embedded objects.
     metadata: Arc<Struct>,
-    structural: OnceLock<Option<Arc<Structural>>>,
+    structural: OnceLock<Result<Option<Arc<Structural>>, String>>,
     rules: OnceLock<Option<ValidationRules>>,
     /// Type for server-side apply, with all members.
     whole: OnceLock<Arc<Struct>>,
@@ -55,10 +55,15 @@ impl OpenSchema {
         self.structural.get().is_some() || self.whole.get().is_some()
     }
 
-    /// The compiled schema; `None` if the CRD has none, or one that only old servers accepted.
+    /// The compiled schema; `None` if the CRD has none, or one that does not compile.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
         self.note_use();
-        self.structural.get_or_init(|| self.compile()).as_ref()
+        self.structural.get_or_init(|| self.compile()).as_ref().ok()?.as_ref()
+    }
+
+    /// Why the schema does not compile. No object can be validated then.
+    pub fn compile_error(&self) -> Option<&str> {
+        self.structural.get_or_init(|| self.compile()).as_ref().err().map(String::as_str)
     }
 
     /// All threads read the schema, so it is only written if that changes something.
@@ -68,19 +73,19 @@ impl OpenSchema {
         }
     }
 
-    fn compile(&self) -> Option<Arc<Structural>> {
+    fn compile(&self) -> Result<Option<Arc<Structural>>, String> {
         let document = self.document();
         if document.is_null() {
-            return None;
+            return Ok(None);
         }
 
-        let structural = Structural::compile(&document).ok()?;
+        let structural = Structural::compile_stored(&document)?;
         if !self.keeps_unknown
             && let Some(pruned) = prune_defaults(&structural, &document, &self.metadata)
         {
-            return Structural::compile(&pruned).ok();
+            return Structural::compile_stored(&pruned).map(Some);
         }
-        Some(structural)
+        Ok(Some(structural))
     }
 
     /// Compiled validation rules; `None` if the schema has none.
