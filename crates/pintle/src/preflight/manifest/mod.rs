@@ -51,8 +51,9 @@ pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
 /// `outside` has the values of variables that the kubelet would look up.
 fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
     // The parser's error may quote the file, which could be one with secrets.
-    let pod = yaml::parse(text)
+    let pod = yaml::first_document(text)
         .map_err(|error| format!("it is neither YAML nor JSON: {}", error.without_content()))?
+        .parsed
         .value;
     if pod.kind() != "Pod" {
         return Err("it is not a Pod".to_owned());

@@ -79,3 +79,9 @@ fn program_must_be_in_the_image() {
         assert_eq!(findings(&pod), []);
     }
 }
+
+#[test]
+fn json_may_have_escapes_that_yaml_lacks() {
+    let pod = br#"{"kind": "Pod", "spec": {"containers": [{"command": ["etcd", "--name=\ud83d\ude00"]}]}}"#;
+    assert_eq!(parse(pod, &with_address).unwrap()[0].arguments, ["--name=\u{1f600}"]);
+}
