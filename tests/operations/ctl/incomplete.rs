@@ -3,7 +3,8 @@
 use super::backups::parsed;
 use super::member::{Plan, ctl, fails, good, one};
 use crate::encryption::grpc::{self, Call, Message};
-use pintle_tests::{Connection, Directory, Protocol};
+use pintle_tests::{Connection, Directory, Protocol, pintle};
+use std::process::{Command, Stdio};
 
 /// Size of the hash at the end of a snapshot.
 const SHA256_BYTES: usize = 32;
@@ -80,6 +81,31 @@ async fn snapshots_without_a_hash_or_a_quorum_are_reported() {
     let saved = save_without_leader(whole).await;
     assert!(saved.stderr.contains("may lack acknowledged writes"), "{saved:#?}");
     good(saved);
+}
+
+#[tokio::test]
+async fn output_needs_no_reader_but_must_not_be_lost() {
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
+    let exit_code = |line: &str, stdout: Stdio| {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let mut command = Command::new(pintle());
+        command.args(["ctl", "--endpoints"]).arg(&plan.clients[0]);
+        command.args(pintle_tests::member::timeout_flags(&words)).args(&words);
+        command.stdout(stdout).output().unwrap().status.code()
+    };
+
+    let add = format!("member add b --learner --peer-urls {}", Plan::new(1, "unread").peers[0]);
+    for line in [add.as_str(), "member list", "member list -w table", "endpoint health"] {
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        assert_eq!(exit_code(line, writer.into()), Some(0), "{line}");
+    }
+
+    if cfg!(target_os = "linux") {
+        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+        assert_eq!(exit_code("member list -w json", full.into()), Some(1));
+    }
 }
 
 /// Runs `snapshot save` on a stand-in that sends these bytes, and rejects all else.

@@ -1,7 +1,7 @@
 //! `alarm`: lists and disarms alarms, which make members reject writes.
 
 use super::cluster::{Cluster, within};
-use super::print::{Fields, Format, Header, Table, json};
+use super::print::{Fields, Format, Header, Table, json, outln};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::alarm_request::AlarmAction;
 use pintle_wire::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType};
@@ -71,7 +71,7 @@ fn print(header: Header, alarms: Vec<AlarmMember>, format: Format) {
         }
         Format::Simple => {
             for alarm in &alarms {
-                println!("memberID:{} alarm:{} ", alarm.member_id, name(alarm.alarm));
+                outln!("memberID:{} alarm:{} ", alarm.member_id, name(alarm.alarm));
             }
         }
     }

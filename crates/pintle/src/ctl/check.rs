@@ -1,7 +1,7 @@
 //! `check`: verifies the files of a stopped member.
 
 use super::args::CheckArgs;
-use super::print::{Fields, Format, Table, json};
+use super::print::{Fields, Format, Table, json, outln};
 use super::progress::Progress;
 use super::scratch_dir::ScratchDir;
 use super::{failed, interrupt};
@@ -71,7 +71,7 @@ fn print(report: &CheckReport, format: Format) {
                 table.row(vec![(*file).to_owned(), (*condition).to_owned(), (*what).to_owned()]);
             }
             table.print(format);
-            println!("{start}");
+            outln!("{start}");
         }
         Format::Fields => {
             let add = |fields: Fields, Finding { file, condition, what }: &Finding<'_>| {
@@ -86,9 +86,9 @@ fn print(report: &CheckReport, format: Format) {
         }
         Format::Simple => {
             for Finding { file, condition, what } in &files {
-                println!("{condition:10} {file}: {what}");
+                outln!("{condition:10} {file}: {what}");
             }
-            println!("{start}");
+            outln!("{start}");
         }
     }
 }

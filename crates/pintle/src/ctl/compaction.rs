@@ -2,7 +2,7 @@
 
 use super::args::CompactionArgs;
 use super::cluster::{Cluster, within};
-use super::print::{Fields, Format, Header, HeaderOnly, json};
+use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::CompactionRequest;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub(super) async fn compact(cluster: &Cluster, args: &CompactionArgs, format: Fo
     match format {
         Format::Json => json(&HeaderOnly { header: Header::of(compacted.header.as_ref()) }),
         Format::Fields => Fields::of(Header::of(compacted.header.as_ref())).print(),
-        _ => println!("compacted revision {}", args.revision),
+        _ => outln!("compacted revision {}", args.revision),
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use super::args::DefragArgs;
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::failed;
+use super::print::outln;
 use crate::failure::Failure;
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
@@ -25,7 +26,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
         let outcome = defragment(cluster, address, args.purge_log).await;
         let took = took(begun.elapsed());
         match outcome {
-            Ok(()) => println!("Finished defragmenting etcd member[{address}]. took {took}"),
+            Ok(()) => outln!("Finished defragmenting etcd member[{address}]. took {took}"),
             Err(error) => {
                 failures += 1;
                 eprintln!("Failed to defragment etcd member[{address}]. took {took}. ({error})");

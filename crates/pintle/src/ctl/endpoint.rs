@@ -4,7 +4,7 @@ use super::alarm;
 use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
-use super::print::{Fields, Format, Header, Table, bytes, json};
+use super::print::{Fields, Format, Header, Table, bytes, json, outln};
 use crate::failure::Failure;
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
@@ -266,7 +266,7 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
 fn print_health(health: &Health) {
     let Health { endpoint, took, error, .. } = health;
     if health.health {
-        println!("{endpoint} is healthy: successfully committed proposal: took = {took}");
+        outln!("{endpoint} is healthy: successfully committed proposal: took = {took}");
     } else {
         eprintln!("{endpoint} is unhealthy: failed to commit proposal: {error}");
     }

@@ -1,7 +1,7 @@
 //! `snapshot export`: converts a backup to an etcd snapshot.
 
 use super::args::SnapshotExportArgs;
-use super::print::{Fields, Format, json};
+use super::print::{Fields, Format, json, outln};
 use super::progress::Progress;
 use super::{failed, interrupt};
 use crate::failure::Failure;
@@ -48,8 +48,8 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
             Fields::default().value("Revision", revision).value("Keys", keys).value("Leases", leases).print();
         }
         _ => {
-            println!("etcd snapshot saved at {}", args.etcd_file.display());
-            println!(
+            outln!("etcd snapshot saved at {}", args.etcd_file.display());
+            outln!(
                 "{keys} keys and {leases} leases at revision {revision}; restore it with `etcdutl snapshot restore`"
             );
         }

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, Connection, status_text, within};
 use super::failed;
 use super::key_args::LeaseCommand;
-use super::print::{Fields, Format, Header, HeaderOnly, json};
+use super::print::{Fields, Format, Header, HeaderOnly, json, outln, output};
 use crate::failure::Failure;
 use pintle_meta::base64;
 use pintle_wire::etcdserverpb::{
@@ -80,7 +80,7 @@ async fn grant(mut connection: Connection, ttl: i64, format: Format) -> Result<(
     match format {
         Format::Json => json(&Granted { header, id, ttl, error: granted.error }),
         Format::Fields => Fields::of(header).value("ID", id).value("TTL", ttl).print(),
-        Format::Simple | Format::Table => println!("lease {id:016x} granted with TTL({ttl}s)"),
+        Format::Simple | Format::Table => outln!("lease {id:016x} granted with TTL({ttl}s)"),
     }
     Ok(())
 }
@@ -93,7 +93,7 @@ async fn revoke(mut connection: Connection, id: i64, format: Format) -> Result<(
     match format {
         Format::Json => json(&HeaderOnly { header }),
         Format::Fields => Fields::of(header).print(),
-        Format::Simple | Format::Table => println!("lease {id:016x} revoked"),
+        Format::Simple | Format::Table => outln!("lease {id:016x} revoked"),
     }
     Ok(())
 }
@@ -120,11 +120,11 @@ async fn time_to_live(
             found.keys.iter().fold(fields, |fields, key| fields.bytes("Key", key)).print();
         }
         // The member knows no such lease.
-        Format::Simple | Format::Table if ttl < 0 => println!("lease {id:016x} already expired"),
+        Format::Simple | Format::Table if ttl < 0 => outln!("lease {id:016x} already expired"),
         Format::Simple | Format::Table => {
             let names: Vec<_> = found.keys.iter().map(|key| String::from_utf8_lossy(key)).collect();
             let names = if keys { format!(", attached keys([{}])", names.join(" ")) } else { String::new() };
-            println!("lease {id:016x} granted with TTL({granted_ttl}s), remaining({ttl}s){names}");
+            outln!("lease {id:016x} granted with TTL({granted_ttl}s), remaining({ttl}s){names}");
         }
     }
     Ok(())
@@ -138,8 +138,8 @@ async fn list(mut connection: Connection, format: Format) -> Result<(), Failure>
         Format::Json => json(&Leases { header, leases: ids.map(|id| LeaseBody { id }).collect() }),
         Format::Fields => ids.fold(Fields::of(header), |fields, id| fields.value("ID", id)).print(),
         Format::Simple | Format::Table => {
-            println!("found {} leases", listed.leases.len());
-            ids.for_each(|id| println!("{id:016x}"));
+            outln!("found {} leases", listed.leases.len());
+            ids.for_each(|id| outln!("{id:016x}"));
         }
     }
     Ok(())
@@ -160,7 +160,12 @@ async fn keep_alive(mut connection: Connection, id: i64, once: bool, format: For
         match format {
             Format::Json => json(&KeptAlive { header, id, ttl }),
             Format::Fields => Fields::of(header).value("ID", id).value("TTL", ttl).print(),
-            Format::Simple | Format::Table => println!("lease {id:016x} keepalived with TTL({ttl})"),
+            Format::Simple | Format::Table => {
+                let is_open = output(format!("lease {id:016x} keepalived with TTL({ttl})\n").as_bytes())?;
+                if !is_open {
+                    return Ok(());
+                }
+            }
         }
         if once {
             return Ok(());

@@ -3,7 +3,7 @@
 use super::args::{MemberAddArgs, MemberUpdateArgs};
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
-use super::print::{Fields, Format, Header, Table, json};
+use super::print::{Fields, Format, Header, Table, json, outln};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::{
     Member, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, ResponseHeader,
@@ -77,21 +77,21 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
         return Ok(());
     }
     let id = added.member.as_ref().map_or(0, |member| member.id);
-    println!("Member {id:16x} added to cluster {:16x}\n", cluster_of(added.header.as_ref()));
+    outln!("Member {id:16x} added to cluster {:16x}\n", cluster_of(added.header.as_ref()));
     let urls = args.peer_urls.join(",");
     let initial = initial_cluster(&added.members, id, &args.name);
     let name = &args.name;
-    println!("ETCD_NAME={name:?}");
-    println!("ETCD_INITIAL_CLUSTER={initial:?}");
-    println!("ETCD_INITIAL_ADVERTISE_PEER_URLS={urls:?}");
-    println!("ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
-    println!("Start it with an empty data directory and its client URLs:");
-    println!("  pintle storage --name {name} --data-dir DIRECTORY --initial-cluster-state existing \\");
-    println!("      --initial-cluster {initial} \\");
-    println!("      --initial-advertise-peer-urls {urls} --listen-peer-urls {urls} \\");
-    println!("      --listen-client-urls URLS --advertise-client-urls URLS");
+    outln!("ETCD_NAME={name:?}");
+    outln!("ETCD_INITIAL_CLUSTER={initial:?}");
+    outln!("ETCD_INITIAL_ADVERTISE_PEER_URLS={urls:?}");
+    outln!("ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
+    outln!("Start it with an empty data directory and its client URLs:");
+    outln!("  pintle storage --name {name} --data-dir DIRECTORY --initial-cluster-state existing \\");
+    outln!("      --initial-cluster {initial} \\");
+    outln!("      --initial-advertise-peer-urls {urls} --listen-peer-urls {urls} \\");
+    outln!("      --listen-client-urls URLS --advertise-client-urls URLS");
     if args.learner {
-        println!("When it has caught up, promote it to a voting member:\n  pintle ctl member promote {id:x}");
+        outln!("When it has caught up, promote it to a voting member:\n  pintle ctl member promote {id:x}");
     }
     Ok(())
 }
@@ -134,7 +134,7 @@ fn changed(how: &str, id: u64, header: Option<&ResponseHeader>, now: Vec<Member>
     match format {
         Format::Json => json(&members(header, None, now)),
         Format::Fields => fields(header, &now).print(),
-        _ => println!("Member {id:16x} {how} cluster {:16x}", cluster_of(header)),
+        _ => outln!("Member {id:16x} {how} cluster {:16x}", cluster_of(header)),
     }
 }
 

@@ -58,12 +58,17 @@ Examples:
 /// # Errors
 /// The failure, with a hint on how to fix it.
 pub(crate) fn run(args: &CtlArgs) -> Result<(), Failure> {
+    dispatch(args)?;
+    print::check_written()
+}
+
+fn dispatch(args: &CtlArgs) -> Result<(), Failure> {
     let format = args.write_out;
     match &args.command {
         // Commands on local files need no connection.
         CtlCommand::Version => {
             let api = ETCD_VERSION.rsplit_once('.').map_or(ETCD_VERSION, |(api, _)| api);
-            println!("etcdctl version: {ETCD_VERSION}\nAPI version: {api}");
+            print::outln!("etcdctl version: {ETCD_VERSION}\nAPI version: {api}");
             Ok(())
         }
         CtlCommand::MoveResources(moved) => server::block_on(move_resources::run(&args.reach, moved)),

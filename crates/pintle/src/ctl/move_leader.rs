@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
-use super::print::{Fields, Format, Header, HeaderOnly, json};
+use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::{MoveLeaderRequest, StatusRequest};
 
@@ -21,7 +21,7 @@ pub(super) async fn move_leader(cluster: &Cluster, to: u64, format: Format) -> R
     match format {
         Format::Json => json(&HeaderOnly { header: Header::of(moved.header.as_ref()) }),
         Format::Fields => Fields::of(Header::of(moved.header.as_ref())).print(),
-        _ => println!("Leadership transferred from {leader:x} to {to:x}"),
+        _ => outln!("Leadership transferred from {leader:x} to {to:x}"),
     }
     Ok(())
 }

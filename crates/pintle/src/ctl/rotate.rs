@@ -4,6 +4,7 @@
 //! good one.
 
 use super::cluster::{Cluster, Connection, WithoutQuorum};
+use super::print::outln;
 use super::{failed, snapshot};
 use crate::clock;
 use crate::failure::Failure;
@@ -62,13 +63,13 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
         delete(&directory.join(name))?;
     }
 
-    println!("Backups in {}:", directory.display());
+    outln!("Backups in {}:", directory.display());
     let names = file_names(directory)?;
     let ahead = names.iter().filter(|name| name.strip_prefix(AHEAD_PREFIX).and_then(revision_of).is_some());
     for name in ahead.chain(kept.iter().copied()) {
-        println!("  {name}");
+        outln!("  {name}");
     }
-    println!("  {new}");
+    outln!("  {new}");
     Ok(())
 }
 
@@ -143,7 +144,7 @@ fn file_names(directory: &Path) -> Result<Vec<String>, Failure> {
 
 fn delete(path: &Path) -> Result<(), Failure> {
     fs::remove_file(path).map_err(|error| Failure::file(path, &error, "delete it, or move it elsewhere"))?;
-    println!("Deleted {}", path.display());
+    outln!("Deleted {}", path.display());
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use super::args::{SnapshotRestoreArgs, SnapshotStatusArgs};
 use super::cluster::{Cluster, Connection, status_text};
 use super::failed;
-use super::print::{Fields, Format, Table, bytes, json};
+use super::print::{Fields, Format, Table, bytes, json, outln};
 use super::progress::Progress;
 use crate::failure::Failure;
 use crate::pki::create_private;
@@ -86,8 +86,8 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
     fs::File::open(directory)
         .and_then(|directory| directory.sync_all())
         .map_err(|error| unwritable(directory, &error))?;
-    println!("Snapshot saved at {}", file.display());
-    println!("Server version {version}");
+    outln!("Snapshot saved at {}", file.display());
+    outln!("Server version {version}");
     Ok(())
 }
 
@@ -286,23 +286,25 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
 fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
     let Restored { identity, revision, compacted, backed_up, records, leases, .. } = restored;
     let directory = args.data_dir.display();
-    println!(
+    outln!(
         "Restored member {} ({:x}) of new cluster {:x} into {directory}",
-        args.name, identity.member, identity.cluster
+        args.name,
+        identity.member,
+        identity.cluster
     );
     if revision == compacted {
-        println!("Revision {revision}, increased from {backed_up}; clients have to list all objects again");
+        outln!("Revision {revision}, increased from {backed_up}; clients have to list all objects again");
     } else {
-        println!("Revision {revision}, not increased: restart clients that have seen later revisions");
+        outln!("Revision {revision}, not increased: restart clients that have seen later revisions");
     }
-    println!("{records} keys and revisions of keys, {leases} leases\n");
+    outln!("{records} keys and revisions of keys, {leases} leases\n");
     let urls = args.initial_advertise_peer_urls.join(",");
-    println!("Start it as follows, and all other members accordingly:");
-    println!("  pintle storage --name {} --data-dir {directory} \\", args.name);
+    outln!("Start it as follows, and all other members accordingly:");
+    outln!("  pintle storage --name {} --data-dir {directory} \\", args.name);
     if let Some(members) = &args.initial_cluster {
-        println!("      --initial-cluster {members} \\");
+        outln!("      --initial-cluster {members} \\");
     }
-    println!("      --initial-cluster-token {} \\", identity.token);
-    println!("      --initial-advertise-peer-urls {urls} --listen-peer-urls {urls} \\");
-    println!("      --listen-client-urls URLS --advertise-client-urls URLS");
+    outln!("      --initial-cluster-token {} \\", identity.token);
+    outln!("      --initial-advertise-peer-urls {urls} --listen-peer-urls {urls} \\");
+    outln!("      --listen-client-urls URLS --advertise-client-urls URLS");
 }

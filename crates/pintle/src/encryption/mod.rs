@@ -5,7 +5,7 @@ mod report;
 
 use crate::api_client::KubeconfigArgs;
 use crate::failure::Failure;
-use crate::runtime;
+use crate::{runtime, terminal};
 use clap::{Args, Subcommand};
 use client::Client;
 use pintle_encryption::{ScanAction, ValueState};
@@ -73,35 +73,35 @@ pub(crate) enum EncryptionFailure {
 }
 
 pub(crate) fn run(args: &EncryptionArgs) -> Result<(), Failure> {
-    runtime::block_on(&mut Builder::new_current_thread(), async { Ok(run_command(args).await?) })
+    runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
 
-async fn run_command(args: &EncryptionArgs) -> Result<(), EncryptionFailure> {
+async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
     let mut client = Client::new(args)?;
     let is_rewrite = matches!(args.command, EncryptionCommand::Rewrite);
     if is_rewrite {
         let rewrite = client.scan(ScanAction::Rewrite).await?;
-        print!("{}", report::rewrite(&rewrite));
+        terminal::print(&report::rewrite(&rewrite))?;
     }
 
     // After a rewrite, this finds what other servers have written with an old key in the meantime.
     let inventory = client.scan(ScanAction::Count).await?;
-    print!("{}", report::status(client.config_hash(), &inventory));
+    terminal::print(&report::status(client.config_hash(), &inventory))?;
     for warning in &inventory.warnings {
         eprintln!("warning: {warning}");
     }
 
     let unreadable = inventory.total(ValueState::Unreadable);
     if unreadable > 0 {
-        return Err(EncryptionFailure::Unreadable(unreadable));
+        return Err(EncryptionFailure::Unreadable(unreadable).into());
     }
     let unknown = inventory.total(ValueState::Unknown);
     if unknown > 0 {
-        return Err(EncryptionFailure::Unknown(unknown));
+        return Err(EncryptionFailure::Unknown(unknown).into());
     }
     let stale = inventory.total(ValueState::Stale);
     if is_rewrite && stale > 0 {
-        return Err(EncryptionFailure::Stale(stale));
+        return Err(EncryptionFailure::Stale(stale).into());
     }
     Ok(())
 }

@@ -20,11 +20,12 @@ mod source;
 mod values;
 
 use crate::failure::Failure;
+use crate::terminal::print;
 use clap::{Args, ValueEnum};
 use manifest::{Component, ContainerCommand};
 use pintle_meta::value::STACK_SIZE;
 use report::{Area, Report};
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 
 /// After the help text.
@@ -84,16 +85,6 @@ pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
         Format::Json => report.json(args.allow_warnings) + "\n",
     })?;
     report.verdict(args.allow_warnings).map_err(Failure::Permanent)
-}
-
-/// A reader such as `head` may leave early. The exit status still is the verdict.
-fn print(text: &str) -> Result<(), Failure> {
-    match io::stdout().write_all(text.as_bytes()) {
-        Err(source) if source.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::System { what: "can't print the report", source })
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Commands in the arguments, of which exactly one is that of an API server.

@@ -15,6 +15,7 @@ pub(crate) use transfer::Transfer;
 
 use super::args::ConnectionArgs;
 use super::failed;
+use super::print::outln;
 use crate::backend::etcd;
 use crate::failure::Failure;
 use crate::options::{EtcdServers, storage_prefix};
@@ -73,16 +74,16 @@ pub(super) async fn run(reach: &ConnectionArgs, args: &MoveResourcesArgs) -> Res
     if args.dry_run {
         let behind = transfer.check().await.map_err(failed)?;
         let objects = transfer.count().await.map_err(failed)?;
-        println!("would move {objects} objects to {to}, after {behind} writes that raise its revision");
+        outln!("would move {objects} objects to {to}, after {behind} writes that raise its revision");
         return Ok(());
     }
 
     transfer.check_no_api_servers(Revisions::ZERO).await.map_err(failed)?;
     let moved = transfer.run().await.map_err(failed)?;
 
-    println!("moved {} objects to {to}", moved.copied);
+    outln!("moved {} objects to {to}", moved.copied);
     if moved.present > 0 {
-        println!("{} more existed there already, so their originals were only deleted", moved.present);
+        outln!("{} more existed there already, so their originals were only deleted", moved.present);
     }
     Ok(())
 }

@@ -12,6 +12,18 @@ use crate::failure::Failure;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};
+use std::sync::OnceLock;
+
+/// First error of standard output. A command still finishes its work, and fails afterwards.
+static OUTPUT_ERROR: OnceLock<String> = OnceLock::new();
+
+/// Prints a line. `println!` would panic if the reader has left.
+macro_rules! outln {
+    ($($argument:tt)+) => {
+        $crate::ctl::print::print(&(format!($($argument)+) + "\n"))
+    };
+}
+pub(super) use outln;
 
 /// Output format (`--write-out`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -84,9 +96,17 @@ pub(super) fn json(what: &impl Serialize) {
 }
 
 /// Prints a text of any length.
-fn print(text: &str) {
+pub(super) fn print(text: &str) {
     if let Err(failure) = output(text.as_bytes()) {
-        eprintln!("error: {failure}");
+        OUTPUT_ERROR.get_or_init(|| failure.to_string());
+    }
+}
+
+/// Fails if output was lost, for example to a full disk.
+pub(super) fn check_written() -> Result<(), Failure> {
+    match OUTPUT_ERROR.get() {
+        Some(error) => Err(Failure::Storage(error.clone())),
+        None => Ok(()),
     }
 }
 

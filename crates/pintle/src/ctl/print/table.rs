@@ -1,6 +1,6 @@
 //! Tables, as printed by etcdctl.
 
-use super::Format;
+use super::{Format, outln};
 
 /// Table with column headers.
 #[derive(Debug)]
@@ -24,15 +24,15 @@ impl Table {
     /// Prints the table with borders, or one comma-separated line per row.
     pub(crate) fn print(&self, format: Format) {
         if format == Format::Table {
-            print!("{}", self.drawn());
+            super::print(&self.drawn());
         } else {
-            self.rows.iter().for_each(|row| println!("{}", row.join(", ")));
+            self.rows.iter().for_each(|row| outln!("{}", row.join(", ")));
         }
     }
 
     /// Prints aligned columns without borders, like kubectl.
     pub(crate) fn print_columns(&self) {
-        print!("{}", self.columns());
+        super::print(&self.columns());
     }
 
     fn columns(&self) -> String {
