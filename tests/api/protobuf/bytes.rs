@@ -177,6 +177,26 @@ async fn raw_json_keeps_its_text() {
 }
 
 #[tokio::test]
+async fn duplicate_key_does_not_change_immutable_raw_json() {
+    let mut cluster = Cluster::start().await;
+    let original = r#"{"a":{"y":1}}"#;
+    cluster.ok("POST", CLAIMS, &claim(original)).await;
+    ok(&mut cluster, "POST", REVISIONS, PROTOBUF, &revision(original.as_bytes())).await;
+
+    for (text, status) in [
+        (r#"{"a": {"y": 1}}"#, 200),
+        (r#"{"a":1e999,"a":{"y":1}}"#, 422),
+        (r#"{"a":{"x":1},"a":{"y":1}}"#, 422),
+    ] {
+        for collection in [CLAIMS, REVISIONS] {
+            let path = format!("{collection}/a");
+            let object = cluster.send("GET", &path, "").await.text().replace(original, text);
+            assert_eq!(cluster.status("PUT", &path, &object).await, status, "{object}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn stored_raw_data_of_any_content_is_listed_and_deleted() {
     let directory = Directory::new();
     let (plan, _member) = member::one(&directory).await;

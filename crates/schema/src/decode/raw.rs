@@ -1,5 +1,6 @@
 //! Raw JSON as in runtime.RawExtension: an object keeps its text, and numbers keep their spelling.
 
+use crate::patch::strict::{Shape, findings};
 use pintle_meta::value::{Original, ParseError, check_depth, float_text, replace_invalid_text, to_json};
 use pintle_meta::{List, Map, Str, Value};
 use serde_json::value::RawValue;
@@ -39,6 +40,27 @@ pub fn bytes(value: &Value) -> Cow<'_, [u8]> {
 pub fn overflow_error(json: &[u8]) -> Option<String> {
     let (_, overflow) = read(json).ok()?;
     Some(format!("json: cannot unmarshal number {} into Go value of type float64", overflow?))
+}
+
+/// Whether raw JSON in `value` has duplicate keys, and is not that of `old`. Comparisons see only the last value of a
+/// key, but Go decodes each.
+pub fn hides_change(value: &Value, old: &Value) -> bool {
+    match (value, old) {
+        (Value::Map(map), Value::Map(before)) if map.shares(before) => false,
+        (Value::Map(map), _) if map.raw_json().is_some() => {
+            let json = to_json(value);
+            let readable = replace_invalid_text(&json);
+            json != to_json(old)
+                && !findings(readable.as_deref().unwrap_or(&json[..]), Shape::Members).is_empty()
+        }
+        (Value::Map(map), Value::Map(before)) => {
+            map.iter().any(|(key, member)| before.get(key).is_some_and(|old| hides_change(member, old)))
+        }
+        (Value::List(items), Value::List(before)) => {
+            items.iter().zip(before.iter()).any(|(item, old)| hides_change(item, old))
+        }
+        _ => false,
+    }
 }
 
 /// The value of a document, and [`Reader::overflow`].

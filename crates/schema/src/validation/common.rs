@@ -2,6 +2,7 @@
 
 use super::object_meta;
 use super::{ErrorList, FieldValue, ValidationContext};
+use crate::decode::raw;
 
 /// Metadata of a new object, with the name rule of its kind.
 ///
@@ -104,7 +105,7 @@ pub fn positive(field: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.ValidateImmutableField, apimachinery/api.ValidateImmutableField
 pub fn immutable(field: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    if field.value() != old.value() && !field.is_equal(old) {
+    if !field.is_equal(old) || raw::hides_change(field.value(), old.value()) {
         errors.push(field.invalid("field is immutable"));
     }
 }

@@ -41,7 +41,9 @@ impl Validation for ControllerRevision {
         non_negative(&object.get("revision"), errors);
         // The encoded bytes are compared: the same members in another order are a change.
         let (data, before) = (object.get("data"), old.get("data"));
-        if reprinted(data.value()) != reprinted(before.value()) {
+        if reprinted(data.value()) != reprinted(before.value())
+            || raw::hides_change(data.value(), before.value())
+        {
             errors.push(data.invalid("field is immutable"));
         }
     }
