@@ -38,3 +38,31 @@ async fn changed_checks_apply_to_the_next_write() {
         assert_eq!(second.status("POST", FOOS, &foo(size - 1)).await, 422);
     }
 }
+
+#[tokio::test]
+async fn valid_writes_succeed_while_checks_change() {
+    let with_maximum = |maximum: u32| {
+        let schema =
+            json!({"type": "object", "properties": {"size": {"type": "integer", "maximum": maximum}}});
+        crd("foos", "Cluster", &schema.to_string(), "")
+    };
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
+    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let mut first = Cluster::start_with(&[&flag]).await;
+    let mut second = Cluster::start_with(&[&flag]).await;
+    let path = format!("{CRDS}/foos.example.com");
+    let object = foo(0);
+    first.ok("POST", CRDS, &with_maximum(0)).await;
+    second.ok("POST", FOOS, &object).await;
+
+    for maximum in 1..10 {
+        let changed = with_maximum(maximum);
+        let creates = async {
+            for _ in 0..5 {
+                assert_eq!(second.send_once("POST", FOOS, &object).await.status, 201);
+            }
+        };
+        tokio::join!(first.ok("PATCH", &path, &changed), creates);
+    }
+}

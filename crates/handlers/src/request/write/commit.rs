@@ -287,8 +287,7 @@ impl Put<'_> {
 /// Waits until this server knows the latest CRD of the resource. The object was prepared by an older one.
 ///
 /// # Errors
-/// 404 if the CRD was deleted, and 503 if the new one makes another object of the request: the client sends
-/// it again.
+/// 404 if the CRD was deleted, and 503 if the new one may reject the request, or make another object of it.
 async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
     let resource = &ctx.endpoint.resource;
     let has_crd = ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await?;
@@ -302,8 +301,7 @@ async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
         return Ok(());
     }
 
-    let text = "the definition of the custom resource has changed; please try again";
-    Err(Status::service_unavailable(text).retry_after(1))
+    Err(super::changed_crd::error())
 }
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.

@@ -2,7 +2,8 @@
 
 use super::commit::CommitOptions;
 use super::options::{OptionsKind, WriteOptions};
-use super::{WriteContext, attempt, decode, field_manager, metadata, mutating_admission};
+use super::{WriteContext, attempt, changed_crd, decode, field_manager, metadata, mutating_admission};
+use bytes::Bytes;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::object_meta;
@@ -11,21 +12,34 @@ use pintle_transport::{Incoming, Response};
 pub(super) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
+
+    loop {
+        let outcome = create_once(&mut ctx, format, &body).await;
+        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        ctx = next;
+    }
+}
+
+async fn create_once(
+    ctx: &mut WriteContext,
+    format: decode::BodyFormat,
+    body: &Bytes,
+) -> Result<Response, Status> {
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
-    let mut object = decode::object(&ctx, format, &body, options.field_validation)?;
+    let mut object = decode::object(ctx, format, body, options.field_validation)?;
     ctx.record(|audit| audit.record_object(&object));
 
     object_meta::wipe_system(&mut object);
-    metadata::set_namespace(&ctx, &mut object)?;
-    metadata::dedup_owner_references(&ctx, &mut object, metadata::Source::Client);
-    let object = with_managed_fields(&ctx, object).await?;
+    metadata::set_namespace(ctx, &mut object)?;
+    metadata::dedup_owner_references(ctx, &mut object, metadata::Source::Client);
+    let object = with_managed_fields(ctx, object).await?;
     yield_to_cohort().await;
 
     // Admission keeps this name, even if a webhook changes that of the object.
     ctx.name = object.name().into();
-    let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
+    let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
-    let created = attempt::create(&ctx, mutated, commit_options).await?;
+    let created = attempt::create(ctx, mutated, commit_options).await?;
 
     ctx.respond_with_live(201, created)
 }

@@ -12,6 +12,7 @@ mod actions;
 pub(crate) mod allocator;
 mod apply;
 mod attempt;
+mod changed_crd;
 mod commit;
 pub(crate) mod controller;
 mod create;

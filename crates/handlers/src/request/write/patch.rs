@@ -5,7 +5,8 @@ use super::attempt::{self, UpdatedObjectInfo};
 use super::decode::{conversion_error, defaulted, has_type, no_conversion};
 use super::live::{self, LiveObject};
 use super::options::{FieldValidation, OptionsKind, WriteOptions};
-use super::{WriteContext, field_manager, metadata, scale};
+use super::{WriteContext, changed_crd, field_manager, metadata, scale};
+use bytes::Bytes;
 use pintle_meta::value::to_json;
 use pintle_meta::{FieldError, GroupVersion, ObjectMut, Reason, Status, Value};
 use pintle_resources::check_object_name;
@@ -31,27 +32,35 @@ enum Patch {
     Strategic(Value),
 }
 
-pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
+pub(super) async fn patch(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let kind = patch_type(&ctx)?;
     let body = ctx.read_body(body).await?;
 
+    loop {
+        let outcome = patch_once(&ctx, kind, &body).await;
+        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        ctx = next;
+    }
+}
+
+async fn patch_once(ctx: &WriteContext, kind: PatchType, body: &Bytes) -> Result<Response, Status> {
     let options_kind = if kind == PatchType::Apply { OptionsKind::Apply } else { OptionsKind::Patch };
     let options = WriteOptions::read(&ctx.query, options_kind)?;
-    ctx.record(|audit| audit.record_patch(&body));
+    ctx.record(|audit| audit.record_patch(body));
 
     let info: Box<dyn UpdatedObjectInfo> = if kind == PatchType::Apply {
-        Box::new(ApplyConfiguration::read(&body, &ctx.query))
+        Box::new(ApplyConfiguration::read(body, &ctx.query))
     } else {
-        match ParsedPatch::read(kind, &body, options.field_validation) {
+        match ParsedPatch::read(kind, body, options.field_validation) {
             Ok(patch) => Box::new(patch),
             Err(error) => {
-                check_exists(&ctx).await?;
+                check_exists(ctx).await?;
                 return Err(error.into_status());
             }
         }
     };
 
-    let updated = attempt::update(&ctx, &*info, &options).await?;
+    let updated = attempt::update(ctx, &*info, &options).await?;
     ctx.respond_with_live(updated.code(), updated.written)
 }
 

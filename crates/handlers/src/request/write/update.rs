@@ -3,25 +3,35 @@
 use super::attempt::{self, UpdatedObjectInfo};
 use super::live::LiveObject;
 use super::options::{OptionsKind, WriteOptions};
-use super::{WriteContext, decode, field_manager, metadata, scale};
+use super::{WriteContext, changed_crd, decode, field_manager, metadata, scale};
+use bytes::Bytes;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_transport::{Incoming, Response};
 
 /// Document that replaces the whole object or the view of a subresource.
 pub(super) struct Replacement(pub(super) Value);
 
-pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
+pub(super) async fn update(mut ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
     let body = ctx.read_body(body).await?;
+
+    loop {
+        let outcome = update_once(&ctx, &body).await;
+        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        ctx = next;
+    }
+}
+
+async fn update_once(ctx: &WriteContext, body: &Bytes) -> Result<Response, Status> {
     let options = WriteOptions::read(&ctx.query, OptionsKind::Update)?;
     let format = decode::body_format(&ctx.head.headers)?;
-    let mut object = decode::object(&ctx, format, &body, options.field_validation)?;
+    let mut object = decode::object(ctx, format, body, options.field_validation)?;
     ctx.record(|audit| audit.record_object(&object));
 
-    metadata::set_namespace(&ctx, &mut object)?;
-    metadata::check_name_in_url(&ctx, &object)?;
-    metadata::dedup_owner_references(&ctx, &mut object, metadata::Source::Client);
+    metadata::set_namespace(ctx, &mut object)?;
+    metadata::check_name_in_url(ctx, &object)?;
+    metadata::dedup_owner_references(ctx, &mut object, metadata::Source::Client);
 
-    let updated = attempt::update(&ctx, &Replacement(object), &options).await?;
+    let updated = attempt::update(ctx, &Replacement(object), &options).await?;
     ctx.respond_with_live(updated.code(), updated.written)
 }
 
