@@ -2,6 +2,8 @@
 //! of 16 MiB, as beside a large cache. The server then also closes each connection that leaves a large response
 //! unread for a second, as a test on a starved machine may.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use http_body_util::BodyExt;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
 use serde_json::json;

@@ -1,5 +1,7 @@
 //! Request bodies that are malformed, too large, nested too deeply, or of another kind.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use super::Victim;
 use pintle_tests::{Connection, Protocol, Reply, Who, request};
 

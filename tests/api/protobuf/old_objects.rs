@@ -1,6 +1,8 @@
 //! A server on the storage of an old cluster, which has objects in removed versions and without newer
 //! defaults.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use pintle_catalog::catalog;
 use pintle_meta::{Object, Value};
 use pintle_schema::{decode, protobuf, yaml};

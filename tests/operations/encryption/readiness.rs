@@ -1,5 +1,7 @@
 //! A server that starts without a key is not ready. One that starts with a damaged value is.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use super::{
     CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_logged,
     until_text,

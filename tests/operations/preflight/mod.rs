@@ -1,4 +1,5 @@
 //! `pintle preflight` with a real etcd that requires TLS. `peers::runbook` runs it on a cluster of kubeadm.
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
 #![allow(clippy::disallowed_types, reason = "tests write documents of any shape")]
 
 mod expressions;

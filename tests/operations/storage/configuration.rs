@@ -1,5 +1,7 @@
 //! Flags and environment variables of etcd.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use super::run;
 use pintle_tests::member::{Member, Plan, fails, good, one};
 use pintle_tests::{Directory, issue, pintle};

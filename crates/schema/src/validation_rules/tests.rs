@@ -1,3 +1,5 @@
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests write JSON with `json!`")]
+
 use super::*;
 use crate::structural::Structural;
 use crate::validation::ErrorList;

@@ -1,5 +1,7 @@
 //! Field managers that use different versions.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use super::{
     CRDS, V1, V2, apply, start_with_webhook, start_without_webhook, text, version, version_with_schema,
 };

@@ -1,5 +1,7 @@
 //! Reads of metadata in a version that needs the webhook.
 
+#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
+
 use super::{Cluster, V1, V2, Watch, converted, start_with_webhook};
 use pintle_tests::{Planned, Reply, TOKEN, WebhookServer, request};
 use serde_json::json;
