@@ -34,7 +34,7 @@ pub(super) async fn run(cluster: &Cluster) {
 }
 
 async fn exec_carries_streams_and_status(gateway: &Host, pod: &str, websockets: bool) {
-    let kubectl = format!("KUBECTL_REMOTE_COMMAND_WEBSOCKETS={websockets} kubectl");
+    let kubectl = format!("KUBECTL_REMOTE_COMMAND_WEBSOCKETS={websockets} kubectl --v=4");
     let script =
         format!("echo input | {kubectl} exec --stdin {pod} -- sh -c 'cat; echo problem >&2; exit 42'");
 
@@ -42,16 +42,27 @@ async fn exec_carries_streams_and_status(gateway: &Host, pod: &str, websockets: 
     assert_eq!(ended.code, Some(42), "{ended:?}");
     assert_eq!(ended.stdout, "input\n");
     assert!(ended.stderr.lines().any(|line| line == "problem"), "{ended:?}");
+    assert_no_fallback(&ended.stderr);
 }
 
 async fn port_is_forwarded(gateway: &Host, pod: &str, websockets: bool) {
-    let kubectl = format!("KUBECTL_PORT_FORWARD_WEBSOCKETS={websockets} kubectl");
-    let mut forward = gateway.follow(&format!("{kubectl} port-forward --address 127.0.0.1 {pod} :80"));
+    let kubectl = format!("KUBECTL_PORT_FORWARD_WEBSOCKETS={websockets} kubectl --v=4");
+    let log = format!("/var/log/port-forward-websockets-{websockets}.log");
+    let mut forward =
+        gateway.follow(&format!("{kubectl} port-forward --address 127.0.0.1 {pod} :80 2>{log}"));
 
     // Forwarding from 127.0.0.1:40000 -> 80
     let line = forward.line().await;
     let address = line.split(' ').nth(2).expect(&line);
     assert_eq!(gateway.run(&format!("busybox wget -qO- http://{address}/message")).await, "hello");
+    assert_no_fallback(&gateway.run(&format!("cat {log}")).await);
+}
+
+/// If the server rejects a WebSocket, kubectl succeeds with SPDY. Only its log at level 4 tells.
+fn assert_no_fallback(log: &str) {
+    for message in ["RemoteCommand fallback", "fallback to secondary dialer"] {
+        assert!(!log.contains(message), "kubectl could not use a WebSocket:\n{log}");
+    }
 }
 
 async fn token_is_bound_to_pod_and_audience(gateway: &Host, pod: &str) {
