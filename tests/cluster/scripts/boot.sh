@@ -105,7 +105,7 @@ write_files() {
 
 # /proc is still the machine's, and has the ID by which the machine knows this process.
 read -r pid _ </proc/self/stat
-echo "$pid" >"$directory/pid"
+exec 3>"$directory/pid"
 hostname "$name"
 
 mount_at "$directory/layers" --types tmpfs tmpfs
@@ -129,6 +129,10 @@ umount --lazy /machine
 # The kubelet's mounts must reach containers.
 mount --make-rshared /
 ip link set lo up
+
+# Only now may enter.sh find the host. Earlier, its command would run on the files of the machine.
+echo "$pid" >&3
+exec 3>&-
 
 echo "$pid"
 exec env --ignore-environment catatonit -P
