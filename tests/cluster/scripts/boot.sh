@@ -98,7 +98,7 @@ write_files() {
     echo 'root:x:0:' >etc/group
     echo 'PRETTY_NAME="Debian"' >etc/os-release
     echo '127.0.0.1 localhost' >etc/hosts
-    # The gateway has no DNS server, so queries for outside names fail at once.
+    # The gateway has no DNS server, so queries for outside names fail. Those of Pods time out.
     echo 'nameserver 10.0.0.254' >etc/resolv.conf
     tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 }
