@@ -3,6 +3,6 @@ name: pintle
 description: Kubernetes API servers with replicated storage
 type: application
 # Both are the version of the program. A test compares them with Cargo.toml.
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.2.0
+appVersion: 0.2.0
 kubeVersion: ">=1.27.0-0"

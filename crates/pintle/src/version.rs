@@ -5,7 +5,7 @@ use pintle_meta::time::Time;
 
 pub(crate) use pintle_config::KUBERNETES_VERSION;
 
-/// Text of `pintle version`: `0.1.0 (Kubernetes v1.36.2)`.
+/// Text of `pintle version`: `0.2.0 (Kubernetes v1.36.2)`.
 pub(crate) fn own() -> String {
     format!("{} (Kubernetes {KUBERNETES_VERSION})", env!("CARGO_PKG_VERSION"))
 }

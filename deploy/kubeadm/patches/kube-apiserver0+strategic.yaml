@@ -3,7 +3,7 @@ spec:
   containers:
   - name: kube-apiserver
     # kubeadm reads the version of the cluster from the tag.
-    image: pintle:v1.36.2_pintle.0.1.0
+    image: pintle:v1.36.2_pintle.0.2.0
     livenessProbe:
       httpGet:
         path: /livez?exclude=etcd

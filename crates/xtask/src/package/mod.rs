@@ -1,8 +1,8 @@
 //! `cargo xtask package` and `cargo xtask image`: what users install.
 //!
 //! ```text
-//! programs, deploy/, docs/, helm/ -> FileTree --> archive    pintle-0.1.0-linux-amd64.tar.gz
-//!                                             |-> debian     pintle_0.1.0_amd64.deb
+//! programs, deploy/, docs/, helm/ -> FileTree --> archive    pintle-0.2.0-linux-amd64.tar.gz
+//!                                             |-> debian     pintle_0.2.0_amd64.deb
 //! programs, their libraries -----------------/ '-> image     OCI image layout, as a directory or as a .tar
 //! ```
 //! The same programs, sources, time and maintainer give the same bytes on every machine.
