@@ -144,6 +144,31 @@ async fn data_of_etcd_is_rejected() {
 }
 
 #[tokio::test]
+async fn renewal_loses_no_key_that_is_in_use() {
+    if !has_openssl() {
+        return;
+    }
+    let directory = Directory::new();
+    let path = |name: &str| directory.path().join("pki").join(name).display().to_string();
+    let create =
+        async || run(deploy("certificates.sh"), &[directory.path().to_str().unwrap(), "10.0.0.1"]).await;
+    succeeds(create().await);
+
+    std::fs::remove_file(path("ca.crt")).unwrap();
+    succeeds(create().await);
+    succeeds(run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await);
+
+    // Without the key of the CA, each attempt fails.
+    let key = std::fs::read(path("apiserver.key")).unwrap();
+    std::fs::remove_file(path("ca.key")).unwrap();
+    std::fs::remove_file(path("apiserver.crt")).unwrap();
+    for _ in 0..2 {
+        assert_eq!(create().await.code, Some(1));
+    }
+    assert_eq!(std::fs::read(path("apiserver.key")).unwrap(), key);
+}
+
+#[tokio::test]
 async fn certificates_are_kept_when_the_script_runs_again() {
     if !has_openssl() {
         return;
