@@ -83,6 +83,26 @@ async fn snapshots_without_a_hash_or_a_quorum_are_reported() {
     good(saved);
 }
 
+/// A first member that has lost its disk founds an empty cluster.
+#[tokio::test]
+async fn empty_first_endpoint_is_neither_saved_nor_equal() {
+    let directories = [Directory::new(), Directory::new(), Directory::new()];
+    let (empty, _empty) = one(&directories[0]).await;
+    let (real, _real) = one(&directories[1]).await;
+    good(real.ctl("put key value").await);
+
+    let endpoints = format!("--endpoints={},{}", empty.clients[0], real.clients[0]);
+    fails(&ctl(&[&endpoints, "hashkv"]).await, "is at revision 1, and lacks the writes");
+
+    let backups = directories[2].path().to_str().unwrap();
+    let rotated = good(ctl(&[&endpoints, "snapshot", "rotate", backups, "--keep=1"]).await);
+    assert!(rotated.ends_with("Z-2.db\n"), "{rotated}");
+
+    let file = format!("{backups}/saved.db");
+    good(ctl(&[&endpoints, "snapshot", "save", &file]).await);
+    assert_eq!(parsed(&good(ctl(&["snapshot", "status", &file, "-w", "json"]).await))["totalKey"], 1);
+}
+
 #[tokio::test]
 async fn output_needs_no_reader_but_must_not_be_lost() {
     let directory = Directory::new();

@@ -3,6 +3,7 @@
 use super::args::ConnectionArgs;
 use super::failed;
 use crate::failure::Failure;
+use futures_util::future::join_all;
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
@@ -10,6 +11,7 @@ use pintle_wire::etcdserverpb::lease_client::LeaseClient;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest};
+use std::cmp::Reverse;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,6 +147,32 @@ impl Cluster {
         Err(failed(format!(
             "{why}\nhelp: check --endpoints (client URLs of members) and --cacert (CA bundle)"
         )))
+    }
+
+    /// Connects to a member that has all acknowledged writes, and returns its revision, too. The highest one
+    /// decides: a member that has lost its disk may have founded an empty cluster, whose reads are linearizable.
+    ///
+    /// # Errors
+    /// One line for each endpoint.
+    pub(super) async fn connect_current(&self) -> Result<(Connection, i64), String> {
+        let outcomes = join_all(self.addresses.iter().map(|address| self.connect_and_read(address))).await;
+
+        let mut current = Vec::new();
+        let mut errors = Vec::new();
+        for (address, outcome) in self.addresses.iter().zip(outcomes) {
+            match outcome {
+                Ok(member) => current.push(member),
+                Err(error) => errors.push(format!("{address}: {error}")),
+            }
+        }
+        current.into_iter().min_by_key(|(_, revision)| Reverse(*revision)).ok_or_else(|| errors.join("\n"))
+    }
+
+    /// Connects to one endpoint, and returns the revision of a linearizable read.
+    pub(super) async fn connect_and_read(&self, address: &Endpoint) -> Result<(Connection, i64), String> {
+        let mut connection = self.connect(address).await?;
+        let revision = connection.current_revision().await?;
+        Ok((connection, revision))
     }
 
     /// Connects to one endpoint.

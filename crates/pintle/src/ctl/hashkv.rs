@@ -31,10 +31,10 @@ struct HashBody {
 pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format) -> Result<(), Failure> {
     let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
     let addresses = &targets.addresses;
-    let revision = match args.rev {
-        0 if addresses.len() > 1 => shared_revision(cluster, addresses).await,
-        revision => revision,
-    };
+    let needs_shared = args.rev == 0 && addresses.len() > 1;
+    let revisions = if needs_shared { revisions(cluster, addresses).await } else { Vec::new() };
+    let revision = revisions.iter().map(|(_, revision)| *revision).min().unwrap_or(args.rev);
+
     let (mut hashes, mut missing) = (Vec::new(), 0);
     for address in addresses {
         match hash_of(cluster, address, revision).await {
@@ -79,21 +79,42 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
              help: run this command again; if that stays so, check that the members belong to one cluster",
         ));
     }
+    require_one_history(cluster, &revisions).await?;
     targets.require_all_voters()
 }
 
-/// Latest revision that all responding members have; 0 if none responds.
-async fn shared_revision(cluster: &Cluster, addresses: &[Endpoint]) -> i64 {
-    let mut lowest = None;
+/// Revisions of the members that respond. The others are reported when their hash is requested.
+async fn revisions<'a>(cluster: &Cluster, addresses: &'a [Endpoint]) -> Vec<(&'a Endpoint, i64)> {
+    let mut revisions = Vec::new();
     for address in addresses {
-        // A member that does not respond is reported when its hash is requested.
         if let Ok(status) = status_of(cluster, address).await
             && let Some(header) = status.header
         {
-            lowest = Some(lowest.map_or(header.revision, |lowest: i64| lowest.min(header.revision)));
+            revisions.push((address, header.revision));
         }
     }
-    lowest.unwrap_or(0)
+    revisions
+}
+
+/// Fails if a linearizable read of a member lacks a revision that another one had before. It does not just lag then:
+/// an empty cluster has the same hash as any other at its only revision.
+async fn require_one_history(cluster: &Cluster, revisions: &[(&Endpoint, i64)]) -> Result<(), Failure> {
+    let Some((ahead, highest)) = revisions.iter().max_by_key(|(_, revision)| *revision) else {
+        return Ok(());
+    };
+
+    for (address, _) in revisions.iter().filter(|(_, revision)| revision < highest) {
+        // A learner, or a member without a quorum, serves no such read.
+        if let Ok((_, current)) = cluster.connect_and_read(address).await
+            && current < *highest
+        {
+            return Err(failed(format!(
+                "{address} is at revision {current}, and lacks the writes of {ahead} up to {highest}\n\
+                 help: they are not members of one cluster; compare their `pintle ctl member list`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn hash_of(cluster: &Cluster, address: &Endpoint, revision: i64) -> Result<HashKvResponse, String> {

@@ -3,13 +3,12 @@
 //! Nobody watches such a run, so it never lets a stale or incomplete backup, or one with a lower revision, push out a
 //! good one.
 
-use super::cluster::{Cluster, Connection, WithoutQuorum};
+use super::cluster::Cluster;
 use super::print::outln;
 use super::{failed, snapshot};
 use crate::clock;
 use crate::failure::Failure;
 use crate::pki::make_directory;
-use pintle_storage::dial::Endpoint;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
@@ -43,7 +42,13 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
         delete(&directory.join(part))?;
     }
 
-    let (connection, revision) = connect_current(cluster).await?;
+    // A member that is cut off from the majority would send the same old data for ever.
+    let (connection, revision) = cluster.connect_current().await.map_err(|errors| {
+        failed(format!(
+            "no member serves a linearizable read; no backup was saved or deleted\n{errors}\n\
+             help: check --endpoints; without a majority, `pintle ctl snapshot save` saves what one member has"
+        ))
+    })?;
     let new = backup_name(clock::now(), revision);
     snapshot::save_from(connection, &directory.join(&new)).await?;
 
@@ -102,30 +107,6 @@ fn lock(directory: &Path) -> Result<File, Failure> {
             Err(Failure::file(&path, &error, "choose a directory on a file system with locks"))
         }
     }
-}
-
-/// Connects to the first member that has all acknowledged writes, and returns its revision, too. One that is cut
-/// off from the majority would send the same old data for ever.
-async fn connect_current(cluster: &Cluster) -> Result<(Connection, i64), Failure> {
-    let mut errors = Vec::new();
-    for address in cluster.targets(false, WithoutQuorum::Fail).await?.addresses {
-        match connect_and_read(cluster, &address).await {
-            Ok(current) => return Ok(current),
-            Err(error) => errors.push(format!("{address}: {error}")),
-        }
-    }
-
-    Err(failed(format!(
-        "no member serves a linearizable read; no backup was saved or deleted\n{}\n\
-         help: check --endpoints; without a majority, `pintle ctl snapshot save` saves what one member has",
-        errors.join("\n")
-    )))
-}
-
-async fn connect_and_read(cluster: &Cluster, address: &Endpoint) -> Result<(Connection, i64), String> {
-    let mut connection = cluster.connect(address).await?;
-    let revision = connection.current_revision().await?;
-    Ok((connection, revision))
 }
 
 /// Sorted names in a directory. Those that are not UTF-8 are no backups, and are left out.

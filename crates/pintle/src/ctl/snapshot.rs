@@ -25,17 +25,17 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 /// Version of the storage schema, as numbered by etcd.
 const STORAGE_VERSION: &str = "3.6.0";
 
-/// Saves a backup of any member, also without a quorum: the recovery from its loss begins with one.
+/// Saves a backup of a current member. Without a quorum any will do: the recovery from its loss begins with a backup.
 pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> {
-    let mut connection = cluster.connect_any().await?;
-    let current = connection.current_revision().await;
-    save_from(connection, file).await?;
+    let errors = match cluster.connect_current().await {
+        Ok((connection, _)) => return save_from(connection, file).await,
+        Err(errors) => errors,
+    };
 
-    if let Err(error) = current {
-        eprintln!(
-            "warning: the backup may lack acknowledged writes, because the member served no linearizable read: {error}"
-        );
-    }
+    save_from(cluster.connect_any().await?, file).await?;
+    eprintln!(
+        "warning: the backup may lack acknowledged writes, because no member served a linearizable read\n{errors}"
+    );
     Ok(())
 }
 
