@@ -2,8 +2,8 @@
 
 use super::{Installation, MANIFEST, SECRET, assert_messages, report};
 use pintle_storage::Storage;
-use pintle_tests::member::{fails, good};
-use pintle_tests::{Etcd, Planned, WebhookServer, pintle};
+use pintle_tests::member::{fails, good, one};
+use pintle_tests::{Directory, Etcd, Planned, WebhookServer, pintle};
 use std::path::PathBuf;
 use tokio::process::Command;
 
@@ -27,6 +27,23 @@ async fn settings_are_judged_and_nothing_is_changed() {
     warnings_must_be_allowed(&installation).await;
     all_invalid_flags_and_files_are_listed(&installation).await;
     users_of_etcd_are_reported(&installation).await;
+}
+
+#[tokio::test]
+async fn endpoint_without_the_objects_is_reported() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let installation = Installation::start().await;
+    let directory = Directory::new();
+    let (empty, _member) = one(&directory).await;
+
+    // The installation's etcd is in the list twice, and so has the majority.
+    let more = format!("--etcd-servers={},{}", installation.etcd.url(), empty.clients[0]);
+    let report = report(&installation.preflight(&["--output=json"], &[&more]).await);
+
+    let expected = format!("the endpoint {} has none of the objects", empty.clients[0]);
+    assert_messages(&report, "warning", &[&expected]);
 }
 
 #[test]

@@ -120,11 +120,18 @@ impl Source {
     pub(super) fn endpoint_errors(&self, prefix: &str) -> Vec<String> {
         let Source::Etcd { servers, runtime, .. } = self else { return Vec::new() };
 
+        let objects = KeyRange::prefix(prefix.to_owned());
+        let has_objects = self.count(&objects) != Ok(0);
+
         let mut errors = Vec::new();
         for endpoint in &servers.servers {
             let alone = EtcdServers { servers: vec![endpoint.clone()], ..servers.clone() };
-            if let Err(error) = Source::etcd(&alone, prefix, runtime) {
-                errors.push(format!("can't read from the endpoint {endpoint}: {error}"));
+            match Source::etcd(&alone, prefix, runtime).and_then(|source| source.count(&objects)) {
+                Ok(0) if has_objects => {
+                    errors.push(format!("the endpoint {endpoint} has none of the objects of the others"));
+                }
+                Ok(_) => {}
+                Err(error) => errors.push(format!("can't read from the endpoint {endpoint}: {error}")),
             }
         }
         errors
