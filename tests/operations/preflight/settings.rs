@@ -29,6 +29,20 @@ async fn settings_are_judged_and_nothing_is_changed() {
     users_of_etcd_are_reported(&installation).await;
 }
 
+/// Templates leave such flags behind, and kube-apiserver accepts them.
+#[tokio::test]
+async fn empty_values_of_unused_flags_are_accepted() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let flags = [
+        "--service-node-port-range=",
+        "--authentication-token-webhook-version=",
+        "--authorization-webhook-version=",
+    ];
+    good(Installation::start().await.preflight(&[], &flags).await);
+}
+
 #[tokio::test]
 async fn endpoint_without_the_objects_is_reported() {
     if !Etcd::is_here() {

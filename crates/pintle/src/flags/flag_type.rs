@@ -91,7 +91,7 @@ impl FlagType {
             FlagType::Gates => value::gates(text).is_some(),
             FlagType::Ints => text.split(',').all(|number| number.trim().parse::<i32>().is_ok()),
             FlagType::NamedCertificate => value::named_certificate(text).is_some(),
-            FlagType::PortRange => value::port_range(text).is_some(),
+            FlagType::PortRange => text.trim().is_empty() || value::port_range(text).is_some(),
             FlagType::Quantity => Quantity::parse(text).is_ok(),
             FlagType::Pattern => value::pattern(text),
             FlagType::Version => value::bool(text).is_some() || text == "raw" || text.starts_with('v'),

@@ -159,9 +159,13 @@ impl FlagValues {
         self.each(flag).flat_map(value::switches).collect()
     }
 
-    /// Port range, both ends included.
+    /// Port range, both ends included. An empty value stands for the default.
     pub(crate) fn port_range(&self, flag: &str) -> (u16, u16) {
-        value::port_range(self.text(flag)).expect(CHECKED)
+        let text = match self.text(flag).trim() {
+            "" => self.defaults[flag],
+            text => text,
+        };
+        value::port_range(text).expect(CHECKED)
     }
 
     /// All values on the command line, or else the default.

@@ -181,8 +181,8 @@ fn oidc(flags: &FlagValues, errors: &mut OptionErrors) -> Option<OidcConfig> {
 
 fn webhook(flags: &FlagValues, errors: &mut OptionErrors) -> Option<TokenWebhookConfig> {
     let cache_ttl = errors.take(duration(flags, "authentication-token-webhook-cache-ttl"));
-    let version = errors.take(review_version(flags, "authentication-token-webhook-version"));
     let config_file = flags.path("authentication-token-webhook-config-file")?;
+    let version = errors.take(review_version(flags, "authentication-token-webhook-version"));
     Some(TokenWebhookConfig { config_file, version, cache_ttl })
 }
 
@@ -268,7 +268,10 @@ mod tests {
                 "--requestheader-uid-headers is set without specifying the standard X-Remote-Uid header - API aggregation will not work",
             ),
             (
-                &["--authentication-token-webhook-version=v2"],
+                &[
+                    "--authentication-token-webhook-version=v2",
+                    "--authentication-token-webhook-config-file=a",
+                ],
                 "--authentication-token-webhook-version must be v1 or v1beta1, but is \"v2\"",
             ),
         ] {

@@ -78,8 +78,8 @@ fn webhook(flags: &FlagValues, errors: &mut OptionErrors) -> Option<Authorizatio
     let mut ttl = |flag| errors.take(duration(flags, flag));
     let authorized_ttl = ttl("authorization-webhook-cache-authorized-ttl");
     let unauthorized_ttl = ttl("authorization-webhook-cache-unauthorized-ttl");
-    let version = errors.take(review_version(flags, "authorization-webhook-version"));
     let config_file = flags.path("authorization-webhook-config-file")?;
+    let version = errors.take(review_version(flags, "authorization-webhook-version"));
     Some(AuthorizationWebhookConfig {
         name: "default".to_owned(),
         config_file,
