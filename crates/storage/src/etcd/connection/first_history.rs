@@ -14,6 +14,13 @@ use crate::Revision;
 /// How long a client waits for a majority of its endpoints. It is below the timeout of a connection attempt.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The same if the only data on offer is none, from less than half of the endpoints. Kubelets would stop all Pods,
+/// so the others get time to start and to elect a leader. It ends, because a new cluster may grow from one member.
+const EMPTY_MINORITY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Revision of storage before its first write.
+const EMPTY_REVISION: u64 = 1;
+
 /// A member that has not responded for this long no longer counts, so that it can't hold up the others.
 const REPORT_TTL: Duration = Duration::from_secs(2);
 
@@ -56,10 +63,14 @@ impl Candidates {
         let candidate = Candidate { cluster, first, last: revision, reported: now };
         self.by_member.insert(member, candidate);
 
-        if 2 * self.support(&candidate) > self.endpoints {
+        let support = self.support(&candidate);
+        if 2 * support > self.endpoints {
             return Some(Choice::Majority);
         }
-        if now - *self.first_report.get_or_insert(now) < MAJORITY_TIMEOUT {
+
+        let is_empty_minority = revision.get() <= EMPTY_REVISION && 2 * support < self.endpoints;
+        let timeout = if is_empty_minority { EMPTY_MINORITY_TIMEOUT } else { MAJORITY_TIMEOUT };
+        if now - *self.first_report.get_or_insert(now) < timeout {
             return None;
         }
 
@@ -100,13 +111,29 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn without_a_majority_the_highest_revision_that_responds_wins() {
         let mut candidates = Candidates::new(3);
-        assert_eq!(candidates.report(0, 7, Revision::new(1)), None);
+        assert_eq!(candidates.report(0, 7, Revision::new(2)), None);
 
         advance(MAJORITY_TIMEOUT).await;
         assert_eq!(candidates.report(1, 7, Revision::new(100)), Some(Choice::BestAvailable));
-        assert_eq!(candidates.report(0, 7, Revision::new(1)), None);
+        assert_eq!(candidates.report(0, 7, Revision::new(2)), None);
 
         advance(REPORT_TTL).await;
-        assert_eq!(candidates.report(0, 7, Revision::new(1)), Some(Choice::BestAvailable));
+        assert_eq!(candidates.report(0, 7, Revision::new(2)), Some(Choice::BestAvailable));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn empty_minority_waits_longer() {
+        let empty = Revision::new(EMPTY_REVISION);
+        let mut of_two = Candidates::new(2);
+        let mut of_three = Candidates::new(3);
+        assert_eq!(of_two.report(0, 7, empty), None);
+        assert_eq!(of_three.report(0, 7, empty), None);
+
+        advance(MAJORITY_TIMEOUT).await;
+        assert_eq!(of_two.report(0, 7, empty), Some(Choice::BestAvailable));
+        assert_eq!(of_three.report(0, 7, empty), None);
+
+        advance(EMPTY_MINORITY_TIMEOUT).await;
+        assert_eq!(of_three.report(0, 7, empty), Some(Choice::BestAvailable));
     }
 }
