@@ -94,6 +94,9 @@ async fn empty_first_endpoint_is_neither_saved_nor_equal() {
     let endpoints = format!("--endpoints={},{}", empty.clients[0], real.clients[0]);
     fails(&ctl(&[&endpoints, "hashkv"]).await, "is at revision 1, and lacks the writes");
 
+    let health = good(ctl(&[&endpoints, "endpoint", "health", "--cluster"]).await);
+    assert!(health.starts_with(&format!("{} is healthy", real.clients[0])), "{health}");
+
     let backups = directories[2].path().to_str().unwrap();
     let rotated = good(ctl(&[&endpoints, "snapshot", "rotate", backups, "--keep=1"]).await);
     assert!(rotated.ends_with("Z-2.db\n"), "{rotated}");

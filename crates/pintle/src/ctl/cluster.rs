@@ -114,7 +114,7 @@ impl Cluster {
             return Ok(of_flags);
         }
 
-        let mut connection = self.connect_any().await?;
+        let mut connection = self.connect_best().await?;
         let members = connection.member_list(without_quorum).await?.members;
 
         let urls = members.iter().flat_map(|member| &member.client_ur_ls);
@@ -147,6 +147,16 @@ impl Cluster {
         Err(failed(format!(
             "{why}\nhelp: check --endpoints (client URLs of members) and --cacert (CA bundle)"
         )))
+    }
+
+    /// Connects to a current member, or to any if none has a quorum.
+    async fn connect_best(&self) -> Result<Connection, Failure> {
+        if self.addresses.len() > 1
+            && let Ok((connection, _)) = self.connect_current().await
+        {
+            return Ok(connection);
+        }
+        self.connect_any().await
     }
 
     /// Connects to a member that has all acknowledged writes, and returns its revision, too. The highest one
