@@ -31,9 +31,7 @@ impl<'a> Evaluation<'_, 'a> {
                 self.charge(start_cost)?;
                 self.named(reference, name)
             }
-            (ExprKind::Select { operand, field, test: true }, _) => {
-                self.presence(*operand, field, start_cost == 0)
-            }
+            (ExprKind::Select { operand, field, test: true }, _) => self.presence(*operand, field),
             (ExprKind::Select { operand, field, .. }, _) => {
                 let operand = self.attribute(*operand, start_cost)?;
                 self.qualify(&operand, &Val::String(field.clone()), false)
@@ -67,9 +65,9 @@ impl<'a> Evaluation<'_, 'a> {
         self.variables.get(name).unwrap_or_else(unknown)
     }
 
-    /// `has(operand.field)`. If the operand is optional, cel-go only turns the result into a flag outside of a
-    /// chain: in a branch of `?:` it is the optional field.
-    fn presence(&mut self, operand: ExprId, field: &Str, is_in_chain: bool) -> Evaluated<'a> {
+    /// `has(operand.field)`. It is always a flag: in a branch of `?:`, cel-go returns the field of an optional
+    /// operand instead, which fails the expression.
+    fn presence(&mut self, operand: ExprId, field: &Str) -> Evaluated<'a> {
         let operand = self.attribute(operand, 0)?;
         let container = match &operand {
             Val::Optional(value) => value.as_deref(),
@@ -79,10 +77,6 @@ impl<'a> Evaluation<'_, 'a> {
         if let Some(container) = container {
             self.charge(runtime::SELECT)?;
             found = element(container, &Val::String(field.clone()))?;
-        }
-
-        if is_in_chain && matches!(operand, Val::Optional(_)) {
-            return Ok(Val::Optional(found.map(Arc::new)));
         }
         Ok(Val::Bool(found.is_some()))
     }

@@ -60,7 +60,8 @@ fn results_and_errors_are_those_of_kubernetes() {
         ("dyn([1]).join()", Err("no such overload: join(list)")),
         ("'a'.find('(' + '')", Err("Illegal regex: error parsing regexp")),
         ("semver('1.02.3')", Err(r#"Minor number must not contain leading zeroes "02""#)),
-        ("true && (true ? has({'a': {'b': 1}}.?a.b) : false)", Err("no such overload")),
+        ("true && (true ? has({'a': {'b': 1}}.?a.b) : false)", Ok("true".to_owned())),
+        ("true ? has({'a': {'b': 1}}.?a.c) : true", Ok("false".to_owned())),
         ("[1][3]", Err("index out of bounds: 3")),
         ("ip('1::2::3')", Err(r#"ParseAddr("1::2::3"): multiple :: in address (at ":3")"#)),
         (
