@@ -76,7 +76,11 @@ pub fn apply(
         .map_err(|why| ApplyError::Config { about: about(config), why })?;
 
     let is_reconciled = reconcile_all(write, &mut managers);
-    let live = Live::new(write, &bare, &managers)?;
+    let live = match Live::new(write, &bare, &managers) {
+        // Like an update, it has no conflicts to find, so it must work while a conversion webhook is down.
+        Err(_) if force => Live::unconverted(&bare),
+        live => live?,
+    };
     let applied = match merged(write, &live, config, &managers, force) {
         Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::MANAGER => {
             let conflicts = conflicts.without(&last_applied::allowed(write, &bare));

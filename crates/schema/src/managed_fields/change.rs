@@ -112,6 +112,11 @@ impl<'a> Live<'a> {
         Ok(Live { document, others })
     }
 
+    /// `document` alone. Managers of other versions then lose the fields that have the same path there.
+    pub(super) fn unconverted(document: &'a Value) -> Live<'a> {
+        Live { document, others: Vec::new() }
+    }
+
     /// Changes from this document to `after`, in the other versions of `managers`.
     ///
     /// # Errors

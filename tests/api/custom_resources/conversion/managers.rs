@@ -87,6 +87,26 @@ async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
 }
 
 #[tokio::test]
+async fn forced_apply_needs_the_webhook_only_to_remove_fields() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1","c":"0"}"#).await);
+    webhook.plan(&[Planned::Body(404, String::new())]);
+
+    for value in ["1", "2"] {
+        let applied = json!({"c": value, "d": value}).to_string();
+        let forced = apply(&mut cluster, "v1", "gitops&force=true", &applied).await;
+        assert_eq!(spec(&forced), json!({"a": "1", "c": value, "d": value}).to_string());
+
+        let object = parse(&forced.body).unwrap();
+        assert_eq!(owned(&object, "new"), ["b"]);
+        assert_eq!(owned(&object, "gitops"), ["c", "d"]);
+    }
+
+    // The other manager may own `d` under another name.
+    assert_eq!(apply(&mut cluster, "v1", "gitops&force=true", r#"{"c":"2"}"#).await.status, 500);
+}
+
+#[tokio::test]
 async fn apply_sets_and_removes_fields_that_the_version_of_a_manager_lacks() {
     let string = json!({"type": "string"});
     let newer = json!({"type": "object", "properties": {
