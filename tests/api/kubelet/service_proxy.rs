@@ -1,4 +1,4 @@
-//! The proxy of a Service chooses among its Endpoints.
+//! The proxy of a Service chooses among its Endpoints, or else its EndpointSlices.
 
 use pintle_tests::Cluster;
 
@@ -28,4 +28,32 @@ async fn only_addresses_of_pods_in_the_endpoints_are_used() {
     // Without a slash at the end, the server redirects once it has chosen an address, and connects to none.
     cluster.ok("PATCH", &format!("{NAMESPACE}/pods/p/status"), r#"{"status":{"podIP":"192.0.2.7"}}"#).await;
     assert_eq!(cluster.status("GET", proxy.trim_end_matches('/'), "").await, 301);
+}
+
+#[tokio::test]
+async fn ready_pods_in_endpoint_slices_are_used_without_endpoints() {
+    let flags = ["--embedded-storage=memory", "--disable-admission-plugins=ServiceAccount"];
+    let mut cluster = Cluster::start_with(&flags).await;
+    let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"i"}]}}"#;
+    cluster.ok("POST", &format!("{NAMESPACE}/pods"), pod).await;
+    cluster.ok("PATCH", &format!("{NAMESPACE}/pods/p/status"), r#"{"status":{"podIP":"192.0.2.7"}}"#).await;
+
+    for (service, ip, is_ready) in
+        [("unready", "192.0.2.7", false), ("forged", "192.0.2.8", true), ("web", "192.0.2.7", true)]
+    {
+        let slice = format!(
+            r#"{{"metadata":{{"name":"{service}","labels":{{"kubernetes.io/service-name":"{service}"}}}},
+                "addressType":"IPv4","ports":[{{"name":"http","port":80}}],
+                "endpoints":[{{"addresses":["{ip}"],"conditions":{{"ready":{is_ready}}},
+                    "targetRef":{{"kind":"Pod","namespace":"default","name":"p"}}}}]}}"#
+        );
+        cluster.ok("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", &slice).await;
+    }
+
+    // Without a slash at the end, the server redirects once it has chosen an address, and connects to none.
+    cluster.server.until(&format!("{NAMESPACE}/services/web:http/proxy"), 301).await;
+    for target in ["unready:http", "forged:http", "web:other"] {
+        let proxy = format!("{NAMESPACE}/services/{target}/proxy");
+        assert_eq!(cluster.status("GET", &proxy, "").await, 404, "{target}");
+    }
 }

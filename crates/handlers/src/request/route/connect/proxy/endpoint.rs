@@ -1,14 +1,33 @@
-//! Endpoint selection for services: a random ready address of the Endpoints, verified against its pod.
+//! Endpoint selection for services: a random ready address, verified against its pod. kube-apiserver knows only
+//! Endpoints; here EndpointSlices follow if those lead to no pod.
 //!
 //! Upstream: storage.REST.ResourceLocation
 
 use super::super::Connect;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Status, Value};
+use pintle_resources::ServicePort;
 use pintle_transport::authority;
+
+/// Ready address of a service.
+struct Address<'a> {
+    ip: &'a str,
+    port: i64,
+    /// Its `targetRef`.
+    target: &'a Value,
+}
 
 /// Returns `host:port` of a pod behind the service, for the service port with this name.
 pub(super) async fn choose(connect: &Connect, service: &str, port: &str) -> Result<String, Status> {
+    match in_endpoints(connect, service, port).await {
+        Err(status) if matches!(status.code, 404 | 503) => {
+            in_slices(connect, service, port).await?.ok_or(status)
+        }
+        outcome => outcome,
+    }
+}
+
+async fn in_endpoints(connect: &Connect, service: &str, port: &str) -> Result<String, Status> {
     let unavailable = |name: &str| {
         Status::service_unavailable(format!("no endpoints available for service {}", go_quote(name)))
     };
@@ -18,38 +37,66 @@ pub(super) async fn choose(connect: &Connect, service: &str, port: &str) -> Resu
         return Err(unavailable(service));
     }
 
-    let mut ready: Vec<(&Value, i64)> = Vec::new();
+    let mut ready = Vec::new();
     for subset in subsets {
-        if let Some(number) = port_of(subset, port) {
-            ready.extend(subset.items_at(&["addresses"]).iter().map(|address| (address, number)));
+        let Some(port) = port_of(subset, port) else { continue };
+        for address in subset.items_at(&["addresses"]) {
+            ready.push(Address { ip: address.text_at(&["ip"]), port, target: &address["targetRef"] });
         }
     }
-
-    while !ready.is_empty() {
-        let chosen = usize::try_from(connect.server.sources.below(ready.len() as u64)).unwrap_or_default();
-        let (address, number) = ready.swap_remove(chosen);
-        if is_of_pod(connect, address).await {
-            return Ok(authority(address.text_at(&["ip"]), &number.to_string()));
-        }
-    }
-    Err(unavailable(&connect.info.name))
+    any_of_a_pod(connect, ready).await.ok_or_else(|| unavailable(&connect.info.name))
 }
 
+/// Only the primary IP family counts, because the server may not reach the other one.
+async fn in_slices(connect: &Connect, service: &str, port: &str) -> Result<Option<String>, Status> {
+    let is_ipv6 = connect.server.config.service_cidrs.first().is_some_and(|range| range.network.is_ipv6());
+    let family = if is_ipv6 { "IPv6" } else { "IPv4" };
+
+    // All ports of a service have the same slices.
+    let any_port = ServicePort { namespace: connect.info.namespace.clone(), name: service.into(), port: 0 };
+    let slices = connect.server.aggregation.services().slices(&any_port).await?;
+
+    let mut ready = Vec::new();
+    for slice in slices.iter().filter(|slice| slice.text_at(&["addressType"]) == family) {
+        let Some(port) = port_of(slice, port) else { continue };
+        for endpoint in slice.items_at(&["endpoints"]) {
+            if endpoint["conditions"]["ready"].as_bool() != Some(false)
+                && let Some(ip) = endpoint.texts_at(&["addresses"]).next()
+            {
+                ready.push(Address { ip, port, target: &endpoint["targetRef"] });
+            }
+        }
+    }
+    Ok(any_of_a_pod(connect, ready).await)
+}
+
+/// Number of a port in a subset of Endpoints, or in an EndpointSlice.
 fn port_of(subset: &Value, name: &str) -> Option<i64> {
     let port = subset.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == name)?;
     port["port"].as_int()
 }
 
-/// Whether an address belongs to a pod in the namespace of the request: forged Endpoints must not redirect
+async fn any_of_a_pod(connect: &Connect, mut ready: Vec<Address<'_>>) -> Option<String> {
+    while !ready.is_empty() {
+        let chosen = usize::try_from(connect.server.sources.below(ready.len() as u64)).unwrap_or_default();
+        let address = ready.swap_remove(chosen);
+        if is_of_pod(connect, &address).await {
+            return Some(authority(address.ip, &address.port.to_string()));
+        }
+    }
+    None
+}
+
+/// Whether an address belongs to a pod in the namespace of the request: forged endpoints must not redirect
 /// the proxy.
 ///
 /// Upstream: storage.isValidAddress
-async fn is_of_pod(connect: &Connect, address: &Value) -> bool {
-    let target = &address["targetRef"];
+async fn is_of_pod(connect: &Connect, address: &Address<'_>) -> bool {
+    let target = address.target;
     if target.text_at(&["namespace"]) != connect.info.namespace.as_str() {
         return false;
     }
 
     let Ok(pod) = connect.object("pods", target.text_at(&["name"])).await else { return false };
-    pod.items_at(&["status", "podIPs"]).iter().any(|own| own["ip"] == address["ip"])
+    pod.items_at(&["status", "podIPs"]).iter().any(|own| own.text_at(&["ip"]) == address.ip)
 }
