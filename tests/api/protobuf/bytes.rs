@@ -243,6 +243,42 @@ async fn what_others_could_not_list_is_rejected() {
 }
 
 #[tokio::test]
+async fn what_json_would_lose_is_rejected_in_crds_and_their_objects() {
+    let mut cluster = Cluster::start().await;
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let schema = json!({"type": "object", "properties": {
+        "size": {"type": "number", "maximum": 0.1},
+        "inner": {"type": "object", "x-kubernetes-embedded-resource": true, "x-kubernetes-preserve-unknown-fields": true},
+    }});
+    let crd = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "jars.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"plural": "jars", "kind": "Jar"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+        },
+    });
+
+    let finite = enveloped(&parse(crd.to_string().as_bytes()).unwrap());
+    for number in [f64::NAN, f64::INFINITY] {
+        let message = replaced(&finite, &0.1f64.to_le_bytes(), &number.to_le_bytes());
+        let reply = send(&mut cluster, "POST", crds, PROTOBUF, &message).await;
+        assert_eq!(reply.status, 400, "{}", reply.text());
+        assert!(reply.text().contains("use a finite one"), "{}", reply.text());
+    }
+    ok(&mut cluster, "POST", crds, PROTOBUF, &finite).await;
+    cluster.server.until("/apis/example.com/v1/jars", 200).await;
+
+    let metadata = json!({"creationTimestamp": "9999-12-31T23:59:59-01:00"});
+    let jar = json!({
+        "apiVersion": "example.com/v1", "kind": "Jar", "metadata": {"name": "a"},
+        "inner": {"apiVersion": "v1", "kind": "Pod", "metadata": metadata},
+    });
+    let message = cluster.error(422, "POST", "/apis/example.com/v1/jars", &jar.to_string()).await;
+    assert!(message.contains("inner.metadata") && message.contains("from 0 to 9999"), "{message}");
+}
+
+#[tokio::test]
 async fn times_keep_years_without_four_digits() {
     let mut cluster = Cluster::start().await;
     let events = format!("{CORE}/events");

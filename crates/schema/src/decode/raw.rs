@@ -42,6 +42,21 @@ pub fn overflow_error(json: &[u8]) -> Option<String> {
     Some(format!("json: cannot unmarshal number {} into Go value of type float64", overflow?))
 }
 
+/// Error for the first time or number in `value` that would be lost if it were stored as JSON.
+pub fn unstorable_error(value: &Value) -> Option<String> {
+    match value {
+        Value::List(items) => items.iter().find_map(unstorable_error),
+        Value::Map(members) if members.as_json().is_none() => members.values().find_map(unstorable_error),
+        Value::Float(number) if !number.is_finite() => {
+            Some(format!("the number {number} can't be stored as JSON: use a finite one"))
+        }
+        Value::Lossy(time) if matches!(value.original(), Some(Original::Time { .. })) => {
+            Some(format!("the time {} can't be stored as JSON: use a year from 0 to 9999", time.text()))
+        }
+        _ => None,
+    }
+}
+
 /// Whether raw JSON in `value` has duplicate keys, and is not that of `old`. Comparisons see only the last value of a
 /// key, but Go decodes each.
 pub fn hides_change(value: &Value, old: &Value) -> bool {

@@ -260,6 +260,9 @@ fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
     }
     match object.get("metadata") {
         None | Some(Value::Null) => {}
+        Some(metadata) if let Some(detail) = decode::raw::unstorable_error(metadata) => {
+            errors.push(FieldError::invalid(below("metadata"), metadata, detail));
+        }
         Some(Value::Map(metadata)) => {
             let text = |key: &str| metadata.get(key).and_then(Value::as_str).unwrap_or_default();
             let mut metadata_only = metadata.clone();

@@ -6,7 +6,7 @@ use super::super::{WriteContext, trace};
 use bytes::Bytes;
 use pintle_admission::QuotaCharge;
 use pintle_config::stored_status;
-use pintle_meta::value::{Original, to_json};
+use pintle_meta::value::to_json;
 use pintle_meta::{ObjectMut, Status, Value};
 use pintle_schema::protobuf::MAGIC;
 use pintle_schema::{decode, form, serve};
@@ -82,14 +82,12 @@ impl Stored {
         let encoded = form::stored_bytes(storage, &object, ctx.server.config.stored_as)
             .map_err(|error| Status::internal(error.to_string()))?;
 
-        // No server could read it again. Custom objects lose malformed metadata when they are read.
+        // No server could read it again. Custom objects have such values only in metadata, where validation finds them.
         if !encoded.starts_with(MAGIC)
             && !storage.schema.is_open()
-            && let Some(time) = unparsable_time(&object)
+            && let Some(error) = decode::raw::unstorable_error(&object)
         {
-            return Err(Status::bad_request(format!(
-                "the time {time} can't be stored as JSON: use a year from 0 to 9999"
-            )));
+            return Err(Status::bad_request(error));
         }
 
         let bytes = match &before {
@@ -146,16 +144,6 @@ impl Stored {
         self.bytes.starts_with(MAGIC)
             && !self.has_unknown_fields
             && serve::is_unchanged_by_read(&ctx.endpoint.resource, ctx.endpoint.version(), &self.object)
-    }
-}
-
-/// The first time whose year does not have four digits.
-fn unparsable_time(value: &Value) -> Option<&str> {
-    match value {
-        Value::List(items) => items.iter().find_map(unparsable_time),
-        Value::Map(members) if members.as_json().is_none() => members.values().find_map(unparsable_time),
-        _ if matches!(value.original(), Some(Original::Time { .. })) => value.as_str(),
-        _ => None,
     }
 }
 
