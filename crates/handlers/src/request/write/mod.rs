@@ -167,6 +167,10 @@ impl WriteContext {
     async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
         let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
         workload::expect(body.len()).await;
+        if matches!(self.info.verb.as_str(), "create" | "update" | "patch") {
+            workload::expect_validation(&self.endpoint.resource, self.endpoint.version()).await;
+        }
+
         yield_to_cohort().await;
         Ok(body)
     }
