@@ -30,7 +30,7 @@ pub(crate) mod websocket;
 pub use body::{Body, BodyError};
 pub use connection::{ClientConnection, Handler, serve_connection};
 pub use listener::{Listener, ServeOptions, serve};
-pub use request_body::{DISCARDED_MAX, Incoming};
+pub use request_body::{DISCARDED_MAX, Incoming, yield_to_connection};
 pub use request_target::LongTarget;
 pub use response::{LongRunning, ProxiedResponse, Response};
 pub use server_tls::{server_tls, watch_files};

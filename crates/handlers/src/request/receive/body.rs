@@ -6,7 +6,7 @@ use http_body::Body;
 use http_body_util::BodyExt;
 use pintle_flowcontrol::wait_for_client;
 use pintle_meta::Status;
-use pintle_transport::{DISCARDED_MAX, Incoming};
+use pintle_transport::{DISCARDED_MAX, Incoming, yield_to_connection};
 use tokio::time::Instant;
 
 /// Size limit of a request body, in bytes.
@@ -23,12 +23,15 @@ pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Resu
     }
 
     let collected = wait_for_client(collect(body));
-    match deadline {
+    let body = match deadline {
         Some(deadline) => tokio::time::timeout_at(deadline, collected)
             .await
-            .map_err(|_| Status::timeout("request did not complete within requested timeout", 0))?,
-        None => collected.await,
-    }
+            .map_err(|_| Status::timeout("request did not complete within requested timeout", 0))??,
+        None => collected.await?,
+    };
+
+    yield_to_connection(body.len()).await;
+    Ok(body)
 }
 
 async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
