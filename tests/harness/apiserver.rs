@@ -109,9 +109,7 @@ impl Apiserver {
 
     /// Like `connect_as`, to a server whose certificate is signed by `trusted`.
     pub async fn connect_with(&self, trusted: &Path, certificate: &Path, protocol: Protocol) -> Connection {
-        let shown = (certificate.to_owned(), certificate.with_extension("key"));
-        let tls = dial(self.address, trusted, Some(shown), &[protocol.name()]).await.unwrap();
-        Connection::over(tls, protocol).await.unwrap()
+        Connection::with_certificate(self.address, trusted, certificate, protocol).await.unwrap()
     }
 
     /// Sends a GET as the administrator on a new connection.

@@ -102,6 +102,21 @@ impl Connection {
         Ok(Connection { target: Some(target), ..connection })
     }
 
+    /// Like `to`, with this client certificate; its key lies beside it (`name.crt`, `name.key`).
+    ///
+    /// # Errors
+    /// When the connection or the TLS handshake fails.
+    pub async fn with_certificate(
+        address: SocketAddr,
+        trusted: &Path,
+        certificate: &Path,
+        protocol: Protocol,
+    ) -> io::Result<Connection> {
+        let shown = (certificate.to_owned(), certificate.with_extension("key"));
+        let tls = dial(address, trusted, Some(shown), &[protocol.name()]).await?;
+        Connection::over(tls, protocol).await.map_err(io::Error::other)
+    }
+
     /// Opens a connection to the `http://` URL of a member.
     ///
     /// # Errors
