@@ -1,4 +1,4 @@
-//! Builds the programs under test, as `cargo conform` does, so that tests never run stale ones.
+//! Builds the programs under test, so that tests never run stale ones.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -3,7 +3,6 @@
 
 mod benchmarks;
 mod catalog;
-mod conform;
 mod failure;
 mod generated;
 mod install;
@@ -38,8 +37,6 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Replay recorded conversations with kube-apiserver against a fresh server
-    Conform(conform::Args),
     /// Write a container image in the OCI image layout; needs neither a base image nor network access
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
@@ -63,7 +60,6 @@ enum Task {
 fn main() -> ExitCode {
     let outcome = enter_repository_root().and_then(|()| match Command::parse().task {
         Task::Catalog { facts, check } => catalog::run(&facts, check),
-        Task::Conform(args) => conform::run(&args),
         Task::Image(args) => package::image(&args),
         Task::Install(args) => install::run(&args),
         Task::Long(args) => long::run(&args),

@@ -31,15 +31,6 @@ pub(crate) fn linting(cargo: &mut Command) -> &mut Command {
     cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
 }
 
-/// Builds the server under test. The additional test target makes cargo select the same dependency features as for the
-/// whole workspace, so that dependencies are not built twice.
-///
-/// # Errors
-/// If the build fails.
-pub(crate) fn build_server() -> Outcome {
-    run(&mut cargo(&["build", "--quiet", "--workspace", "--bin", "pintle", "--test", "command"]))
-}
-
 /// Path of the server under test, in the same directory as this program.
 ///
 /// # Errors

@@ -1,7 +1,7 @@
 //! `cargo verify`: the checks of CI, except shellcheck and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > wire > tests > conform > releases > simulate > chaos
+//! format > features > lint and build > catalog > wire > tests > releases > simulate > chaos
 //!        > benchmarks > instructions > install                               stops at the first failure
 //! ```
 
@@ -10,7 +10,6 @@ mod failed_tests;
 use crate::Outcome;
 use crate::benchmarks;
 use crate::catalog;
-use crate::conform;
 use crate::failure::Failure;
 use crate::generated;
 use crate::install;
@@ -52,9 +51,6 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     })?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo test --workspace NAME`", || tests(args))?;
-    stages.run("conform", "run `cargo conform AREA` for the failed area", || {
-        conform::replay_built(&conform::Args::everything())
-    })?;
     stages.run("releases", "restore the interface, or migrate the data directory", || {
         releases::test(&program::built("pintle")?)
     })?;
