@@ -7,19 +7,29 @@ use crate::failure::Failure;
 use std::path::Path;
 use std::process::Command;
 
-/// `TMPFS_MAGIC` of statfs(2).
-const TMPFS: rustix::fs::FsWord = 0x0102_1994;
-
 pub(super) fn warn_if_storage_is_in_memory() -> Result<(), Failure> {
     let directory = std::env::temp_dir();
-    let file_system = rustix::fs::statfs(&directory)
-        .map_err(|error| Failure::File { path: directory.clone(), why: error.to_string() })?;
-
-    if file_system.f_type == TMPFS {
+    if is_in_memory(&directory)? {
         eprintln!("warning: {} is in memory, where fsync costs nothing", directory.display());
         eprintln!("help: set $TMPDIR to a directory on a disk");
     }
     Ok(())
+}
+
+#[cfg(target_os = "linux")]
+fn is_in_memory(directory: &Path) -> Result<bool, Failure> {
+    /// `TMPFS_MAGIC` of statfs(2).
+    const TMPFS: rustix::fs::FsWord = 0x0102_1994;
+
+    let file_system = rustix::fs::statfs(directory)
+        .map_err(|error| Failure::File { path: directory.to_owned(), why: error.to_string() })?;
+    Ok(file_system.f_type == TMPFS)
+}
+
+/// Only Linux has a number for tmpfs.
+#[cfg(not(target_os = "linux"))]
+fn is_in_memory(_directory: &Path) -> Result<bool, Failure> {
+    Ok(false)
 }
 
 /// The rows of `args`, without lists if an etcd keeps its API server from serving them out of the watch cache.

@@ -52,11 +52,15 @@ pub(crate) fn block_on(
 /// soft limit of 1,024, and each connection needs a file descriptor. The low limit protects programs that use `select`,
 /// which this one does not.
 fn raise_open_file_limit() {
+    /// macOS has no hard limit, but rejects an unlimited soft one. setrlimit(2) names this one.
+    const OPEN_MAX: u64 = 10_240;
+
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current == maximum {
+    let wanted = maximum.unwrap_or(OPEN_MAX);
+    if current.is_none_or(|current| current >= wanted) {
         return;
     }
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }) {
         tracing::warn!(%error, ?current, ?maximum, "raising the limit of open files (RLIMIT_NOFILE) failed; keeping the current one");
     }
 }

@@ -13,13 +13,13 @@ const FILE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// Creates a directory and its missing parents with mode 0700. Does not change existing ones.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(DIRECTORY.as_raw_mode()).create(path)
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
 /// Options that create a file with mode 0600.
 pub(crate) fn file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
-    options.mode(FILE.as_raw_mode());
+    options.mode(0o600);
     options
 }
 
