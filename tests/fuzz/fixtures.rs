@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 const CHANGES_MAX: usize = 12;
 
 static FIXTURES: LazyLock<HashMap<String, Value>> = LazyLock::new(|| {
-    let Some(directory) = pintle_skip::shared("kubernetes/roundtrip") else { return HashMap::new() };
+    let Some(directory) = pintle_skip::external_data("kubernetes/roundtrip") else { return HashMap::new() };
     let files = directory.read_dir().expect("the fixtures are readable");
     let json = files.flatten().filter(|file| file.path().extension().is_some_and(|ending| ending == "json"));
     let read = |file: std::fs::DirEntry| {

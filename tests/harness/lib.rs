@@ -16,8 +16,9 @@
 //! WebhookServer  responds to an API server as the test plans
 //! manual      the commands of a page in docs/
 //! program     any other program, with a time limit
+//! released    the program of an earlier release
 //! wait_for_turn  keeps tests with many busy processes from running all at once
-//! skip        reports that a test lacks a program; `shared` finds reference data
+//! skip        reports that a test lacks a program; `external_data` finds the files of other projects
 //! ```
 //!
 //! Expected responses belong in the tests, not here.
@@ -57,7 +58,7 @@ pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};
 pub use kubeadm_node::KubeadmNode;
 pub use kubectl::{Kubectl, KubectlOutput};
-pub use pintle_skip::{is_long_run, shared, skip};
+pub use pintle_skip::{external_data, is_long_run, skip};
 pub use released::released;
 pub use routes::Route;
 pub use server::Server;

@@ -1,15 +1,12 @@
 //! Compares the table columns of each resource with kube-apiserver's printers.
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_schema::resource::{Cell, Column};
 use std::collections::BTreeMap;
 
 #[test]
 fn columns_match_kube_apiserver() {
-    let Some(facts) = shared::facts() else { return };
-    let printers = printers(&std::fs::read_to_string(facts.join("printers.tsv")).unwrap());
+    let printers = printers(include_str!("data/printers.tsv"));
     let (mut own, mut problems) = (0, Vec::new());
     for resource in catalog().resources() {
         let kind = resource.names.kind.as_str();

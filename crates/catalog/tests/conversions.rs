@@ -46,7 +46,7 @@ fn conversions_match_kube_apiserver() {
         }
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
-    assert!(compared == 0 || compared > 80, "only {compared} pairs");
+    assert!(compared > 80, "only {compared} pairs");
 }
 
 #[test]
@@ -89,9 +89,9 @@ fn stored_crds_match_kube_apiserver() {
 /// Objects with all fields set are the same after a write and a read.
 #[test]
 fn storage_keeps_all_fields() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(fixtures) = shared::fixtures() else { return };
     let (mut compared, mut problems) = (0, Vec::new());
-    for file in std::fs::read_dir(facts.join("roundtrip")).unwrap() {
+    for file in std::fs::read_dir(fixtures).unwrap() {
         let path = file.unwrap().path();
         let document = std::fs::read(&path).unwrap();
         let Some(document) =
@@ -117,13 +117,11 @@ fn storage_keeps_all_fields() {
 }
 
 fn recorded() -> Vec<Value> {
-    let Some(facts) = shared::facts() else { return Vec::new() };
-    let bytes = std::fs::read(facts.join("conversions.json")).unwrap();
-    let is_here = |entry: &&Value| {
+    let is_here = |entry: &Value| {
         let kind = entry["request"].group_version_kind().unwrap();
         kind.kind == "Event" || !ELSEWHERE.contains(&kind.group.as_str())
     };
-    parse(&bytes).unwrap().as_list().unwrap().iter().filter(is_here).cloned().collect()
+    shared::recorded("conversions.json").into_iter().filter(is_here).collect()
 }
 
 /// Whether a document is in the storage version of its resource.

@@ -24,17 +24,16 @@ enum Step {
 
 #[test]
 fn each_field_is_accepted_or_rejected_with_path() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(fixtures) = shared::fixtures() else { return };
     let only = std::env::var("KIND").ok();
-    let entries = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
     let (mut taken, mut rejected) = (0, 0);
-    for entry in entries.as_list().unwrap() {
+    for entry in &shared::examples() {
         let kind = Kind::of(entry);
         if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
             continue;
         }
-        let Some(fixture) = kind.fixture(&facts) else { continue };
-        let fine = kind.created(entry["object"].clone()).expect("the published object has the right types");
+        let Some(fixture) = kind.fixture(&fixtures) else { continue };
+        let fine = kind.created(entry["object"].clone()).expect("the example has the right types");
         for (way, value) in ways(&fixture) {
             let mut document = entry["object"].clone();
             graft(&mut document, &way, value);
@@ -79,10 +78,10 @@ impl Kind {
         Kind { resource, version: resource.version(&group_version.version).unwrap() }
     }
 
-    fn fixture(&self, facts: &Path) -> Option<Value> {
+    fn fixture(&self, fixtures: &Path) -> Option<Value> {
         let kind = &self.version.kind;
         let group = if kind.group.is_empty() { "core" } else { kind.group.as_str() };
-        let path = facts.join(format!("roundtrip/{group}.{}.{}.json", kind.version, kind.kind));
+        let path = fixtures.join(format!("{group}.{}.{}.json", kind.version, kind.kind));
         Some(parse(&std::fs::read(path).ok()?).unwrap())
     }
 

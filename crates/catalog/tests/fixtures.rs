@@ -9,9 +9,9 @@ use pintle_schema::decode;
 
 #[test]
 fn fixtures_are_decoded_without_loss() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(fixtures) = shared::fixtures() else { return };
     let (mut read, mut problems) = (0, Vec::new());
-    for file in std::fs::read_dir(facts.join("roundtrip")).unwrap() {
+    for file in std::fs::read_dir(fixtures).unwrap() {
         let path = file.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "json") {
             continue;

@@ -17,6 +17,5 @@ mod shown;
 mod spelling;
 mod stored;
 mod stored_versions;
-mod tables;
 mod upstream;
 mod yaml;

@@ -1,8 +1,6 @@
 //! Compares the OpenAPI documents of the built-in kinds with the published ones, except descriptions.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-use crate::shared;
-
 use pintle_catalog::{catalog, described};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Str, Value};
@@ -13,18 +11,18 @@ use std::path::Path;
 
 #[test]
 fn v3_documents_match_published_ones() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(directory) = pintle_skip::external_data("kubernetes/openapi-v3") else { return };
     let types = described();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let names = v3_names(&api);
     let mut problems = Vec::new();
-    for name in published(&facts.join("openapi-v3")) {
+    for name in published(&directory) {
         if !names.contains(&name) {
             problems.push(format!("{name}: not made"));
         }
     }
     for name in names {
-        let file = facts.join(format!("openapi-v3/{}.json", name.replace('/', "__")));
+        let file = directory.join(format!("{}.json", name.replace('/', "__")));
         let Ok(wanted) = std::fs::read(file) else {
             problems.push(format!("{name}: not published"));
             continue;
@@ -40,10 +38,10 @@ fn v3_documents_match_published_ones() {
 
 #[test]
 fn v2_document_matches_published_one() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
     let types = described();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
-    let wanted = parse(&std::fs::read(facts.join("openapi-v2.json")).unwrap()).unwrap();
+    let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
     let made = v2_document(&api);
     assert_eq!(shared_parameters(&wanted), shared_parameters(&made));
     let mut found = Vec::new();
@@ -148,10 +146,10 @@ fn text(value: &Value) -> String {
 
 #[test]
 fn descriptions_of_enums_explain_the_values_that_published_ones_explain() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
     let types = described();
     let made = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
-    let wanted = parse(&std::fs::read(facts.join("openapi-v2.json")).unwrap()).unwrap();
+    let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
 
     for (name, definition) in wanted["definitions"].as_map().unwrap().iter() {
         for (field, wanted) in definition["properties"].as_map().into_iter().flat_map(|map| map.iter()) {

@@ -85,13 +85,11 @@ fn stored_objects_round_trip() {
 /// Compares the objects decoded from stored bytes with the responses of kube-apiserver.
 #[test]
 fn decoded_stored_objects_match_responses() {
-    let Some(facts) = shared::facts() else { return };
     let (mut compared, mut problems) = (0, Vec::new());
-    let recorded = |file: &str| parse(&std::fs::read(facts.join(file)).unwrap()).unwrap();
-    let (stored, conversions) = (recorded("stored.json"), recorded("conversions.json"));
-    let one =
-        stored.as_list().unwrap().iter().map(|entry| (&entry["value_base64"], vec![&entry["get_json"]]));
-    let each = conversions.as_list().unwrap().iter().map(|entry| {
+    let stored = shared::recorded("stored.json");
+    let conversions = shared::recorded("conversions.json");
+    let one = stored.iter().map(|entry| (&entry["value_base64"], vec![&entry["get_json"]]));
+    let each = conversions.iter().map(|entry| {
         let forms = entry["get_in_each_version"].as_map().unwrap().values().collect();
         (&entry["stored_base64"], forms)
     });
@@ -168,9 +166,9 @@ fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
 }
 
 fn fixtures() -> Vec<Fixture> {
-    let Some(facts) = shared::facts() else { return Vec::new() };
+    let Some(directory) = shared::fixtures() else { return Vec::new() };
     let mut found = Vec::new();
-    for file in std::fs::read_dir(facts.join("roundtrip")).unwrap() {
+    for file in std::fs::read_dir(directory).unwrap() {
         let path = file.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "json") {
             continue;
@@ -187,11 +185,9 @@ fn fixtures() -> Vec<Fixture> {
 
 /// Values that kube-apiserver stored in protobuf, with their keys.
 fn stored() -> Vec<(Str, Vec<u8>)> {
-    let Some(facts) = shared::facts() else { return Vec::new() };
     let mut found = Vec::new();
     for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        let entries = parse(&std::fs::read(facts.join(file)).unwrap()).unwrap();
-        for entry in entries.as_list().unwrap().iter() {
+        for entry in shared::recorded(file) {
             let bytes = base64::decode(entry.text_at(&[member]).as_bytes()).unwrap();
             if bytes.starts_with(protobuf::MAGIC) {
                 found.push((entry.text_at(&["key"]).into(), bytes));

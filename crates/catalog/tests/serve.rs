@@ -29,17 +29,15 @@ struct Tally {
 
 #[test]
 fn fast_path_equals_decoding() {
-    let Some(facts) = shared::facts() else { return };
     let mut tally = Tally::default();
-    for file in std::fs::read_dir(facts.join("roundtrip")).unwrap() {
+    for file in shared::fixtures().iter().flat_map(|directory| directory.read_dir().unwrap()) {
         let path = file.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "pb") {
             compare_all(&std::fs::read(&path).unwrap(), &mut tally);
         }
     }
     for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        let entries = parse(&std::fs::read(facts.join(file)).unwrap()).unwrap();
-        for entry in entries.as_list().unwrap() {
+        for entry in shared::recorded(file) {
             compare_all(&base64::decode(entry.text_at(&[member]).as_bytes()).unwrap(), &mut tally);
         }
     }

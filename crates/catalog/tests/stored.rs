@@ -4,7 +4,7 @@
 use crate::shared;
 
 use pintle_catalog::catalog;
-use pintle_meta::value::{parse, to_json};
+use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
 use pintle_schema::form::StoredAs;
 use pintle_schema::{ValidationContext, decode, form};
@@ -40,10 +40,8 @@ const ADDED: &[(&str, &str)] = &[
 
 #[test]
 fn stored_objects_match_responses() {
-    let Some(facts) = shared::facts() else { return };
-    let entries = parse(&std::fs::read(facts.join("stored.json")).unwrap()).unwrap();
     let (mut compared, mut problems) = (0, Vec::new());
-    for entry in entries.as_list().unwrap() {
+    for entry in shared::recorded("stored.json") {
         let resource = entry.text_at(&["resource"]);
         compared += 1;
         let made = without_system(read_back(&entry["request"], &entry["get_json"]));

@@ -35,7 +35,7 @@ fn objects_get_the_defaults_and_conversions_of_their_version() {
 /// The published objects have all fields set, each text to a value that names its field.
 #[test]
 fn no_text_of_a_removed_version_is_lost() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(fixtures) = shared::fixtures() else { return };
     let mut compared = 0;
     for resource in catalog().resources() {
         for removed in resource.removed_versions() {
@@ -45,7 +45,7 @@ fn no_text_of_a_removed_version_is_lost() {
                 continue;
             }
 
-            let file = facts.join(format!("roundtrip/{}.{}.{}.json", kind.group, kind.version, kind.kind));
+            let file = fixtures.join(format!("{}.{}.{}.json", kind.group, kind.version, kind.kind));
             let json = std::fs::read(&file).unwrap();
             let served = read(resource, &json).unwrap();
             let from_protobuf = read(resource, &std::fs::read(file.with_extension("pb")).unwrap()).unwrap();

@@ -2,8 +2,6 @@
 //! be ported function by function: `cargo test --test integration upstream:: -- --nocapture` lists what is missing.
 #![allow(clippy::print_stderr, reason = "the list of missing functions is the result")]
 
-use crate::shared;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -13,15 +11,12 @@ use std::path::Path;
 const MISSING_MAX: usize = 111;
 /// Modules with validation.
 const MODULES: [&str; 3] = ["src/validation", "../schema/src/validation", "../schema/src/scale.rs"];
-/// Marker of functions in the table. Comments name other functions with `See upstream: `.
+/// Marker of functions in the list. Comments name other functions with `See upstream: `.
 const MARKER: &str = "/// Upstream: ";
 
 #[test]
 fn ported_functions_exist_upstream() {
-    let Some(facts) = shared::facts() else { return };
-    let table =
-        fs::read_to_string(facts.join("validation-steps.tsv")).expect("the table of validation steps");
-    let upstream: BTreeSet<&str> = table.lines().skip(1).filter_map(|line| line.split('\t').nth(2)).collect();
+    let upstream: BTreeSet<&str> = include_str!("data/validation-functions.txt").lines().collect();
 
     let mut ported = BTreeMap::new();
     for module in MODULES {

@@ -1,5 +1,5 @@
-//! Tests of the CEL specification, and expressions that cel-go's parser and checker accept or reject. The data is
-//! beside the repository, in `../shared/cel-spec`; without it these tests are skipped.
+//! Tests of the CEL specification, and expressions that cel-go's parser and checker accept or reject. Other projects
+//! publish the data, see docs/internals/external-data.md; without it these tests are skipped.
 
 use crate::check::{Patterns, Reference};
 use crate::declarations::{Function, Overload};
@@ -47,7 +47,7 @@ const SKIPPED: [&str; 10] = [
 ];
 
 fn directory() -> Option<PathBuf> {
-    pintle_skip::shared("cel-spec")
+    pintle_skip::external_data("cel-spec")
 }
 
 fn read(path: &std::path::Path) -> Value {

@@ -1,5 +1,5 @@
-//! Reports tests that can't run on this machine, and selects the long form of tests. Only tests and developer
-//! commands use this crate.
+//! Reports tests that can't run on this machine, finds files outside the repository, and selects the long form of
+//! tests. Only tests and developer commands use this crate.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -10,6 +10,11 @@ const FAIL_ON_SKIP: &str = "PINTLE_FAIL_ON_SKIP";
 
 /// Environment variable that selects the long form of tests.
 const LONG_TESTS: &str = "PINTLE_LONG_TESTS";
+
+/// Environment variable that names the directory with the files of other projects.
+const EXTERNAL_DATA: &str = "PINTLE_EXTERNAL_DATA";
+/// Page that says where those files are published.
+const EXTERNAL_DATA_PAGE: &str = "docs/internals/external-data.md";
 
 /// Whether randomized and soak tests run all their iterations: `PINTLE_LONG_TESTS=1`, as `cargo xtask long`
 /// sets it. The short form must cross the same limits, only less often.
@@ -23,34 +28,52 @@ pub fn is_long_run() -> bool {
 /// If `PINTLE_FAIL_ON_SKIP` is set, as in CI.
 #[track_caller]
 pub fn skip(reason: impl Display) {
-    notify(&reason);
+    skip_optional(&reason);
     assert!(std::env::var_os(FAIL_ON_SKIP).is_none(), "skipped while {FAIL_ON_SKIP} is set: {reason}");
 }
 
-/// Path of reference data in `../shared`, beside the repository, or in `$PINTLE_SHARED`. If it is missing, reports a
-/// skip and returns `None`.
-///
-/// # Panics
-/// Like [`skip`].
-#[track_caller]
-pub fn shared(relative: &str) -> Option<PathBuf> {
-    let directory = match std::env::var_os("PINTLE_SHARED") {
-        Some(directory) => PathBuf::from(directory),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared"),
-    };
-    let Ok(path) = directory.join(relative).canonicalize() else {
-        skip(format_args!("put the reference data ({relative}) into ../shared, or set PINTLE_SHARED"));
-        return None;
-    };
-    Some(path)
-}
-
-/// Writes to the real stderr: the test harness captures `eprintln!`, and shows it only for failed tests.
-fn notify(reason: &dyn Display) {
+/// Like [`skip`], for what CI need not have either: it never fails the test.
+pub fn skip_optional(reason: impl Display) {
     // The harness names each thread after its test.
     let line = match std::thread::current().name() {
         None | Some("main") => format!("SKIPPED: {reason}\n"),
         Some(test) => format!("SKIPPED {test}: {reason}\n"),
     };
+    // The harness captures `eprintln!`, and shows it only for failed tests.
     std::io::stderr().write_all(line.as_bytes()).expect("stderr is open");
+}
+
+/// Path of a set of files that another project publishes, in `$PINTLE_EXTERNAL_DATA`. If it is missing, reports a
+/// skip and returns `None`.
+///
+/// # Panics
+/// Like [`skip`], but only if the variable is set.
+#[track_caller]
+pub fn external_data(set: &str) -> Option<PathBuf> {
+    let Some(directory) = path_in_variable(EXTERNAL_DATA) else {
+        skip_optional(format_args!(
+            "set {EXTERNAL_DATA} to a directory with {set}; see {EXTERNAL_DATA_PAGE}"
+        ));
+        return None;
+    };
+
+    let path = directory.join(set);
+    if !path.exists() {
+        let directory = directory.display();
+        skip(format_args!("{EXTERNAL_DATA} is {directory}, which lacks {set}; see {EXTERNAL_DATA_PAGE}"));
+        return None;
+    }
+    Some(path)
+}
+
+/// Path in an environment variable, unless that is unset or empty. A relative one starts at the top of the repository,
+/// because each test runs in the directory of its package.
+pub fn path_in_variable(variable: &str) -> Option<PathBuf> {
+    let path = std::env::var_os(variable).filter(|path| !path.is_empty())?;
+    Some(repository().join(path))
+}
+
+/// Top directory of the repository.
+pub fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate is in crates/skip")
 }

@@ -44,10 +44,10 @@ async fn pod_security_has_defaults_and_exemptions() {
     assert!(reply.header("warning").contains("would violate PodSecurity"), "{reply:?}");
 }
 
-/// The pods are beside the repository, like the recorded conversations.
+/// Kubernetes publishes the pods; without them the test is skipped.
 #[tokio::test]
 async fn pod_security_judges_the_sample_pods() {
-    let Some(samples) = pintle_tests::shared("kubernetes/pod-security") else { return };
+    let Some(samples) = pintle_tests::external_data("kubernetes/pod-security") else { return };
     let mut cluster = start(&["--allow-privileged"]).await;
     for level in ["baseline", "restricted"] {
         let namespace =

@@ -1,7 +1,5 @@
 //! Every verb on every stored resource: create, get, update, patch, list, watch and delete. The key in
 //! storage must be the one that other API servers on the same storage use.
-//!
-//! The objects come from the published table of storage keys; without it the test is skipped.
 
 mod conversions;
 mod life;
@@ -11,15 +9,12 @@ mod spec_and_status;
 
 use crate::shared;
 use life::Life;
-use pintle_meta::value::parse;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_tests::{Apiserver, Directory, Protocol, member};
 
 #[tokio::test]
 async fn every_resource_supports_all_verbs_under_its_storage_key() {
-    let Some(facts) = shared::facts() else { return };
-    let table = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
     let directory = Directory::new();
     let (plan, _member) = member::one(&directory).await;
     let storage = format!("--etcd-servers={}", plan.clients[0]);
@@ -37,7 +32,7 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
     let (mut connection, mut watching) =
         (server.connect(Protocol::H2).await, server.connect(Protocol::H2).await);
     let (mut problems, mut count) = (Vec::new(), 0);
-    for entry in table.as_list().unwrap().iter() {
+    for entry in &shared::examples() {
         let mut life = Life::of(entry, &mut connection, &mut watching);
         let resource = entry.text_at(&["resource"]);
         // The server itself changes CRDs and ends their deletion. `custom_resources` tests their lifecycle.

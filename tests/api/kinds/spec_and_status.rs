@@ -7,6 +7,8 @@
 
 use crate::shared;
 use pintle_catalog::catalog;
+use pintle_meta::Value;
+use pintle_meta::value::to_json;
 use pintle_schema::resource::{Resource, Scope, Version};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
@@ -66,10 +68,10 @@ async fn autoscaler_of_v1_has_no_way_to_the_other_part() {
     assert_eq!(created["status"], json!({"desiredReplicas": 0, "currentMetrics": null}));
 }
 
-/// The objects come from the published tables; without them the test is skipped.
+/// The patches come from the fixtures of Kubernetes; without them the test is skipped.
 #[tokio::test]
 async fn every_version_of_every_kind_keeps_them_apart() {
-    let Some(facts) = shared::facts() else { return };
+    let Some(fixtures) = shared::fixtures() else { return };
     let mut cluster = Cluster::start_with(&[
         "--embedded-storage=memory",
         "--runtime-config=api/all=true",
@@ -78,7 +80,7 @@ async fn every_version_of_every_kind_keeps_them_apart() {
     ])
     .await;
 
-    let table = read(&facts.join("storage-keys.json"));
+    let examples = shared::examples();
     let mut without_example = Vec::new();
     for resource in catalog().resources() {
         let versions: Vec<&Version> =
@@ -86,7 +88,7 @@ async fn every_version_of_every_kind_keeps_them_apart() {
         if versions.is_empty() {
             continue;
         }
-        let Some((home, object)) = example(&table, resource) else {
+        let Some((home, object)) = example(&examples, resource) else {
             without_example.push(resource.names.plural.as_str());
             continue;
         };
@@ -96,11 +98,11 @@ async fn every_version_of_every_kind_keeps_them_apart() {
         let home = format!("{}/{name}", collection(resource, home));
         for version in &versions {
             let path = format!("{}/{name}", collection(resource, version));
-            check_status_write(&mut cluster, resource, &path, &home, &fixture(&facts, version)).await;
+            check_status_write(&mut cluster, resource, &path, &home, &fixture(&fixtures, version)).await;
         }
         for version in &versions {
             let path = format!("{}/{name}", collection(resource, version));
-            check_object_write(&mut cluster, &path, &fixture(&facts, version)).await;
+            check_object_write(&mut cluster, &path, &fixture(&fixtures, version)).await;
         }
     }
     // It needs a key and a proof that its owner has signed.
@@ -147,7 +149,7 @@ async fn check_object_write(cluster: &mut Cluster, path: &str, fixture: &Json) {
 }
 
 /// A valid object, and its version.
-fn example<'a>(table: &Json, resource: &'a Resource) -> Option<(&'a Version, Json)> {
+fn example<'a>(examples: &[Value], resource: &'a Resource) -> Option<(&'a Version, Json)> {
     let spec = match resource.names.plural.as_str() {
         "horizontalpodautoscalers" => return Some((resource.version("v2")?, autoscaler())),
         "devicetaintrules" => json!({"taint": {"key": "example.com/a", "effect": "NoSchedule"}}),
@@ -160,17 +162,15 @@ fn example<'a>(table: &Json, resource: &'a Resource) -> Option<(&'a Version, Jso
         plural => {
             let version = resource.version("v1")?;
             let name = format!("{}/{plural}", version.kind.api_version());
-            let entry = table.as_array()?.iter().find(|entry| entry["resource"] == name)?;
-            let mut object = entry["object"].clone();
-            object["metadata"]["namespace"] = Json::Null;
-            return Some((version, object));
+            let entry = examples.iter().find(|entry| entry.text_at(&["resource"]) == name)?;
+            return Some((version, serde_json::from_slice(&to_json(&entry["object"])).unwrap()));
         }
     };
     Some((&resource.versions[0], json!({"metadata": {"name": "a.b"}, "spec": spec})))
 }
 
 /// An object with all fields set.
-fn fixture(facts: &Path, version: &Version) -> Json {
+fn fixture(fixtures: &Path, version: &Version) -> Json {
     let kind = &version.kind;
     let group = match kind.group.as_str() {
         "" => "core",
@@ -180,7 +180,7 @@ fn fixture(facts: &Path, version: &Version) -> Json {
         }
         group => group,
     };
-    read(&facts.join(format!("roundtrip/{group}.{}.{}.json", kind.version, kind.kind)))
+    read(&fixtures.join(format!("{group}.{}.{}.json", kind.version, kind.kind)))
 }
 
 fn read(path: &Path) -> Json {

@@ -150,7 +150,7 @@ async fn scrape_has_the_published_types_and_labels() {
     }
     server.stop().await;
 
-    let Some(published) = published() else { return };
+    let published = published();
     let patterns = not_served();
     let mut expected = own();
     expected.extend(published.iter().map(|row| row.name.as_str()));

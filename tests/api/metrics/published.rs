@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+/// Facts about the metrics of kube-apiserver, without their help texts.
+const TABLE: &str = include_str!("published.tsv");
 const PAGE: &str = include_str!("../../../docs/reference/metrics.md");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
@@ -13,7 +15,7 @@ const OF_STORAGE: &str = "## Metrics of the storage";
 /// Label of `apiserver_request_total` that the table lacks. Only requests of the control plane have it.
 pub(super) const OPTIONAL_LABEL: &str = "system_client";
 
-/// Row of the table: name, type, stability, labels, buckets, and whether a new server has it.
+/// Row of the table: name, type, stability, labels and buckets.
 pub(super) struct Published {
     pub(super) name: String,
     pub(super) metric_type: String,
@@ -22,8 +24,7 @@ pub(super) struct Published {
     pub(super) buckets: Vec<f64>,
 }
 
-pub(super) fn published() -> Option<Vec<Published>> {
-    let text = std::fs::read_to_string(pintle_skip::shared("kubernetes/metrics.tsv")?).unwrap();
+pub(super) fn published() -> Vec<Published> {
     let read = |line: &str| {
         let fields: Vec<&str> = line.split('\t').collect();
         let buckets = fields[4].split(',').filter(|bound| !matches!(*bound, "" | "+Inf"));
@@ -35,7 +36,7 @@ pub(super) fn published() -> Option<Vec<Published>> {
             buckets: buckets.map(|bound| bound.parse().unwrap()).collect(),
         }
     };
-    Some(text.lines().skip(1).map(read).collect())
+    TABLE.lines().skip(1).map(read).collect()
 }
 
 /// Names in the first column of the list, with `*` for any suffix.

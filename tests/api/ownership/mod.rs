@@ -1,7 +1,5 @@
 //! Managed fields of every stored resource: each managed field exists, and each manager has the fields that
 //! it set, after a create, an apply, an update, a status update and an apply with fewer fields.
-//!
-//! The objects come from the published table of storage keys; without it the test is skipped.
 
 mod applies;
 #[path = "../../../crates/catalog/tests/properties/held.rs"]
@@ -16,14 +14,13 @@ use story::Story;
 
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {
-    let Some(facts) = shared::facts() else { return };
     let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let namespace = r#"{"metadata":{"name":"ns1"}}"#;
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);
     let mut problems = Vec::new();
     let mut count = 0;
-    for entry in &shared::entries_without_crds(&facts) {
+    for entry in &shared::examples_without_crds() {
         let mut story = Story::begin(&mut connection, entry);
         story.tell().await;
         problems.append(&mut story.problems);

@@ -1,7 +1,5 @@
 //! Client that uses only protobuf, like the Go clients: every verb for every stored resource. Its responses
 //! must equal those in JSON.
-//!
-//! The objects come from the published table of storage keys; without it the test is skipped.
 
 mod bytes;
 mod client;
@@ -17,13 +15,12 @@ use tokio::task::JoinSet;
 
 #[tokio::test]
 async fn every_resource_supports_all_verbs_in_protobuf() {
-    let Some(facts) = shared::facts() else { return };
     let server = Server::in_memory();
     let mut client = Client::connect(&server).await;
     client.create_namespace("ns1").await;
     let mut watches = JoinSet::new();
     let mut count = 0;
-    for entry in &shared::entries_without_crds(&facts) {
+    for entry in &shared::examples_without_crds() {
         let mut life = Life::new(&mut client, entry);
         let seen = life.live().await;
         let watcher = Client::connect(&server).await;

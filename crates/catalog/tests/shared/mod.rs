@@ -1,23 +1,34 @@
-//! Published Kubernetes data for comparison, if available.
+//! What the tests compare with: the recordings in `crates/catalog/tests/data`, and the fixtures of Kubernetes. The tests
+//! of the server use this file, too.
 
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-/// Directory of the published data. `None`, with a notice, if it does not exist; the test is skipped then.
-pub(crate) fn facts() -> Option<PathBuf> {
-    pintle_skip::shared("kubernetes")
+/// Directory of the objects with all fields set that Kubernetes publishes. `None`, with a notice, if it is not
+/// available; the test is skipped then.
+pub(crate) fn fixtures() -> Option<PathBuf> {
+    pintle_skip::external_data("kubernetes/roundtrip")
 }
 
-/// Entries of the table of storage keys, without CustomResourceDefinitions: the server itself writes their names and
-/// conditions, at any time.
+/// Entries of a file of recordings.
+pub(crate) fn recorded(name: &str) -> Vec<Value> {
+    let file = pintle_skip::repository().join("crates/catalog/tests/data").join(name);
+    let entries = parse(&std::fs::read(file).expect("the file can be read")).expect("the file is JSON");
+    entries.as_list().expect("the file has a list").to_vec()
+}
+
+/// A valid object of each stored resource, with its key in the storage.
+pub(crate) fn examples() -> Vec<Value> {
+    recorded("examples.json")
+}
+
+/// The examples without CustomResourceDefinitions: the server itself writes their names and conditions, at any time.
 #[allow(dead_code, reason = "only some tests of servers need it")]
-pub(crate) fn entries_without_crds(facts: &Path) -> Vec<Value> {
-    let table = std::fs::read(facts.join("storage-keys.json")).expect("the table can be read");
-    let table = parse(&table).expect("the table is JSON");
-    let entries = table.as_list().expect("the table is a list").iter();
-    let is_other = |entry: &&Value| !entry.text_at(&["resource"]).ends_with("/customresourcedefinitions");
-    entries.filter(is_other).cloned().collect()
+pub(crate) fn examples_without_crds() -> Vec<Value> {
+    let mut entries = examples();
+    entries.retain(|entry| !entry.text_at(&["resource"]).ends_with("/customresourcedefinitions"));
+    entries
 }
 
 /// Differences between two documents, as `.spec.replicas: made ..., wanted ...`.

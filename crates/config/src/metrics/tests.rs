@@ -51,7 +51,7 @@ fn every_metric_is_served_or_listed() {
         assert_eq!(listed, None, "{} is served", descriptor.name);
     }
 
-    let Some(published) = published() else { return };
+    let published = published();
     for row in &published {
         let listed: Vec<_> = patterns.iter().filter(|pattern| matches(pattern, &row.name)).collect();
         let Some(served) = descriptor(&row.name) else {

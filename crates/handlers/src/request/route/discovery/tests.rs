@@ -1,4 +1,4 @@
-//! Compares the discovery documents of the built-in resources with those that Kubernetes publishes, except
+//! Compares the discovery documents of the built-in resources with those of kube-apiserver, except
 //! for addresses.
 
 use super::{aggregated, legacy};
@@ -9,20 +9,17 @@ use pintle_resources::ServedResources;
 use std::time::SystemTime;
 
 #[test]
-fn discovery_documents_match_the_published_ones() {
-    let Some(directory) = pintle_skip::shared("kubernetes/discovery") else { return };
+fn discovery_documents_match_the_recorded_ones() {
+    let recorded = parse(include_bytes!("recorded.json")).unwrap();
     let served =
         ServedResources::new(&RuntimeConfig::default(), FeatureGates::default(), SystemTime::UNIX_EPOCH);
 
     let mut compared = 0;
     let mut problems = Vec::new();
-    for file in std::fs::read_dir(directory).unwrap() {
-        let path = file.unwrap().path();
-        let name = path.file_stem().unwrap().to_string_lossy().into_owned();
-        let wanted = without_address(parse(&std::fs::read(&path).unwrap()).unwrap());
-        match build(&served, &name).map(without_address) {
+    for (name, wanted) in recorded.as_map().unwrap().iter() {
+        match build(&served, name).map(without_address) {
             None => problems.push(format!("{name}: not served")),
-            Some(made) => differences(&wanted, &made, &name, &mut problems),
+            Some(made) => differences(wanted, &made, name, &mut problems),
         }
         compared += 1;
     }
@@ -31,7 +28,7 @@ fn discovery_documents_match_the_published_ones() {
     assert!(compared > 20, "only {compared} documents compared");
 }
 
-/// Builds the document for a published file name.
+/// Builds the document of a name in `recorded.json`.
 fn build(served: &ServedResources, name: &str) -> Option<Value> {
     let api_services = pintle_resources::ApiServices::default();
     let listed = super::listing::groups(served, &api_services, &[]);
