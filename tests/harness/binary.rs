@@ -1,5 +1,6 @@
 //! Builds the programs under test, so that tests never run stale ones.
 
+use pintle_skip::path_in_variable;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -8,10 +9,10 @@ use std::sync::OnceLock;
 /// and its tests, so that it reuses the built dependencies.
 const BUILD: [&str; 6] = ["build", "--quiet", "--workspace", "--test", "command", "--bin"];
 
-/// Path of the `pintle` binary, which is built when it is missing or out of date.
+/// Path of the `pintle` binary: that in `PINTLE_TEST_BINARY`, or one that is built when it is missing or out of date.
 pub fn pintle() -> &'static Path {
     static PINTLE: OnceLock<PathBuf> = OnceLock::new();
-    PINTLE.get_or_init(|| build("pintle"))
+    PINTLE.get_or_init(|| path_in_variable("PINTLE_TEST_BINARY").unwrap_or_else(|| build("pintle")))
 }
 
 /// Path of the developer commands, which are built in the same way.
@@ -34,12 +35,16 @@ pub fn pintle_load() -> &'static Path {
 
 fn build(program: &str) -> PathBuf {
     let target = target();
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(cargo);
+    let mut command = cargo();
     command.args(BUILD).arg(program).arg("--target-dir").arg(&target);
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
     assert!(command.status().unwrap().success(), "`cargo build` failed");
     target.join("debug").join(program)
+}
+
+/// The cargo that runs the tests.
+pub(crate) fn cargo() -> Command {
+    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
 
 /// Cargo's target directory. A test lies in `<target>/<profile>/deps`, a program in `<target>/<profile>`.

@@ -1,22 +1,107 @@
-//! Programs of earlier releases, if they lie beside the repository.
+//! Programs of earlier releases: from the directory in `PINTLE_RELEASES`, or built from their commits.
 
+use crate::binary;
 use crate::directory::Directory;
-use std::path::PathBuf;
+use crate::program;
+use pintle_skip::{is_long_run, path_in_variable, repository, skip, skip_optional};
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Decompresses its first argument into the second one.
-const DECOMPRESS: &str = "import lzma, shutil, sys
-with lzma.open(sys.argv[1]) as packed, open(sys.argv[2], 'wb') as program: shutil.copyfileobj(packed, program)";
+/// Environment variable that names a directory with `RELEASE/pintle` or `RELEASE/pintle.xz`.
+const RELEASES: &str = "PINTLE_RELEASES";
 
-/// Unpacks the program of a release into `directory`. `None`, with a notice, if it is not there; the test is
-/// skipped then.
+/// Puts the program of a release, which is named by its commit, into `directory`. `None`, with a notice, if it is not
+/// available; the test is skipped then.
 pub fn released(release: &str, directory: &Directory) -> Option<PathBuf> {
-    let packed = crate::shared(&format!("released/{release}/pintle.xz"))?;
+    let found = match path_in_variable(RELEASES) {
+        Some(releases) => provided(&releases, release)?,
+        None => built(release)?,
+    };
+
     let program = directory.path().join(format!("pintle-{release}"));
-    let mut python = Command::new("python3");
-    let unpacked = python.args(["-c", DECOMPRESS]).arg(packed).arg(&program).stdin(Stdio::null()).status();
-    assert!(unpacked.unwrap().success());
-    let mode = <std::fs::Permissions as std::os::unix::fs::PermissionsExt>::from_mode(0o755);
-    std::fs::set_permissions(&program, mode).unwrap();
+    // Another process writes the file. If this one did, the children of other tests could inherit it while it is open,
+    // and it would not start.
+    if found.extension().is_some_and(|extension| extension == "xz") {
+        if !program::exists("xz") {
+            skip(format_args!("install xz, or unpack {}", found.display()));
+            return None;
+        }
+        run(Command::new("sh").args(["-c", r#"xz --decompress <"$0" >"$1""#]).args([&found, &program]));
+    } else {
+        run(Command::new("cp").args([&found, &program]));
+    }
+    fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
     Some(program)
+}
+
+fn provided(releases: &Path, release: &str) -> Option<PathBuf> {
+    let candidates = ["pintle", "pintle.xz"].map(|name| releases.join(release).join(name));
+    let found = candidates.into_iter().find(|file| file.is_file());
+    if found.is_none() {
+        skip(format_args!("{RELEASES} is {}, which lacks {release}/pintle[.xz]", releases.display()));
+    }
+    found
+}
+
+/// The program in `target/releases`. Only long runs build it, because that takes many minutes.
+fn built(release: &str) -> Option<PathBuf> {
+    let directory = binary::target().join("releases").join(release);
+    let program = directory.join("pintle");
+    if program.exists() {
+        return Some(program);
+    }
+    if !is_long_run() {
+        skip_optional(format_args!(
+            "set {RELEASES}, or let `cargo xtask long tests` build release {release}"
+        ));
+        return None;
+    }
+    if !has_commit(release) {
+        skip(format_args!("install git and fetch commit {release}, or set {RELEASES}"));
+        return None;
+    }
+
+    fs::create_dir_all(&directory).unwrap();
+    let lock = File::create(directory.join("lock")).unwrap();
+    lock.lock().unwrap();
+    // Another test may have built it in the meantime.
+    if !program.exists() {
+        build(release, &directory.join("source"), &program);
+    }
+    Some(program)
+}
+
+fn has_commit(commit: &str) -> bool {
+    let mut git = Command::new("git");
+    git.args(["cat-file", "-e", &format!("{commit}^{{commit}}")]).current_dir(repository());
+    git.output().is_ok_and(|output| output.status.success())
+}
+
+/// Builds a commit in the directory `source`, and keeps only the program.
+fn build(commit: &str, source: &Path, program: &Path) {
+    // An interrupted build has left it.
+    if source.exists() {
+        fs::remove_dir_all(source).unwrap();
+    }
+    run(Command::new("git")
+        .args(["clone", "--quiet", "--shared", "--no-checkout"])
+        .args([repository(), source]));
+    run(Command::new("git").args(["checkout", "--quiet", "--detach", commit]).current_dir(source));
+
+    let mut cargo = binary::cargo();
+    cargo.args(["build", "--release", "--locked", "--package", "pintle", "--target-dir", "target"]);
+    // Today's clippy may reject earlier code.
+    cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
+    run(cargo.current_dir(source));
+
+    fs::rename(source.join("target/release/pintle"), program).unwrap();
+    fs::remove_dir_all(source).unwrap();
+}
+
+/// Runs a command that has to succeed. Its messages and progress go to the terminal.
+fn run(command: &mut Command) {
+    let status = command.stdin(Stdio::null()).status();
+    assert!(status.as_ref().is_ok_and(|status| status.success()), "{command:?}: {status:?}");
 }

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod ctl;
+#[cfg(target_os = "linux")]
 mod deployment;
 mod durable;
 mod encryption;
@@ -10,5 +11,6 @@ mod helm;
 mod monitoring;
 mod peers;
 mod preflight;
+mod releases;
 mod storage;
 mod tools;

@@ -5,8 +5,8 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
-use crate::program::{self, cargo};
-use crate::releases;
+use crate::program::{self, cargo, linting};
+use sha2::{Digest, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
@@ -64,11 +64,9 @@ fn test(args: &Args) -> Outcome {
 
     let program = directory.join("bin/pintle");
     program::run(Command::new(&program).arg("version"))?;
-    match releases::test(&program) {
-        Err(failure) if failure.is_skip() => println!("SKIPPED: {failure}"),
-        outcome => outcome?,
-    }
-    Ok(())
+
+    let mut tests = cargo(&["test", "--quiet", "--workspace", "--test", "operations", "releases::"]);
+    program::run(linting(&mut tests).env("PINTLE_TEST_BINARY", program))
 }
 
 /// Hashes of the manifests, which select dependencies, features and compiler flags. All other files are compiled by other
@@ -78,8 +76,14 @@ fn inputs() -> Result<Vec<u8>, Failure> {
     let packages = entries(Path::new("crates"))?.into_iter().filter(|path| !path.ends_with("xtask"));
     files.extend(packages.map(|package| package.join("Cargo.toml")));
     files.retain(|file| file.is_file());
-    let mut hash = Command::new("openssl");
-    Ok(program::output(hash.args(["dgst", "-sha256", "-r"]).args(files))?.stdout)
+
+    let mut lines = String::new();
+    for file in files {
+        let content = fs::read(&file).map_err(|error| Failure::file(&file, error))?;
+        let hash: String = Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect();
+        lines += &format!("{hash} *{}\n", file.display());
+    }
+    Ok(lines.into_bytes())
 }
 
 /// Sorted paths of the files and directories in a directory.

@@ -9,7 +9,6 @@ mod install;
 mod long;
 mod package;
 mod program;
-mod releases;
 mod stages;
 mod verify;
 

@@ -1,7 +1,7 @@
 //! `cargo verify`: the checks of CI, except shellcheck and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > wire > tests > releases > simulate > chaos
+//! format > features > lint and build > catalog > wire > tests > simulate > chaos
 //!        > benchmarks > instructions > install                               stops at the first failure
 //! ```
 
@@ -14,7 +14,6 @@ use crate::failure::Failure;
 use crate::generated;
 use crate::install;
 use crate::program::{self, cargo, exists, linting};
-use crate::releases;
 use crate::stages::Stages;
 use failed_tests::FailedTests;
 use std::collections::BTreeSet;
@@ -51,9 +50,6 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     })?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo test --workspace NAME`", || tests(args))?;
-    stages.run("releases", "restore the interface, or migrate the data directory", || {
-        releases::test(&program::built("pintle")?)
-    })?;
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         let simulation = program::built("pintle-simulation")?;

@@ -10,6 +10,7 @@ mod kms;
 mod kms_plugin;
 mod kube_apiserver;
 mod readiness;
+mod released;
 mod rotation;
 mod unreadable;
 

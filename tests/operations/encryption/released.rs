@@ -1,0 +1,45 @@
+//! Values that an earlier release has encrypted are still read, with each provider.
+
+use super::kms_plugin::KmsPlugin;
+use super::{ConfigFile, SECRETS, key, kms_provider};
+use crate::releases::fixture;
+use pintle_meta::value::parse;
+use pintle_meta::{Object, ObjectMut, base64};
+use pintle_storage::{Op, Storage, Txn};
+use pintle_tests::{Cluster, Directory, member};
+
+/// Name of the key of each provider. It protects nothing: its secret follows from this name.
+const TEST_KEY: &str = "test-key";
+
+#[tokio::test]
+async fn values_that_f0955a3_encrypted_are_read() {
+    let entries = parse(&std::fs::read(fixture("f0955a3", "encrypted.json")).unwrap()).unwrap();
+    let entries = entries.as_list().unwrap();
+    let names: Vec<&str> = entries.iter().map(|entry| entry["object"].name()).collect();
+    assert_eq!(names, ["aescbc", "aesgcm", "secretbox", "kms"]);
+
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
+    for entry in entries.iter() {
+        let value = base64::decode(entry.text_at(&["value_base64"]).as_bytes()).unwrap();
+        let put = Op::put(entry.text_at(&["key"]).to_owned(), value);
+        plan.storage().txn(Txn::new().then(put)).await.unwrap();
+    }
+
+    let socket = directory.path().join("kms.sock");
+    let _plugin = KmsPlugin::start(&socket);
+    // Without `identity`, a value in plain text would not be read.
+    let [aescbc, aesgcm, secretbox] =
+        ["aescbc", "aesgcm", "secretbox"].map(|provider| key(provider, TEST_KEY));
+    let providers: [&str; 4] = [&aescbc, &aesgcm, &secretbox, &kms_provider(&socket, "1m")];
+    let config = ConfigFile::new(directory.path().join("keys.yaml"), &providers);
+    let storage = format!("--etcd-servers={}", plan.clients[0]);
+    let mut api = Cluster::start_with(&[&storage, &config.flag()]).await;
+
+    for entry in entries.iter() {
+        let written = &entry["object"];
+        let mut read = api.ok("GET", &format!("{SECRETS}/{}", written.name()), "").await;
+        read.remove_meta("resourceVersion");
+        assert_eq!(read, *written);
+    }
+}

@@ -1,0 +1,51 @@
+//! Each command and flag of an earlier release is still in the help.
+
+use super::{fixture, releases};
+use pintle_tests::{pintle, program};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::process::Command;
+
+/// Time limit for one `--help`.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+#[tokio::test]
+async fn commands_and_flags_are_still_there() {
+    let mut problems = Vec::new();
+    for (subcommands, flags) in promised() {
+        let name = subcommands.join(" ");
+        let mut command = Command::new(pintle());
+        command.args(&subcommands).arg("--help");
+        let help = program::run(command, "", TIMEOUT).await;
+        if help.code != Some(0) {
+            problems.push(format!("pintle {name}: no such command"));
+            continue;
+        }
+
+        let words: BTreeSet<&str> = help.stdout.split(|letter| !is_in_flag(letter)).collect();
+        let gone = flags.iter().filter(|flag| !words.contains(flag.as_str()));
+        problems.extend(gone.map(|flag| format!("pintle {name}: {flag} is gone")));
+    }
+
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// The flags of each command, in any release.
+fn promised() -> BTreeMap<Vec<String>, BTreeSet<String>> {
+    let mut commands: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for release in releases() {
+        let text = std::fs::read_to_string(fixture(&release, "commands.txt")).unwrap();
+        assert!(text.lines().count() > 100, "{release} has too few commands");
+
+        for line in text.lines() {
+            let words = line.split_whitespace().skip(1).map(str::to_owned);
+            let (flags, subcommands): (Vec<_>, Vec<_>) = words.partition(|word| word.starts_with("--"));
+            commands.entry(subcommands).or_default().extend(flags);
+        }
+    }
+    commands
+}
+
+fn is_in_flag(letter: char) -> bool {
+    letter.is_alphanumeric() || matches!(letter, '-' | '_')
+}
