@@ -154,8 +154,7 @@ impl Apiserver {
 
     /// Sends SIGTERM. The server continues until `--shutdown-delay-duration` is over.
     pub fn terminate(&self) {
-        let signal = std::process::Command::new("kill").arg(self.child.id().to_string()).status().unwrap();
-        assert!(signal.success());
+        program::signal(self.child.id(), "TERM");
     }
 
     /// Waits until the process exits, and returns its exit status with its log.

@@ -176,8 +176,7 @@ impl Member {
 
     /// Sends SIGTERM and waits for a successful exit.
     pub async fn stop(mut self) {
-        let signal = Command::new("kill").arg(self.child.id().to_string()).status().unwrap();
-        assert!(signal.success());
+        crate::program::signal(self.child.id(), "TERM");
         let wait = move || {
             let status = self.child.wait().unwrap();
             assert!(status.success(), "the member failed to shut down");

@@ -108,8 +108,7 @@ impl Server {
 
     /// Sends SIGTERM and waits for a successful exit. Open connections must not delay it for ever.
     pub async fn stop(mut self) {
-        let signal = Command::new("kill").arg(self.child.id().to_string()).status().unwrap();
-        assert!(signal.success());
+        crate::program::signal(self.child.id(), "TERM");
         let wait = move || {
             let status = self.child.wait().unwrap();
             assert!(status.success(), "the server failed to shut down:\n{}", self.log());

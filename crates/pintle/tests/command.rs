@@ -1,6 +1,7 @@
 //! Output, exit status and shutdown of the program.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -130,8 +131,7 @@ fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     let second = run(&["dev", "--port=0", "--data-dir", directory.path()]);
     assert!(text(&second.stderr).contains("is in use by another `pintle dev`"), "{}", text(&second.stderr));
     let written = std::fs::read_to_string(&kubeconfig).unwrap();
-    let killed = Command::new("kill").arg(dev.child.id().to_string()).status().unwrap();
-    assert!(killed.success());
+    kill_process(Pid::from_child(&dev.child), Signal::TERM).unwrap();
     let mut rest = String::new();
     dev.output.read_to_string(&mut rest).unwrap();
     assert!(dev.child.wait().unwrap().success(), "exit status after SIGTERM");

@@ -1,5 +1,6 @@
 //! Running cluster of processes, observed through its output.
 
+use pintle_tests::program::signal;
 use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle, wait_for_turn};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -96,7 +97,7 @@ impl Cluster {
     /// Kills a process with SIGKILL, and checks that the parent reports it.
     pub(crate) fn kill(&mut self, name: &str) {
         let pid = self.pids[name];
-        signal(pid, "-KILL");
+        signal(pid, "KILL");
         let ended = self.line(name);
         assert_eq!(
             ended,
@@ -124,7 +125,7 @@ impl Cluster {
 
     /// Stops the parent with SIGTERM, and returns its exit status.
     pub(crate) fn stop(mut self) -> ExitStatus {
-        signal(self.parent.id(), "-TERM");
+        signal(self.parent.id(), "TERM");
         self.parent.wait().unwrap()
     }
 
@@ -169,12 +170,14 @@ pub(crate) async fn until_gone(pids: &[u32]) {
 
 /// Whether a process runs; zombies don't.
 pub(crate) fn is_there(pid: u32) -> bool {
+    // Small Linux systems lack `ps`.
+    if cfg!(target_os = "linux") {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status"));
+        return status.is_ok_and(|status| !status.contains("State:\tZ"));
+    }
+
     let state = Command::new("ps").args(["-o", "state=", "-p", &pid.to_string()]).output().unwrap().stdout;
     !matches!(state.first(), None | Some(b'Z'))
-}
-
-fn signal(pid: u32, signal: &str) {
-    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }
 
 /// Parses a row of the process table: name, process ID, address.

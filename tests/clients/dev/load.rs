@@ -207,8 +207,7 @@ async fn server_keeps_running_if_nobody_reads_its_greeting() {
         assert!(child.try_wait().unwrap().is_none(), "{}", log(&project));
         sleep(Duration::from_millis(50)).await;
     }
-    let pid = child.id().unwrap().to_string();
-    assert!(Command::new("kill").arg(pid).status().await.unwrap().success());
+    pintle_tests::program::signal(child.id().unwrap(), "TERM");
 
     let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
     assert!(status.success(), "{}", log(&project));

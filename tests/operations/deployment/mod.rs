@@ -39,7 +39,8 @@ fn read(name: &str) -> String {
 /// Runs a program with these arguments to its end.
 async fn run(program: impl AsRef<Path>, words: &[&str]) -> Ended {
     let mut command = Command::new(program.as_ref());
-    command.args(words);
+    // Packages would take the time of the last commit, which sources without their history lack.
+    command.args(words).env("SOURCE_DATE_EPOCH", "1800000000");
     // An unoptimized build needs minutes to compress the server on a busy machine.
     program::run(command, "", Duration::from_secs(600)).await
 }

@@ -18,6 +18,7 @@ async fn chart_needs_no_other_directory_of_the_archive() {
     let mut package = Command::new(xtask());
     // A small program, since compressing the server takes seconds.
     package.args(["package", "--binary", "/bin/true", "--output"]).arg(directory.path());
+    package.env("SOURCE_DATE_EPOCH", "1800000000");
     good(program::run(package, "", TIMEOUT).await);
 
     let mut unpack = Command::new("sh");

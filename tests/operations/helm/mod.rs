@@ -1,6 +1,7 @@
 //! The Helm chart: rendered with several values, installed on a running server, and its pods run as
 //! processes.
 
+#[cfg(target_os = "linux")]
 mod archive;
 mod backups;
 mod certificates;

@@ -3,7 +3,7 @@
 use super::proxy::{Fault, Proxy};
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use pintle_tests::{Directory, Protocol, Server, Who, program};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use tokio::time::timeout;
 
@@ -45,8 +45,7 @@ async fn assert_fault_is_found(fault: Fault, guarantee: &str) {
 
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     timeout(RUN_MAX, proxy.injected()).await.expect("the workload lets the fault happen");
-    let id = child.id().unwrap().to_string();
-    assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
+    pintle_tests::program::signal(child.id().unwrap(), "INT");
     let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
 
     let printed = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
