@@ -14,7 +14,6 @@ use super::tool::{exists, run};
 use crate::failure::Failure;
 use rustix::fs::FallocateFlags;
 use std::fs::File;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Size of the device.
@@ -147,7 +146,7 @@ impl Disk {
         run(&["mount", "-o", "loop,discard", text(&tmpfs.join("device")), text(&self.path())])?;
         // Linux (6.18) reports a partial write to a loop device as a success, also to fsync. Requests of a single page
         // can't be partial.
-        let device = std::fs::metadata(self.path())?.dev();
+        let device = rustix::fs::stat(self.path()).map_err(std::io::Error::from)?.st_dev;
         let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
         Ok(std::fs::write(format!("/sys/dev/block/{major}:{minor}/queue/max_sectors_kb"), "4")?)
     }
