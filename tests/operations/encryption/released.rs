@@ -11,7 +11,8 @@ use pintle_tests::{Cluster, Directory, member};
 /// Name of the key of each provider. It protects nothing: its secret follows from this name.
 const TEST_KEY: &str = "test-key";
 
-#[tokio::test]
+// The plugin has to respond while this thread waits for the server to listen.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn values_that_f0955a3_encrypted_are_read() {
     let entries = parse(&std::fs::read(fixture("f0955a3", "encrypted.json")).unwrap()).unwrap();
     let entries = entries.as_list().unwrap();
