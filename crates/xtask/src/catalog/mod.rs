@@ -1,61 +1,165 @@
-//! `cargo xtask catalog`: converts the published tables of the Kubernetes API to the tables of this project.
+//! `cargo catalog`: extracts the tables of this project from a checkout of Kubernetes and from its kube-apiserver.
 //!
 //! ```text
-//! go-fields.tsv, openapi-v3/*.json ----> fields.rs ----> data/types/<package>.facts, data/removed/
-//! internal-fields.tsv -----------------> printed.rs ----/
-//! openapi-v2.json ---------------------> openapi.rs ---> data/openapi.facts
-//! resources.tsv, strategies.tsv,   \
-//! printers.tsv, discovery/*.json  ----> resources.rs --> data/resources.facts
-//! go-fields.tsv -----------------------> outdated.rs --> data/outdated.facts
-//! bootstrap/*.json --------------------> bootstrap.rs -> data/bootstrap.facts
-//! flags.tsv ---------------------------> flags.rs -----> pintle/data/flags.facts
-//! gnostic-fields.tsv ------------------> gnostic.rs ---> data/gnostic.facts of the crate schema
+//! types.go, generated.proto --> types/ ------> data/types/, data/removed/types.facts, data/outdated.facts
+//! api/discovery, pkg/registry > resources/ --> data/resources.facts
+//! api/openapi-spec -----------> openapi.rs --> data/openapi.facts
+//! pkg/features ---------------> gates.rs ----> data/gates.facts
+//! vendor/.../gnostic-models --> gnostic.rs --> data/gnostic.facts of the crate schema
+//! kube-apiserver -------------> server/ -----> data/bootstrap.facts, data/flags.facts of the crate pintle
 //! ```
+//! What can't be derived is in `data/input/`. Input that the generator does not understand is an error.
 
-mod bootstrap;
-mod fields;
-mod flags;
+mod checksums;
+mod gates;
 mod gnostic;
+mod input;
 mod openapi;
-mod outdated;
-mod printed;
+mod proto;
 mod resources;
-mod table;
+mod server;
+#[cfg(test)]
+mod tests;
+mod types;
 
 use crate::Outcome;
 use crate::failure::Failure;
-use crate::generated::{compare, write};
+use crate::generated;
+use crate::go::Checkout;
+use checksums::Checksums;
+use pintle_meta::value::{Value, parse};
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Tables of resources and types.
 const DATA: &str = "crates/catalog/data";
-/// Table of flags.
-const FLAGS: &str = "crates/pintle/data/flags.facts";
-/// Tables of encodings.
-const SCHEMA_DATA: &str = "crates/schema/data";
+/// Table of the protobuf messages of OpenAPI documents.
+const GNOSTIC: &str = "crates/schema/data/gnostic.facts";
+/// Variable that names a checkout.
+const CHECKOUT_VARIABLE: &str = "KUBERNETES_CHECKOUT";
 
-/// Generates the tables, or checks that they are up to date.
-pub(crate) fn run(facts: &Path, check: bool) -> Outcome {
-    if check && !facts.is_dir() {
-        return Err(Failure::Missing(format!("the published tables in {}", facts.display())));
-    }
-    let made = make(facts)?;
-    if check { compare(&made) } else { write(&made) }
+/// Texts by their path in the repository.
+type Files = BTreeMap<PathBuf, String>;
+
+/// Flags of `cargo catalog`.
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// Top directory of a checkout of kubernetes/kubernetes
+    #[arg(value_name = "CHECKOUT", env = CHECKOUT_VARIABLE, required_unless_present = "check")]
+    checkout: Option<PathBuf>,
+    /// kube-apiserver of the same version, which is started for its flags and bootstrap objects; needs etcd,
+    /// kubectl and openssl
+    #[arg(long, value_name = "PROGRAM", requires = "checkout")]
+    kube_apiserver: Option<PathBuf>,
+    /// Write nothing, and fail if a generated file is outdated; without a checkout, only compare checksums
+    #[arg(long)]
+    check: bool,
 }
 
-fn make(facts: &Path) -> Result<BTreeMap<PathBuf, String>, Failure> {
-    let published = openapi::Published::read(facts)?;
-    let data = Path::new(DATA);
-    let mut files = BTreeMap::new();
-    for (path, text) in fields::make(facts, &published)? {
-        files.insert(data.join(path), text);
+/// Stage of `cargo verify`.
+pub(crate) fn verify() -> Outcome {
+    let checkout = std::env::var_os(CHECKOUT_VARIABLE).filter(|path| !path.is_empty());
+    run(&Args { checkout: checkout.map(PathBuf::from), kube_apiserver: None, check: true })
+}
+
+/// Generates the tables, or checks that they are up to date.
+pub(crate) fn run(args: &Args) -> Outcome {
+    let repository = Path::new("");
+    let Some(checkout) = &args.checkout else {
+        check_alone(repository)?;
+        // CI has no checkout either, so this is no `Failure::Missing`.
+        println!("SKIPPED: the comparison with Kubernetes; set {CHECKOUT_VARIABLE} to a checkout");
+        return Ok(());
+    };
+
+    let checkout = Checkout::open(checkout)?;
+    let mut files = from_source(&checkout, repository)?;
+    match &args.kube_apiserver {
+        Some(program) => files.extend(server::make(program, &checkout.version()?, repository)?),
+        None => println!("left alone without --kube-apiserver: {}", server::FILES.join(", ")),
     }
-    files.insert(data.join("resources.facts"), resources::make(facts, &published)?);
+
+    if args.check {
+        generated::compare(&with_checksums(repository, files)?)?;
+        return check_alone(repository);
+    }
+    update(repository, files)
+}
+
+/// Checks that need no checkout.
+fn check_alone(repository: &Path) -> Outcome {
+    Checksums::read(repository)?.verify(repository)?;
+    gates::check_table(repository)
+}
+
+/// Files that follow from the checkout and from `data/input/`.
+fn from_source(checkout: &Checkout, repository: &Path) -> Result<Files, Failure> {
+    let data = Path::new(DATA);
+    let published = openapi::Published::read(checkout)?;
+    let packages = types::packages(checkout)?;
+    let resources = resources::discover(checkout, &packages)?;
+
+    let mut files = types::make(checkout, &packages, &resources, repository)?;
+    files
+        .insert(data.join("resources.facts"), resources::make(checkout, &resources, &published, repository)?);
     files.insert(data.join("openapi.facts"), published.facts());
-    files.insert(data.join("outdated.facts"), outdated::make(facts)?);
-    files.insert(data.join("bootstrap.facts"), bootstrap::make(&facts.join("bootstrap"))?);
-    files.insert(PathBuf::from(FLAGS), flags::make(facts)?);
-    files.insert(Path::new(SCHEMA_DATA).join("gnostic.facts"), gnostic::make(facts)?);
+    files.insert(data.join(gates::FILE), gates::make(checkout)?);
+    files.insert(PathBuf::from(GNOSTIC), gnostic::make(checkout)?);
+
+    let header =
+        format!("# Generated by `cargo catalog` from Kubernetes {}. Do not edit.\n", checkout.version()?);
+    for (_, text) in files.iter_mut().filter(|(path, _)| !path.ends_with(types::OUTDATED)) {
+        text.insert_str(0, &header);
+    }
     Ok(files)
+}
+
+fn with_checksums(repository: &Path, mut files: Files) -> Result<Files, Failure> {
+    let checksums = Checksums::read(repository)?.renewed(repository, &files)?;
+    files.insert(PathBuf::from(checksums::FILE), checksums.text());
+    Ok(files)
+}
+
+/// Writes the files that differ, so that cargo rebuilds no more than it must, and removes those of former versions.
+fn update(repository: &Path, files: Files) -> Outcome {
+    let before = Checksums::read(repository)?;
+    let files = with_checksums(repository, files)?;
+
+    let files = files.into_iter().map(|(path, text)| (repository.join(path), text));
+    let changed = files.filter(|(path, text)| !fs::read_to_string(path).is_ok_and(|old| old == *text));
+    generated::write(&changed.collect())?;
+
+    let after = Checksums::read(repository)?;
+    for path in before.paths().filter(|path| !after.paths().any(|kept| kept == *path)) {
+        let path = repository.join(path);
+        if path.exists() {
+            fs::remove_file(&path).map_err(|error| Failure::file(&path, error))?;
+            println!("removed {}", path.display());
+        }
+    }
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    fs::read_to_string(path).map_err(|error| Failure::file(path, error))
+}
+
+fn read_json(path: &Path) -> Result<Value, Failure> {
+    parse(read(path)?.as_bytes()).map_err(|error| Failure::file(path, error))
+}
+
+/// `v1`, or `apps/v1`.
+fn group_version(group: &str, version: &str) -> String {
+    if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") }
+}
+
+/// Whether an API version is neither alpha nor beta.
+fn is_stable(version: &str) -> bool {
+    !version.contains("alpha") && !version.contains("beta")
+}
+
+fn capitalized(name: &str) -> String {
+    let mut letters = name.chars();
+    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }

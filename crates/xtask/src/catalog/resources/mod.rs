@@ -1,0 +1,208 @@
+//! Resources: names, verbs, versions, columns and strategies. `load/resources.rs` of the crate catalog has the grammar.
+
+mod columns;
+mod discovery;
+mod edited;
+mod registry;
+
+use super::input::{self, Line};
+use super::is_stable;
+use super::openapi::Published;
+use crate::Outcome;
+use crate::failure::Failure;
+use crate::go::{Checkout, tokens};
+use columns::Printers;
+use discovery::group_word;
+pub(super) use discovery::{Discovery, Resource, Version, discover};
+use edited::{Edited, Entry};
+use registry::Store;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::path::Path;
+
+/// Field labels of a stored resource that has no others.
+const DEFAULT_FIELDS: &str = "metadata.name,metadata.namespace";
+/// Package with the lists of API versions that are on by default.
+const CONTROL_PLANE: &str = "k8s.io/kubernetes/pkg/controlplane";
+
+/// Generates the table. The error lists all that the edited input lacks, or has too much.
+pub(super) fn make(
+    checkout: &Checkout,
+    discovery: &Discovery,
+    published: &Published,
+    repository: &Path,
+) -> Result<String, Failure> {
+    check_only_stable_versions_are_on(checkout)?;
+    let Edited { common_columns, resources: mut entries } = Edited::read(repository)?;
+    let stores = registry::stores(checkout)?;
+    let printers = Printers::read(checkout)?;
+    let mut writer =
+        Writer { checkout, published, printers, common_columns, text: String::new(), problems: Vec::new() };
+
+    for (group, versions) in &discovery.groups {
+        let stable: Vec<&str> = versions.iter().map(String::as_str).filter(|it| is_stable(it)).collect();
+        if !stable.is_empty() {
+            let _ = writeln!(writer.text, "group {} {}", group_word(group), stable.join(" "));
+        }
+    }
+
+    for resource in &discovery.resources {
+        let store = stores.get(&resource.kind);
+        let outcome = match entries.remove(&resource.name()) {
+            Some(entry) => writer.resource(resource, store, entry),
+            None => {
+                let reason = format!("add `resource {}`, with the lines that it needs", resource.name());
+                Err(Failure::file(&repository.join(input::RESOURCES), reason))
+            }
+        };
+        writer.problems.extend(outcome.err());
+    }
+    writer
+        .problems
+        .extend(entries.values().map(|entry| entry.heading.error("upstream has no such resource")));
+    Failure::all(writer.problems).map(|()| writer.text)
+}
+
+/// The table has stable versions on and all others off, as upstream's policy is.
+fn check_only_stable_versions_are_on(checkout: &Checkout) -> Outcome {
+    let package = checkout.package(CONTROL_PLANE)?;
+    for list in package.declarations.iter().filter(|it| it.name.ends_with("EnabledByDefault")) {
+        if let Some(version) = list.value().into_iter().flatten().find(|token| !is_stable(&token.text)) {
+            let reason =
+                format!("{} is on by default, but the generator turns on only stable versions", version.text);
+            return Err(list.source.error(version.line, reason));
+        }
+    }
+    Ok(())
+}
+
+struct Writer<'a> {
+    checkout: &'a Checkout,
+    published: &'a Published,
+    printers: Printers,
+    common_columns: BTreeMap<String, Line>,
+    text: String,
+    problems: Vec<Failure>,
+}
+
+impl Writer<'_> {
+    fn resource(&mut self, resource: &Resource, store: Option<&Store>, mut entry: Entry) -> Outcome {
+        let scope = if resource.is_namespaced { "namespaced" } else { "cluster" };
+        let _ = writeln!(
+            self.text,
+            "resource {} {} {} {scope}",
+            resource.name(),
+            resource.singular,
+            resource.kind
+        );
+        for (word, names) in [("short", &resource.short_names), ("categories", &resource.categories)] {
+            if !names.is_empty() {
+                let _ = writeln!(self.text, "  {word} {names}");
+            }
+        }
+
+        match (&resource.stored_as, store) {
+            (Some(kind), Some(store)) => {
+                let index = entry.index.as_ref().map(|members| format!(" {members}")).unwrap_or_default();
+                let _ =
+                    writeln!(self.text, "  store {} {kind}{index}", store.prefix(self.checkout, resource)?);
+                self.strategy(resource, store, &entry)?;
+                entry.fields.get_or_insert_with(|| DEFAULT_FIELDS.to_owned());
+            }
+            (None, None) if entry.strategy.is_empty() => {}
+            (None, None) => {
+                let _ = writeln!(self.text, "  strategy {}", entry.strategy.join(" "));
+            }
+            (Some(_), None) => {
+                return Err(entry.heading.error("it is stored, but no registry has its Store"));
+            }
+            (None, Some(store)) => {
+                return Err(store.function.error("discovery has no storage version for this Store"));
+            }
+        }
+
+        self.columns(resource, store, &mut entry)?;
+        resource.versions.iter().try_for_each(|version| self.version(resource, version, store, &entry))
+    }
+
+    fn strategy(&mut self, resource: &Resource, store: &Store, entry: &Entry) -> Outcome {
+        let has_generation = entry.strategy.iter().any(|word| word.starts_with("generation="));
+        match (store.generation_writer(), has_generation) {
+            (Some(function), false) => {
+                let place = format!("`{}` in {}", resource.name(), input::RESOURCES);
+                return Err(function.error(format!("this sets the generation; say how at {place}")));
+            }
+            (None, true) => return Err(entry.heading.error("upstream's strategy sets no generation")),
+            _ => {}
+        }
+
+        let mut words = vec!["strategy".to_owned()];
+        let mut add = |is_set: bool, word: &str| words.extend(is_set.then(|| word.to_owned()));
+        add(store.answer("AllowCreateOnUpdate")?, "create-on-update");
+        add(store.answer("AllowUnconditionalUpdate")?, "unconditional");
+        entry.strategy.iter().for_each(|word| add(true, word));
+
+        let collection = store.method("DefaultGarbageCollectionPolicy")?;
+        add(collection.is_some_and(|method| tokens::contains(&method.tokens, "Unsupported")), "no-gc");
+        add(store.member("TTLFunc").is_some(), "expires");
+
+        let returns_deleted =
+            store.member("ReturnDeletedObject").is_some_and(|it| tokens::text(it) != "false");
+        let documents_status = self.published.deletes_to_status(resource);
+        add(returns_deleted, if documents_status { "returns-deleted=status" } else { "returns-deleted" });
+        words.extend(store.resets()?.map(|members| format!("resets={members}")));
+
+        let _ = writeln!(self.text, "  {}", words.join(" "));
+        if store.method("CheckGracefulDelete")?.is_some() {
+            self.text.push_str("  graceful\n");
+        }
+        Ok(())
+    }
+
+    fn columns(&mut self, resource: &Resource, store: Option<&Store>, entry: &mut Entry) -> Outcome {
+        for column in self.printers.of(self.checkout, &resource.kind, store)? {
+            let own = entry.columns.remove(&column.name);
+            match own.as_ref().or(self.common_columns.get(&column.name)) {
+                Some(line) => {
+                    let _ = writeln!(
+                        self.text,
+                        "  column {}|{}|{}",
+                        column.name,
+                        column.properties,
+                        edited::cell(line)
+                    );
+                }
+                None => {
+                    let advice = format!("add `column {}|CELL` to `{}`", column.name, resource.name());
+                    self.problems
+                        .push(column.source.error(column.line, format!("{advice} in {}", input::RESOURCES)));
+                }
+            }
+        }
+        self.problems.extend(entry.columns.values().map(|line| line.error("upstream has no such column")));
+        Ok(())
+    }
+
+    fn version(
+        &mut self,
+        resource: &Resource,
+        version: &Version,
+        store: Option<&Store>,
+        entry: &Entry,
+    ) -> Outcome {
+        let served = if is_stable(&version.name) { "on" } else { "off" };
+        let _ =
+            writeln!(self.text, "  version {} {served} {} {}", version.name, resource.kind, version.verbs);
+        if let Some(fields) = &entry.fields {
+            let _ = writeln!(self.text, "    fields {fields}");
+        }
+
+        for sub in &version.subresources {
+            let resets = store.map_or(Ok(None), |store| store.subresource_resets(&sub.name))?;
+            let resets = resets.map(|members| format!(" resets={members}")).unwrap_or_default();
+            let access = self.published.access(resource, version, &sub.name);
+            let _ = writeln!(self.text, "    sub {} {} {}{resets}{access}", sub.name, sub.kind, sub.verbs);
+        }
+        Ok(())
+    }
+}
