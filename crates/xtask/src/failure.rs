@@ -45,6 +45,17 @@ impl Failure {
         matches!(self, Failure::Missing(_)) && std::env::var_os("PINTLE_FAIL_ON_SKIP").is_none()
     }
 
+    /// Error for a line of a file.
+    pub(crate) fn line(path: &Path, line: u32, reason: impl std::fmt::Display) -> Failure {
+        Failure::Found(format!("{}:{line}: {reason}", path.display()))
+    }
+
+    /// One error with a line for each of `problems`, if there are any.
+    pub(crate) fn all(problems: Vec<Failure>) -> Result<(), Failure> {
+        let lines: Vec<String> = problems.iter().map(Failure::to_string).collect();
+        if lines.is_empty() { Ok(()) } else { Err(Failure::Found(lines.join("\n"))) }
+    }
+
     /// Error for a file.
     pub(crate) fn file(path: &Path, reason: impl ToString) -> Failure {
         Failure::File { path: path.to_owned(), reason: reason.to_string() }

@@ -5,16 +5,18 @@ mod benchmarks;
 mod catalog;
 mod failure;
 mod generated;
+mod go;
 mod install;
 mod long;
 mod package;
 mod program;
 mod stages;
+mod upstream_diff;
 mod verify;
 
 use clap::{Parser, Subcommand};
 use failure::Failure;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 /// Developer commands of Pintle
@@ -27,15 +29,8 @@ struct Command {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Generate the tables of built-in resources from the published Kubernetes API
-    Catalog {
-        /// Directory with the published tables (go-fields.tsv and others)
-        #[arg(long, default_value = "../shared/kubernetes")]
-        facts: PathBuf,
-        /// Only check that the generated files are up to date
-        #[arg(long)]
-        check: bool,
-    },
+    /// Generate the tables of built-in resources from a checkout of Kubernetes
+    Catalog(catalog::Args),
     /// Write a container image in the OCI image layout; needs neither a base image nor network access
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
@@ -46,6 +41,8 @@ enum Task {
     Package(package::Args),
     /// Record the profile of a server under load, for `package --profile-data`
     Profile(package::profile::Args),
+    /// List what changed between two checkouts of Kubernetes, beside our code that follows it
+    UpstreamDiff(upstream_diff::Args),
     /// Run the checks of CI, except shellcheck and `cargo cluster`; does not change the work tree
     Verify(verify::Args),
     /// Generate the gRPC messages and services of the crate wire from proto/
@@ -58,12 +55,13 @@ enum Task {
 
 fn main() -> ExitCode {
     let outcome = enter_repository_root().and_then(|()| match Command::parse().task {
-        Task::Catalog { facts, check } => catalog::run(&facts, check),
+        Task::Catalog(args) => catalog::run(&args),
         Task::Image(args) => package::image(&args),
         Task::Install(args) => install::run(&args),
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Profile(args) => package::profile::record(&args),
+        Task::UpstreamDiff(args) => upstream_diff::run(&args),
         Task::Verify(args) => verify::run(&args),
         Task::Wire { check } => generated::wire(check),
     });

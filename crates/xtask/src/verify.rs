@@ -17,7 +17,6 @@ use crate::program::{self, cargo, exists, linting};
 use crate::stages::Stages;
 use failed_tests::FailedTests;
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::process::Command;
 
 /// Flags of `cargo verify`.
@@ -45,9 +44,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages.run("features", "name the missing features in tests/Cargo.toml", features)?;
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
-    stages.run("catalog", "run `cargo catalog` and commit what it writes", || {
-        catalog::run(Path::new("../shared/kubernetes"), true)
-    })?;
+    stages.run("catalog", "run `cargo catalog CHECKOUT` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo test --workspace NAME`", || tests(args))?;
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
