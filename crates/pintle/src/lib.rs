@@ -52,8 +52,10 @@ use std::process::ExitCode;
 
 pub use dev::in_process::{InProcess, serve_in_process};
 
-/// Runs the command in the arguments of the process.
-pub fn main() -> ExitCode {
+/// Runs the command in the arguments of the process. `origin` is the result of `pintle_origin::origin!`.
+pub fn main(origin: [&'static str; 3]) -> ExitCode {
+    version::set_origin(origin);
+
     let outcome = cli::read(std::env::args_os()).and_then(run);
     log_output::flush();
 

@@ -1,4 +1,4 @@
-//! The program `pintle`. All of it is in the library, except the choice of the allocator.
+//! The program `pintle`. All of it is in the library, except the allocator and the commit.
 
 // Servers hold many small objects for a long time; jemalloc keeps fragmentation low. Debug builds do not
 // compile it: see .cargo/jemalloc.site.
@@ -7,5 +7,5 @@
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> std::process::ExitCode {
-    pintle::main()
+    pintle::main(pintle_origin::origin!())
 }

@@ -135,7 +135,7 @@ fn of_matches(
         Some(("completion", matches)) => {
             CliCommand::Print(completion::script(&args(matches)?, definition::command(flags)))
         }
-        _ => CliCommand::Print(format!("pintle {}\n", version::own())),
+        _ => CliCommand::Print(format!("pintle {}\n", version::with_commit())),
     })
 }
 

@@ -21,9 +21,9 @@ fn command_line_definition_is_valid() {
 
 #[test]
 fn version_texts() {
-    let own = format!("pintle {}\n", version::own());
-    assert_eq!(output("pintle version"), own);
-    assert_eq!(output("pintle --version"), own);
+    let own = format!("pintle {} (Kubernetes v1.36.2)", env!("CARGO_PKG_VERSION"));
+    assert_eq!(output("pintle version"), format!("{own} commit unknown\n"));
+    assert_eq!(output("pintle --version"), format!("{own}\n"));
     assert_eq!(output("pintle apiserver --version"), "Kubernetes v1.36.2\n");
     assert_eq!(output("/opt/bin/kube-apiserver --version=raw"), "Kubernetes v1.36.2\n");
 }
