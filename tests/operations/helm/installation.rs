@@ -49,7 +49,7 @@ async fn chart_is_installed_and_upgraded() {
         .run("get deployments,statefulsets,services,configmaps,pdb -l app.kubernetes.io/name=pintle -o name")
         .await
         .is(INSTALLED);
-    state_and_image(&kubectl, "new 0.2.0").await;
+    state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
 
     // A newer version of the chart. Most fields of a StatefulSet can't be changed.
     let directory = Directory::new();
@@ -63,7 +63,7 @@ async fn chart_is_installed_and_upgraded() {
     let (stopped, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, FAILED));
     assert_eq!(stopped.code, Some(1), "{stopped:#?}");
     assert!(stopped.stderr.contains("pre-upgrade hooks failed"), "{}", stopped.stderr);
-    state_and_image(&kubectl, "new 0.2.0").await;
+    state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
 
     let (upgraded, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, SUCCEEDED));
     assert_eq!(upgraded.code, Some(0), "{upgraded:#?}");
