@@ -64,7 +64,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
             build()?;
             let server = program::server()?.with_file_name("../release/pintle");
 
-            program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server))
+            // The variable permits the build of an earlier release.
+            program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server).env("PINTLE_LONG_TESTS", "1"))
         }),
         Run::Differences => {
             stages.run("differences", "run the printed command, which replays the case", || {

@@ -13,6 +13,7 @@ mod program;
 mod stages;
 mod upstream_diff;
 mod verify;
+mod version;
 
 use clap::{Parser, Subcommand};
 use failure::Failure;
@@ -37,14 +38,18 @@ enum Task {
     Install(install::Args),
     /// Run the tests, the simulation, the chaos and cluster tests, the benchmarks and the fuzzers at full length
     Long(long::Args),
-    /// Build a release: archive, Debian package and container image
+    /// Build the archive, the Debian package, the container image, and their bill of materials
     Package(package::Args),
     /// Record the profile of a server under load, for `package --profile-data`
     Profile(package::profile::Args),
+    /// Check that this commit can be released, and build its packages; publishes nothing
+    Release(package::Args),
     /// List what changed between two checkouts of Kubernetes, beside our code that follows it
     UpstreamDiff(upstream_diff::Args),
-    /// Run the checks of CI, except shellcheck and `cargo cluster`; does not change the work tree
+    /// Run the checks of CI, except `.ci/lint` and `cargo cluster`; does not change the work tree
     Verify(verify::Args),
+    /// Set the version of the crates, the chart, the image and the packages
+    Version(version::Args),
     /// Generate the gRPC messages and services of the crate wire from proto/
     Wire {
         /// Only check that the generated files are up to date
@@ -61,8 +66,10 @@ fn main() -> ExitCode {
         Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Profile(args) => package::profile::record(&args),
+        Task::Release(args) => package::release(&args),
         Task::UpstreamDiff(args) => upstream_diff::run(&args),
         Task::Verify(args) => verify::run(&args),
+        Task::Version(args) => version::run(&args),
         Task::Wire { check } => generated::wire(check),
     });
     match outcome {

@@ -99,6 +99,19 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Failure> {
     command.stdin(Stdio::null()).output().map_err(|error| failure(command, error))
 }
 
+/// Runs a command, and returns its standard output without the last line break.
+///
+/// # Errors
+/// Same as [`run`]. The error has what the program has printed to the standard error.
+pub(crate) fn printed(command: &mut Command) -> Result<String, Failure> {
+    let output = output(command)?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(failure(command, format!("failed: {}\n{}", output.status, message.trim_end())));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+}
+
 /// Whether a program is installed. `question` is a harmless argument, such as `--version`.
 pub(crate) fn exists(program: &str, question: &str) -> bool {
     let mut command = Command::new(program);

@@ -1,4 +1,4 @@
-//! `cargo verify`: the checks of CI, except shellcheck and `cargo cluster`. It does not change the work tree.
+//! `cargo verify`: the checks of CI, except `.ci/lint` and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
 //! format > features > lint and build > catalog > wire > tests > simulate > chaos

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The checkout may have other directories, such as caches.
-const SOURCE_DIRECTORIES: [&str; 10] =
-    [".cargo", ".ci", "benches", "chaos", "crates", "deploy", "docs", "helm", "proto", "tests"];
+const SOURCE_DIRECTORIES: [&str; 11] =
+    [".cargo", ".ci", ".github", "benches", "chaos", "crates", "deploy", "docs", "helm", "proto", "tests"];
 /// Directories that tools create among the sources.
 const OUTPUT_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
 

@@ -13,6 +13,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("skip", &[]),
     // Every crate may use it.
     ("retry", &[]),
+    ("origin", &[]),
     ("meta", &[]),
     ("cel", &["meta"]),
     ("schema", &["meta", "cel"]),
@@ -123,6 +124,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "flowcontrol",
             "transport",
             "meta",
+            "origin",
             "profiling",
             "raftstore",
             "schema",

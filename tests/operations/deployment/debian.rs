@@ -1,6 +1,6 @@
 //! Debian package: contents, lint, installation and removal in a directory of its own.
 
-use super::{is_root, run, small_tools, succeeds};
+use super::{can_package, is_root, run, small_tools, succeeds};
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, xtask};
 use std::fs;
@@ -8,10 +8,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// Packages `echo` in place of the server, since compressing that takes seconds. Returns none, and prints `SKIPPED`,
-/// without dpkg.
+/// if this machine builds no packages.
 async fn package(directory: &Directory) -> Option<PathBuf> {
-    if !exists("dpkg-deb") {
-        pintle_tests::skip("install dpkg");
+    if !can_package().await {
         return None;
     }
     let output = directory.path().to_str().unwrap();

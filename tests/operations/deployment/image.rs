@@ -1,6 +1,6 @@
 //! Container image: the OCI layout, and its program with nothing but the files of the image.
 
-use super::{TOOLS, is_root, run, small_tools, succeeds};
+use super::{TOOLS, can_package, is_root, run, small_tools, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::member::Member;
@@ -26,6 +26,9 @@ fn json(path: &Path) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn program_runs_with_the_files_of_the_image_only() {
+    if !can_package().await {
+        return;
+    }
     let directory = Directory::new();
     let output = directory.path().to_str().unwrap();
     let tools = small_tools(&directory);
@@ -87,6 +90,9 @@ async fn program_runs_with_the_files_of_the_image_only() {
 /// A small program is packaged twice, since compressing the server takes seconds.
 #[tokio::test]
 async fn packages_are_reproducible() {
+    if !can_package().await {
+        return;
+    }
     let (one, other) = (Directory::new(), Directory::new());
     for directory in [&one, &other] {
         let output = directory.path().to_str().unwrap();
@@ -94,7 +100,7 @@ async fn packages_are_reproducible() {
         succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
     }
     let sums = |directory: &Directory| std::fs::read_to_string(directory.path().join("SHA256SUMS")).unwrap();
-    assert_eq!(sums(&one).lines().count(), 3);
+    assert_eq!(sums(&one).lines().count(), 4);
     assert_eq!(sums(&one), sums(&other));
     let check = "cd \"$0\" && sha256sum --check --quiet SHA256SUMS";
     succeeds(run("sh", &["-c", check, one.path().to_str().unwrap()]).await);

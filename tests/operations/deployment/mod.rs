@@ -4,6 +4,7 @@ mod compose;
 mod debian;
 mod image;
 mod kubeadm;
+mod licenses;
 mod machine;
 mod notifications;
 mod systemd;
@@ -59,6 +60,18 @@ fn has_openssl() -> bool {
         pintle_tests::skip("install openssl");
     }
     is_installed
+}
+
+/// Whether this machine has the licences that go into packages; prints `SKIPPED` if not.
+pub(crate) async fn can_package() -> bool {
+    let sysroot = succeeds(run("rustc", &["--print", "sysroot"]).await);
+    let notices = Path::new(sysroot.trim_end()).join("share/doc/rust/COPYRIGHT-library.html");
+
+    let can_package = notices.exists() && Path::new("/usr/share/doc/ca-certificates/copyright").exists();
+    if !can_package {
+        pintle_tests::skip("build packages on Debian or Ubuntu, with ca-certificates and Rust from rustup");
+    }
+    can_package
 }
 
 /// Whether the test runs as root; prints `SKIPPED` if not.

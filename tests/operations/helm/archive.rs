@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::test]
 async fn chart_needs_no_other_directory_of_the_archive() {
-    if !cli::is_here().await {
+    if !cli::is_here().await || !crate::deployment::can_package().await {
         return;
     }
     let directory = Directory::new();

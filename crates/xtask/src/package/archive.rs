@@ -21,9 +21,10 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for alias in ALIASES {
         tree.link(&format!("bin/{alias}"), "pintle");
     }
-    for file in ["CHANGELOG.md", "LICENSE", "README.md", "SECURITY.md"] {
+    for file in ["CHANGELOG.md", "README.md", "SECURITY.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
+    release.add_licenses(&mut tree, "");
     for directory in ["deploy", "docs", "helm"] {
         add_directory(&mut tree, Path::new(directory))?;
     }

@@ -91,10 +91,5 @@ fn check_environment(host: &str) -> Outcome {
 /// # Errors
 /// If rustc fails.
 pub(super) fn rustc_print(what: &str) -> Result<String, Failure> {
-    let mut rustc = Command::new("rustc");
-    let output = program::output(rustc.args(["--print", what]))?;
-    if !output.status.success() {
-        return Err(program::failure(&rustc, String::from_utf8_lossy(&output.stderr)));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+    program::printed(Command::new("rustc").args(["--print", what]))
 }

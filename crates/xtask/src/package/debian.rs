@@ -59,6 +59,7 @@ pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
     for name in ["CHANGELOG.md", "SECURITY.md"] {
         data.file(&format!("usr/share/doc/pintle/{name}.gz"), 0o644, gzip(&read(Path::new(name))?));
     }
+    release.add_licenses(&mut data, "usr/share/doc/pintle/");
 
     let mut control = FileTree::default();
     control.file("control", 0o644, description(release, &data)?);

@@ -1,23 +1,20 @@
 //! Container image without a base image: the programs, their libraries, and the files that they need from a system.
 
+use super::certificates::{self, Authorities};
 use super::compress::{gzip, sha256};
+use super::contents::system;
 use super::file_tree::FileTree;
-use super::libraries::libraries;
 use super::read;
 use super::release::Release;
 use crate::failure::Failure;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use std::path::Path;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 /// User and group of the servers: the number that other minimal images use for `nonroot`.
 const USER: u64 = 65532;
 /// Names under which the program behaves like kube-apiserver, etcd and etcdctl.
 pub(super) const ALIASES: [&str; 3] = ["kube-apiserver", "etcd", "etcdctl"];
-/// Certificate authorities of public servers, such as those of OpenID Connect issuers.
-const CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
@@ -26,9 +23,9 @@ const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 /// Files of the OCI image layout.
 ///
 /// # Errors
-/// If a library or the CA bundle can't be read.
-pub(super) fn layout(release: &Release, name: &str) -> Result<FileTree, Failure> {
-    let layer = root(release)?.tar("", release.time);
+/// If a library, a licence or the CA bundle can't be read.
+pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) -> Result<FileTree, Failure> {
+    let layer = root(release, authorities)?.tar("", release.time);
     let packed = gzip(&layer);
     let config = to_json(&config(release, &sha256(&layer)));
     let tags = tags(release)?;
@@ -96,20 +93,22 @@ fn index_entry(release: &Release, manifest: &[u8], name: &str, tag: &str) -> Val
 }
 
 /// Root file system.
-fn root(release: &Release) -> Result<FileTree, Failure> {
+fn root(release: &Release, authorities: Authorities) -> Result<FileTree, Failure> {
     let mut root = FileTree::default();
     for program in &release.programs {
         root.file(&format!("usr/bin/{}", program.name), 0o755, program.content.clone());
-        for library in libraries(&program.path)? {
-            let inside = library.to_string_lossy().trim_start_matches('/').to_owned();
-            root.file(&inside, 0o755, read(&library)?);
-        }
+    }
+    for library in &release.libraries {
+        root.file(library.to_string_lossy().trim_start_matches('/'), 0o755, read(library)?);
     }
     for alias in ALIASES {
         root.link(&format!("usr/bin/{alias}"), "pintle");
     }
-    root.file(CA_BUNDLE.trim_start_matches('/'), 0o644, read(Path::new(CA_BUNDLE))?);
-    root.file("usr/share/doc/pintle/LICENSE", 0o644, read(Path::new("LICENSE"))?);
+    root.file(certificates::BUNDLE.trim_start_matches('/'), 0o644, authorities.bundle()?);
+
+    release.add_licenses(&mut root, "usr/share/doc/pintle/");
+    system::add_licenses(&mut root, &release.system_packages)?;
+
     // Without this file, glibc asks the DNS server before it reads /etc/hosts.
     root.file("etc/nsswitch.conf", 0o644, "hosts: files dns\n");
     let passwd = format!(
@@ -142,17 +141,12 @@ fn config(release: &Release, layer: &str) -> Value {
         ("diff_ids", Value::from_iter([Value::from(format!("sha256:{layer}"))])),
     ];
     Value::from([
-        ("created", date(release.time).into()),
+        ("created", release.date().into()),
         ("architecture", release.architecture.into()),
         ("os", "linux".into()),
         ("config", Value::from(settings)),
         ("rootfs", Value::from(files)),
     ])
-}
-
-fn date(time: u64) -> String {
-    let time = i64::try_from(time).ok().and_then(|time| OffsetDateTime::from_unix_timestamp(time).ok());
-    time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
 }
 
 fn descriptor(kind: &str, blob: &[u8]) -> [(&'static str, Value); 3] {

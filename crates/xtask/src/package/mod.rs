@@ -1,15 +1,18 @@
-//! `cargo xtask package` and `cargo xtask image`: what users install.
+//! `cargo xtask package`, `release` and `image`: what users install.
 //!
 //! ```text
-//! programs, deploy/, docs/, helm/ -> FileTree --> archive    pintle-0.2.0-linux-amd64.tar.gz
-//!                                             |-> debian     pintle_0.2.0_amd64.deb
-//! programs, their libraries -----------------/ '-> image     OCI image layout, as a directory or as a .tar
+//! programs, deploy/, docs/, helm/ -> FileTree --> archive    pintle-VERSION-linux-amd64.tar.gz
+//! contents: their licences ---------/ |       |-> debian     pintle_VERSION_amd64.deb
+//! libraries, certificates ------------/       '-> image      OCI image layout, as a directory or as a .tar
 //! ```
-//! The same programs, sources, time and maintainer give the same bytes on every machine.
+//! The same programs, sources, toolchain, system packages, time and maintainer give the same bytes.
 
 mod archive;
 mod build;
+mod certificates;
+mod checks;
 mod compress;
+mod contents;
 mod debian;
 mod file_tree;
 mod image;
@@ -20,11 +23,12 @@ mod release;
 
 use crate::Outcome;
 use crate::failure::Failure;
+use certificates::Authorities;
 use release::Release;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Flags of `cargo xtask image` and `cargo xtask package`.
+/// Flags of `cargo xtask image`, `package` and `release`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Server program to package; a release build of this work tree if not set
@@ -50,7 +54,7 @@ pub(crate) struct Args {
 /// If the build fails, or a file can't be read or written.
 pub(crate) fn image(args: &Args) -> Outcome {
     let release = Release::load(args)?;
-    let layout = image::layout(&release, &args.image_name)?;
+    let layout = image::layout(&release, &args.image_name, Authorities::OfMachine)?;
     let directory = args.output.join("image");
     if directory.exists() {
         fs::remove_dir_all(&directory).map_err(|error| Failure::file(&directory, error))?;
@@ -60,19 +64,40 @@ pub(crate) fn image(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Writes the release archive, the Debian package, the image as an archive, and their checksums.
+/// Writes the release archive, the Debian package, the image as an archive, their bill of materials and checksums.
 ///
 /// # Errors
 /// If the build fails, or a file can't be read or written.
 pub(crate) fn all(args: &Args) -> Outcome {
+    write_packages(&Release::load(args)?, args, Authorities::OfMachine)
+}
+
+/// Like [`all`], for packages that will be published.
+///
+/// # Errors
+/// Also if one of the [`checks`] fails.
+pub(crate) fn release(args: &Args) -> Outcome {
+    // First, so that a mistake is reported before the long build.
+    let commit = checks::sources()?;
+
     let release = Release::load(args)?;
-    let image = image::layout(&release, &args.image_name)?.tar("", release.time);
-    let Release { version, architecture, .. } = &release;
+    checks::programs(&release, &commit)?;
+    write_packages(&release, args, Authorities::Public)?;
+
+    println!("next: git tag --annotate {} {commit}", checks::tag());
+    Ok(())
+}
+
+fn write_packages(release: &Release, args: &Args, authorities: Authorities) -> Outcome {
+    let image = image::layout(release, &args.image_name, authorities)?.tar("", release.time);
+    let Release { version, architecture, .. } = release;
     let files = [
-        (format!("pintle-{version}-linux-{architecture}.tar.gz"), archive::archive(&release)?),
-        (format!("pintle_{version}_{architecture}.deb"), debian::package(&release)?),
+        (format!("pintle-{version}-linux-{architecture}.tar.gz"), archive::archive(release)?),
+        (format!("pintle_{version}_{architecture}.deb"), debian::package(release)?),
         (format!("pintle-{version}-image-{architecture}.tar"), image),
+        (format!("pintle-{version}-linux-{architecture}.cdx.json"), contents::bill::bill(release)),
     ];
+
     let mut checksums = String::new();
     for (name, content) in &files {
         write(&args.output.join(name), content)?;
@@ -85,6 +110,11 @@ pub(crate) fn all(args: &Args) -> Outcome {
 
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
     fs::read(path).map_err(|error| Failure::file(path, error))
+}
+
+/// Some licence files are not UTF-8.
+fn read_text(path: &Path) -> Result<String, Failure> {
+    Ok(String::from_utf8_lossy(&read(path)?).into_owned())
 }
 
 /// Writes a file, and creates its directory if necessary.

@@ -1,0 +1,124 @@
+//! The licence files that each package has.
+
+use super::crates::{Crate, Crates};
+use super::system::COMMON_LICENSES;
+use super::toolchain::Toolchain;
+use crate::failure::Failure;
+use crate::package::{read, read_text};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// How the names of licence files and of their directories start, in upper case.
+const NAMES: [&str; 6] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE", "UNLICENSE"];
+
+const INTRODUCTION: &str = "\
+Pintle's programs are built from the following crates, unchanged, and from Rust's standard library, whose
+notices are in THIRD-PARTY-RUST.html. The source code of each crate, including those under the Mozilla Public
+License, is published under its name and version in cargo's default registry.
+
+After the list come the licence files of the crates, and of the C code and the data within them.
+
+";
+
+/// Names and contents of the files.
+///
+/// # Errors
+/// If a file can't be read, or no text is found for the licence of a crate.
+pub(in crate::package) fn files(
+    crates: &Crates,
+    toolchain: &Toolchain,
+) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
+    Ok(vec![
+        ("LICENSE", read(Path::new("LICENSE"))?),
+        ("NOTICE", read(Path::new("NOTICE"))?),
+        ("THIRD-PARTY-CRATES.txt", of_crates(crates, toolchain)?.into_bytes()),
+        ("THIRD-PARTY-RUST.html", read(&toolchain.notices)?),
+    ])
+}
+
+fn of_crates(crates: &Crates, toolchain: &Toolchain) -> Result<String, Failure> {
+    let mut document = INTRODUCTION.to_owned();
+    // Most crates have the same few texts.
+    let mut origins_by_text = BTreeMap::<String, Vec<String>>::new();
+
+    for published in crates.values().filter(|found| found.checksum.is_some()) {
+        let Crate { name, version, license, repository, .. } = published;
+        document += format!("{name} {version}: {license} {repository}").trim_end();
+        document += "\n";
+
+        for (origin, path) in texts(published, toolchain)? {
+            let text = read_text(&path)?.replace('\r', "");
+            origins_by_text.entry(text).or_default().push(format!("{name} {version}: {origin}\n"));
+        }
+    }
+
+    // The notices of the standard library only name this licence.
+    let unicode = read_text(&toolchain.licenses.join("Unicode-3.0.txt"))?;
+    origins_by_text.entry(unicode).or_default().push("Rust's standard library: Unicode-3.0\n".to_owned());
+
+    let mut sections: Vec<_> =
+        origins_by_text.iter().map(|(text, origins)| (origins.concat(), text)).collect();
+    sections.sort();
+
+    let rule = "=".repeat(80);
+    for (origins, text) in sections {
+        document += &format!("\n{rule}\n{origins}{rule}\n\n{}\n", text.trim_end());
+    }
+    Ok(document)
+}
+
+/// The licence files of a crate, each with a description.
+fn texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(String, PathBuf)>, Failure> {
+    let files = find(&published.directory, Path::new(""))?;
+    let has_its_own = files.iter().any(|file| file.iter().next().is_some_and(is_license));
+
+    let mut texts: Vec<_> =
+        files.iter().map(|file| (file.display().to_string(), published.directory.join(file))).collect();
+    if !has_its_own {
+        texts.extend(standard_texts(published, toolchain)?);
+    }
+    Ok(texts)
+}
+
+/// Licence files in a directory of a crate and below it, relative to `top`.
+fn find(top: &Path, directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let path = top.join(directory);
+    let failed = |error| Failure::file(&path, error);
+
+    let mut files = Vec::new();
+    for entry in fs::read_dir(&path).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        let relative = directory.join(entry.file_name());
+
+        if entry.file_type().map_err(failed)?.is_dir() {
+            files.extend(find(top, &relative)?);
+        } else if relative.iter().any(is_license) {
+            files.push(relative);
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+fn is_license(name: &std::ffi::OsStr) -> bool {
+    let name = name.to_string_lossy().to_uppercase();
+    NAMES.iter().any(|start| name.starts_with(start)) && !name.ends_with(".RS")
+}
+
+/// For a crate that was published without its licence file.
+fn standard_texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(String, PathBuf)>, Failure> {
+    let Crate { name, license, authors, .. } = published;
+    let holders = if authors.is_empty() { format!("the authors of {name}") } else { authors.join(", ") };
+
+    let words = license.split([' ', '(', ')', '+']);
+    let ids = words.filter(|word| !["", "AND", "OR", "WITH"].contains(word));
+    ids.map(|id| {
+        let candidates = [toolchain.licenses.join(format!("{id}.txt")), Path::new(COMMON_LICENSES).join(id)];
+        let path = candidates.into_iter().find(|path| path.exists()).ok_or_else(|| {
+            Failure::Found(format!("the crate {name} has no licence file, and this machine no text of {id}"))
+        })?;
+        Ok((format!("standard text of {id}; copyright {holders}"), path))
+    })
+    .collect()
+}
