@@ -1,6 +1,7 @@
 //! Files in `target/cluster`: downloads, the program under test with its image, and logs.
 
 use crate::Fallible;
+use crate::host::GATEWAY;
 use crate::progress::step;
 use pintle_tests::program;
 use std::fs::{self, File, TryLockError};
@@ -35,7 +36,12 @@ impl Files {
         let lock = lock()?;
 
         step("Building Pintle's image");
-        let pintle = build_image(programs.binary.as_deref()).await?;
+        let binary = match &programs.binary {
+            Some(binary) => binary,
+            None => pintle_tests::pintle(),
+        };
+        let pintle = directory().join("pintle");
+        build_image(binary, "pintle", &pintle).await?;
 
         step("Downloading missing packages of Debian and conda-forge");
         let debian = download_debian().await?;
@@ -56,6 +62,11 @@ pub(crate) fn script(name: &str) -> PathBuf {
 /// Directory of a host, which exists while the host runs.
 pub(crate) fn host(name: &str) -> PathBuf {
     directory().join("hosts").join(name)
+}
+
+/// Directory that all running hosts have as `/shared`.
+pub(crate) fn shared() -> PathBuf {
+    host(GATEWAY).join("shared")
 }
 
 /// Directory with `/var/log` of each host of the last cluster.
@@ -81,13 +92,9 @@ fn lock() -> Fallible<File> {
     }
 }
 
-async fn build_image(binary: Option<&Path>) -> Fallible<PathBuf> {
-    let binary = match binary {
-        Some(binary) => binary,
-        None => pintle_tests::pintle(),
-    };
-    let output = directory().join("pintle");
-    fs::create_dir_all(&output)?;
+/// Writes the program `pintle` and its `image/` into a directory.
+pub(crate) async fn build_image(binary: &Path, name: &str, output: &Path) -> Fallible<()> {
+    fs::create_dir_all(output)?;
 
     // The copy has no pintle-chaos and pintle-load beside it, which would only make the image larger.
     let copy = output.join("pintle");
@@ -96,9 +103,24 @@ async fn build_image(binary: Option<&Path>) -> Fallible<PathBuf> {
 
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(repository()).args(["xtask", "image", "--binary"]).arg(&copy);
-    cargo.arg("--output").arg(&output);
-    run(&mut cargo, "see docs/install/packages.md").await?;
-    Ok(output)
+    cargo.args(["--image-name", name, "--output"]).arg(output);
+    run(&mut cargo, "see docs/install/packages.md").await
+}
+
+/// Writes the chart of a commit into a directory, as `helm/pintle`.
+pub(crate) async fn export_chart(commit: &str, output: &Path) -> Fallible<()> {
+    let archive = output.join("chart.tar");
+
+    // The chart has links to files in deploy/.
+    let mut git = Command::new("git");
+    git.current_dir(repository())
+        .args(["archive", "--output"])
+        .arg(&archive)
+        .args([commit, "helm", "deploy"]);
+    run(&mut git, "a shallow clone needs `git fetch --unshallow`").await?;
+
+    let mut tar = Command::new("tar");
+    run(tar.current_dir(output).args(["--extract", "--file"]).arg(&archive), "install tar").await
 }
 
 async fn download_debian() -> Fallible<PathBuf> {

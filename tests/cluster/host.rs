@@ -46,7 +46,7 @@ impl Host {
             .env("PINTLE", &files.pintle)
             .env("REPOSITORY", files::repository())
             .env("LOGS", &logs)
-            .env("SHARED", files::host(GATEWAY).join("shared"))
+            .env("SHARED", files::shared())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(logs.join("host.log"))?)

@@ -6,7 +6,10 @@ use crate::host::Host;
 use crate::progress::step;
 use pintle_tests::manual;
 
-const PAGE: &str = "install/helm.md";
+pub(super) const PAGE: &str = "install/helm.md";
+
+/// The chart of this work tree, on the gateway.
+const CHART: &str = "helm/pintle";
 
 /// The values that the manual's text names for own certificates and for a node port.
 const VALUES: &str = "\
@@ -18,8 +21,7 @@ const INNER_KUBECTL: &str =
     "kubectl --kubeconfig cluster/admin.conf --server https://10.0.0.1:30443 --request-timeout 30s";
 
 pub(super) async fn run(cluster: &Cluster) {
-    create_volumes(cluster).await;
-    let release = Release::install(&cluster.gateway).await;
+    let release = Release::install(cluster, CHART).await;
     release.write("saved").await;
 
     step("Restarting all Pods of the release");
@@ -51,21 +53,25 @@ async fn create_volumes(cluster: &Cluster) {
 }
 
 /// The installed chart.
-struct Release<'a> {
+pub(super) struct Release<'a> {
     gateway: &'a Host,
     /// The manual's shell functions `upgrade` and `k`.
     functions: String,
 }
 
 impl<'a> Release<'a> {
-    async fn install(gateway: &'a Host) -> Release<'a> {
+    /// `chart` is a directory on the gateway.
+    pub(super) async fn install(cluster: &'a Cluster, chart: &str) -> Release<'a> {
         step("Installing the chart");
+        create_volumes(cluster).await;
+
         let [install, functions] = manual::code_blocks(PAGE, "Install");
         let [certificates] = manual::code_blocks(PAGE, "Your own certificates");
-        let release = Release { gateway, functions };
+        let release = Release { gateway: &cluster.gateway, functions };
 
         release.run(&manual::replace(&certificates, "192.0.2.7", "10.0.0.1")).await;
         let install = manual::replace(&install, "registry.example.com/pintle", "pintle");
+        let install = manual::replace(&install, CHART, chart);
         release.run(&format!("{install} {VALUES}")).await;
 
         release.wait_until_ready().await;
@@ -91,24 +97,28 @@ impl<'a> Release<'a> {
         self.wait_until_ready().await;
     }
 
-    async fn wait_until_ready(&self) {
+    pub(super) async fn wait_until_ready(&self) {
         self.run("k rollout status statefulset/pintle-storage --timeout 5m").await;
         self.run("k rollout status deployment/pintle-apiserver --timeout 5m").await;
     }
 
     /// Stores a text in the inner cluster.
-    async fn write(&self, message: &str) {
+    pub(super) async fn write(&self, message: &str) {
         self.gateway
             .until(&format!("{INNER_KUBECTL} label --overwrite namespace default message={message}"))
             .await;
     }
 
-    async fn read(&self) -> String {
+    pub(super) async fn read(&self) -> String {
         let get = "get namespace default --output jsonpath={.metadata.labels.message}";
         self.gateway.until(&format!("{INNER_KUBECTL} {get}")).await
     }
 
-    async fn run(&self, script: &str) -> String {
+    pub(super) async fn run(&self, script: &str) -> String {
         self.gateway.run(&format!("{}\n{script}", self.functions)).await
+    }
+
+    pub(super) async fn until(&self, script: &str) -> String {
+        self.gateway.until(&format!("{}\n{script}", self.functions)).await
     }
 }

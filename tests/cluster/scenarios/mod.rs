@@ -1,6 +1,7 @@
 //! The tests. Each gets a new cluster, and panics if it fails.
 
 mod chart;
+mod chart_upgrade;
 mod high_availability;
 mod migration;
 mod pods;
@@ -23,6 +24,8 @@ pub(crate) enum Scenario {
     Restore,
     /// The Helm chart: installation, restarts, backup and restore
     Chart,
+    /// The upgrade of the Helm chart from an earlier release
+    ChartUpgrade,
 }
 
 impl Scenario {
@@ -33,7 +36,9 @@ impl Scenario {
                 Topology { control_planes: 3, workers: 0, implementation: Pintle }
             }
             Scenario::Migration => Topology { control_planes: 3, workers: 0, implementation: Stock },
-            Scenario::Chart => Topology { control_planes: 1, workers: 2, implementation: Pintle },
+            Scenario::Chart | Scenario::ChartUpgrade => {
+                Topology { control_planes: 1, workers: 2, implementation: Pintle }
+            }
         }
     }
 
@@ -44,6 +49,7 @@ impl Scenario {
             Scenario::Migration => migration::run(cluster).await,
             Scenario::Restore => restore::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
+            Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
         }
     }
 }
