@@ -1,4 +1,5 @@
 # Kills the storage member that is the Raft leader. It needs the variables of env.sh.
+# shellcheck shell=sh
 set -eu
 
 # The first column is the address of a member, and the ninth says whether it leads.
