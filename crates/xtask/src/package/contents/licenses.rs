@@ -109,7 +109,7 @@ fn is_license(name: &std::ffi::OsStr) -> bool {
 /// For a crate that was published without its licence file.
 fn standard_texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(String, PathBuf)>, Failure> {
     let Crate { name, license, authors, .. } = published;
-    let holders = if authors.is_empty() { format!("the authors of {name}") } else { authors.join(", ") };
+    let authors = if authors.is_empty() { "not named".to_owned() } else { authors.join(", ") };
 
     let words = license.split([' ', '(', ')', '+']);
     let ids = words.filter(|word| !["", "AND", "OR", "WITH"].contains(word));
@@ -118,7 +118,7 @@ fn standard_texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(Strin
         let path = candidates.into_iter().find(|path| path.exists()).ok_or_else(|| {
             Failure::Found(format!("the crate {name} has no licence file, and this machine no text of {id}"))
         })?;
-        Ok((format!("standard text of {id}; copyright {holders}"), path))
+        Ok((format!("standard text of {id}; authors: {authors}"), path))
     })
     .collect()
 }
