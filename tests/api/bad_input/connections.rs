@@ -172,33 +172,38 @@ async fn unread_request_body_does_not_truncate_the_response() {
 
 #[tokio::test]
 async fn request_whose_body_never_arrives_returns_504() {
-    const PATH: &str = "/api/v1/namespaces/default/configmaps";
+    const COLLECTION: &str = "/api/v1/namespaces/default/configmaps";
 
-    // The other timeout is longer than the test waits. A delete of a collection has no limit of 34 s.
-    for (flag, query) in [("--request-timeout=1s", "timeout=1h"), ("--request-timeout=1h", "timeout=1s")] {
-        let server = Apiserver::start(&[MEMORY, flag]);
-        server.until("/readyz", 200).await;
-        let target = format!("{PATH}?{query}");
+    // Only one limit of each case is shorter than the test waits. That of 34 s does not apply to a collection.
+    tokio::join!(
+        delete_times_out(&[MEMORY, "--request-timeout=1s"], format!("{COLLECTION}?timeout=1h")),
+        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{COLLECTION}?timeout=1s")),
+        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{COLLECTION}/one?timeout=1h")),
+        delete_times_out(&[MEMORY], format!("{COLLECTION}?timeout=1h")),
+    );
+}
 
-        let mut http1 = server.tls("http/1.1").await;
-        let head = format!(
-            "DELETE {target} HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\ncontent-length: 9\r\n\r\n"
-        );
-        http1.write_all(head.as_bytes()).await.unwrap();
+/// Sends a delete without its body on both protocols, and expects 504.
+async fn delete_times_out(flags: &[&str], target: String) {
+    let server = Apiserver::start(flags);
+    server.until("/readyz", 200).await;
 
-        let mut http2 = server.tls("h2").await;
-        let fields =
-            [(":method", "DELETE"), (":scheme", "https"), (":path", &target), ("authorization", TOKEN)];
-        let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &fields)].concat();
-        http2.write_all(&request).await.unwrap();
+    let mut http1 = server.tls("http/1.1").await;
+    let head =
+        format!("DELETE {target} HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\ncontent-length: 9\r\n\r\n");
+    http1.write_all(head.as_bytes()).await.unwrap();
 
-        let response = String::from_utf8(read_until_closed(http1).await).unwrap();
-        assert!(response.starts_with("HTTP/1.1 504 "), "{response}");
+    let mut http2 = server.tls("h2").await;
+    let fields = [(":method", "DELETE"), (":scheme", "https"), (":path", &target), ("authorization", TOKEN)];
+    let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &fields)].concat();
+    http2.write_all(&request).await.unwrap();
 
-        let mut response = timeout(CLOSED_MAX, frames::until_end(&mut http2, 1)).await.unwrap();
-        let status = String::from_utf8(response.pop().unwrap().payload).unwrap();
-        assert!(status.contains(r#""code":504"#), "{status}");
-    }
+    let response = String::from_utf8(read_until_closed(http1).await).unwrap();
+    assert!(response.starts_with("HTTP/1.1 504 "), "{target}: {response}");
+
+    let mut response = timeout(CLOSED_MAX, frames::until_end(&mut http2, 1)).await.unwrap();
+    let status = String::from_utf8(response.pop().unwrap().payload).unwrap();
+    assert!(status.contains(r#""code":504"#), "{target}: {status}");
 }
 
 /// More connections than the soft limit of open files, which services inherit, would allow.
