@@ -17,6 +17,8 @@ const JSON: &str = "application/json";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Number of times that a watch is sent if it times out before it has the recorded number of events.
 const WATCH_ATTEMPTS: usize = 4;
+/// Shortest `timeoutSeconds`. A watch that ends sooner has not timed out.
+const WATCH_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"(?-u)\{(\w+)\}").expect("a valid pattern"));
 
@@ -130,12 +132,14 @@ impl Conversation<'_> {
         let begun = Instant::now();
         let mut attempts = 0;
         loop {
+            let sent = Instant::now();
             let reply = self.send(step).await?;
             let body = read_body(step, &reply)?;
 
             // The server ends a watch after `timeoutSeconds`, also if a busy machine has not let it send the events.
             attempts += 1;
-            if attempts < WATCH_ATTEMPTS && lacks_events(step, &body) {
+            let has_timed_out = reply.status == 200 && sent.elapsed() >= WATCH_TIMEOUT_MIN;
+            if attempts < WATCH_ATTEMPTS && has_timed_out && lacks_events(step, &body) {
                 continue;
             }
 
