@@ -3,7 +3,7 @@
 use super::Inventory;
 use crate::failure::Failure;
 use crate::go::tokens::{self, inside, split};
-use crate::go::{Checkout, Declaration, Field, Token, feature_gates};
+use crate::go::{Checkout, Declaration, Field, Keyword, Token, feature_gates};
 use pintle_meta::Str;
 use std::rc::Rc;
 
@@ -189,8 +189,13 @@ fn flag<'a>(method: &Token, arguments: &[&'a [Token]]) -> Option<(&'a [Token], &
 }
 
 fn validation(checkout: &Checkout) -> Result<Inventory, Failure> {
+    // A rule also changes with a limit or a helper that it uses, while its own text stays the same.
+    let is_used_by_rules = |declaration: &Declaration| {
+        matches!(declaration.keyword, Keyword::Const) || declaration.source.package.contains("/helper")
+    };
+
     let mut all = declarations(checkout, &APIS)?;
-    all.retain(|it| it.source.package.contains("/validat"));
+    all.retain(|it| it.source.package.contains("/validat") || is_used_by_rules(it));
     all.extend(declarations(checkout, &["k8s.io/apimachinery/pkg/util/validation"])?);
     Ok(inventory_of(checkout, &all))
 }

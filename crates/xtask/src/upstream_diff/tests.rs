@@ -93,6 +93,13 @@ fn gates_flags_rules_and_strategies_are_listed() {
 }
 
 #[test]
+fn limit_outside_of_the_validation_package_is_listed() {
+    let types = "pkg/apis/toys/types.go";
+    let rows = found(types, "type Tail struct", "const MaxKnots = 9\n\ntype Tail struct");
+    assert_eq!(rows, [format!("new MaxKnots {types}:3")]);
+}
+
+#[test]
 fn name_in_neither_checkout_does_not_count_as_unchanged() {
     let tree = Tree::new();
     let rows = rows_of(&tree, &tree, Vec::new());

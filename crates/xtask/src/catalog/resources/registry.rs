@@ -110,7 +110,7 @@ impl Store {
     pub(super) fn resets(&self) -> Result<Option<String>, Failure> {
         // Without this field, the store never asks its strategy.
         let method = self.method("GetResetFields")?.filter(|_| self.member("ResetFieldsStrategy").is_some());
-        method.map_or(Ok(None), reset_fields)
+        method.map(reset_fields).transpose()
     }
 
     /// Fields that a write to a subresource can't change.
@@ -118,7 +118,7 @@ impl Store {
         let mut methods = self.strategies.declarations.iter().filter(|it| it.name == "GetResetFields");
         let method =
             methods.find(|it| it.receiver.as_ref().is_some_and(|name| is_strategy_of(name, subresource)));
-        method.map_or(Ok(None), |method| reset_fields(method))
+        method.map(|method| reset_fields(method)).transpose()
     }
 
     /// Function of the strategies that sets `metadata.generation`.
@@ -134,7 +134,7 @@ fn is_strategy_of(name: &str, subresource: &str) -> bool {
 }
 
 /// `spec,metadata.labels`: the paths in a method `GetResetFields`, shorter ones first.
-fn reset_fields(method: &Declaration) -> Result<Option<String>, Failure> {
+fn reset_fields(method: &Declaration) -> Result<String, Failure> {
     let mut paths = BTreeSet::new();
     for arguments in bracketed(&method.tokens, "MakePathOrDie", "(") {
         let names: Option<Vec<String>> = split(arguments, ",").iter().map(|name| name[0].string()).collect();
@@ -142,6 +142,10 @@ fn reset_fields(method: &Declaration) -> Result<Option<String>, Failure> {
         paths.insert((names.len(), names.join(".")));
     }
 
+    if paths.is_empty() {
+        return Err(method.error("expected calls of MakePathOrDie"));
+    }
+
     let paths: Vec<String> = paths.into_iter().map(|(_, path)| path).collect();
-    Ok(Some(paths.join(",")).filter(|paths| !paths.is_empty()))
+    Ok(paths.join(","))
 }

@@ -220,7 +220,8 @@ impl<'a> Writer<'a> {
             return match (named.fields(), has_own_json(self.checkout, &named)?) {
                 (Some(_), true) => Ok(special_word(&named.name).map(str::to_owned)),
                 (Some(_), false) => Ok(Some(reference(&named, own))),
-                (None, _) => self.type_word(&named.definition(), &named.source, own, depth),
+                (None, true) => Ok(None),
+                (None, false) => self.type_word(&named.definition(), &named.source, own, depth),
             };
         }
         match ty {
