@@ -158,7 +158,7 @@ mod tests {
             (FlagType::Ip, &["", "0.0.0.0", "::", " 10.0.0.1"]),
             (FlagType::Texts, &["", "a,b", "\"a,b\",c"]),
             (FlagType::Gates, &["", "A=true", "kube:A=false,B=T"]),
-            (FlagType::PortRange, &["30000-32767", "30000+10", "80", "0"]),
+            (FlagType::PortRange, &["", "30000-32767", "30000+10", "80", "0"]),
             (FlagType::NamedCertificate, &["a.crt,a.key", "a.crt, a.key:*.example.com,x"]),
             (FlagType::Pattern, &["", "a=1,b*=2"]),
         ];
@@ -169,7 +169,7 @@ mod tests {
             (FlagType::Ip, &["localhost", "10.0.0", "10.0.0.01", "10.0.0.0/8"]),
             (FlagType::Texts, &["a\"b", "\"a", "\"a\"b"]),
             (FlagType::Gates, &["A", "A=maybe"]),
-            (FlagType::PortRange, &["", "3-1", "1-70000", "a-b"]),
+            (FlagType::PortRange, &["3-1", "1-70000", "a-b"]),
             (FlagType::NamedCertificate, &["a.crt", "a,b,c", ",b"]),
             (FlagType::Pattern, &["a", "=1", "a=-1"]),
         ];
