@@ -15,7 +15,7 @@ const ROLES: usize = 1_000;
 const BINDINGS: usize = 10_000;
 const NAMESPACES: usize = 500;
 
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -34,7 +34,7 @@ use fixtures::Fixtures;
 use std::process::ExitCode;
 use webhook::SlowWebhook;
 
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

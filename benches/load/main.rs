@@ -42,7 +42,7 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

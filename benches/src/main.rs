@@ -28,7 +28,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 // The clients share the machine with the servers, so they should use as little of it as possible.
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

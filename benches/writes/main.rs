@@ -11,7 +11,7 @@ use pintle_meta::value::to_json;
 use pintle_schema::{decode, form, managed_fields, patch, yaml};
 use pod::Pod;
 
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

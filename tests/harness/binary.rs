@@ -37,6 +37,9 @@ fn build(program: &str) -> PathBuf {
     let target = target();
     let mut command = cargo();
     command.args(BUILD).arg(program).arg("--target-dir").arg(&target);
+    if !cfg!(feature = "jemalloc") {
+        command.arg("--no-default-features");
+    }
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
     assert!(command.status().unwrap().success(), "`cargo build` failed");
     target.join("debug").join(program)

@@ -1,8 +1,7 @@
 //! The program `pintle`. All of it is in the library, except the allocator and the commit.
 
-// Servers hold many small objects for a long time; jemalloc keeps fragmentation low. Debug builds do not
-// compile it: see .cargo/jemalloc.site.
-#[cfg(all(unix, feature = "jemalloc", not(debug_assertions)))]
+// Servers hold many small objects for a long time; jemalloc keeps fragmentation low.
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -57,15 +57,14 @@ fn test(args: &Args) -> Outcome {
     // An empty value overrides the flags of the workspace.
     command.env("RUSTFLAGS", "");
     if !args.release {
-        // Without debug assertions the program uses jemalloc.
-        command.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false");
+        command.arg("--debug");
     }
     program::run(&mut command)?;
 
     let program = directory.join("bin/pintle");
     program::run(Command::new(&program).arg("version"))?;
 
-    let mut tests = cargo(&["test", "--quiet", "--workspace", "--test", "operations", "releases::"]);
+    let mut tests = cargo(&["tests", "--quiet", "--test", "operations", "releases::"]);
     program::run(linting(&mut tests).env("PINTLE_TEST_BINARY", program))
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn cargo(words: &[&str]) -> Command {
 /// Builds all targets of the workspace, tests included, with clippy as the compiler: one build is both lint and test
 /// build. Clippy warnings are errors.
 pub(crate) fn build_all() -> Outcome {
-    run(linting(&mut cargo(&["build", "--quiet", "--workspace", "--all-targets"])))
+    run(linting(&mut cargo(&["build", "--quiet", "--no-default-features", "--workspace", "--all-targets"])))
 }
 
 /// Compiles the workspace with clippy, as `cargo clippy` does, so that the results of [`build_all`] are reused.

@@ -46,7 +46,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
-    stages.run("tests", "run the failed test alone: `cargo test --workspace NAME`", || tests(args))?;
+    stages.run("tests", "run the failed test alone: `cargo tests NAME`", || tests(args))?;
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         let simulation = program::built("pintle-simulation")?;
@@ -80,7 +80,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
 fn features() -> Outcome {
     let tree = |edges| {
         let mut command = cargo(&["tree", "--workspace", "--prefix", "none", "--format", "{p} {f}"]);
-        let output = program::output(command.args(["--edges", edges]))?;
+        let output = program::output(command.args(["--no-default-features", "--edges", edges]))?;
         if !output.status.success() {
             return Err(program::failure(&command, String::from_utf8_lossy(&output.stderr)));
         }
@@ -101,13 +101,13 @@ fn tests(args: &Args) -> Outcome {
     if args.plain_tests || !exists("cargo-nextest", "--version") {
         return plain_tests();
     }
-    program::run(linting(&mut cargo(&["nextest", "run", "--workspace", "--no-fail-fast"])))?;
-    program::run(linting(&mut cargo(&["test", "--workspace", "--doc", "--quiet"])))
+    program::run(linting(&mut cargo(&["nextest", "run", "--no-default-features", "--workspace", "--no-fail-fast"])))?;
+    program::run(linting(&mut cargo(&["tests", "--doc", "--quiet"])))
 }
 
 /// The error repeats the failed tests, as cargo-nextest does at its end.
 fn plain_tests() -> Outcome {
-    let mut command = cargo(&["test", "--workspace", "--no-fail-fast"]);
+    let mut command = cargo(&["tests", "--no-fail-fast"]);
     let mut failed = FailedTests::default();
 
     let outcome = program::run_and_read(linting(&mut command), |line| failed.read_line(line));

@@ -18,9 +18,8 @@ static OPTIONS: &[u8; 46] = b"prof:true,prof_active:false,lg_prof_sample:21\0";
 
 type Mallctl = unsafe extern "C" fn(*const c_char, *mut c_void, *mut usize, *mut c_void, usize) -> c_int;
 
-/// In builds with debug assertions the library is empty (.cargo/jemalloc.site), so they must not refer to it.
 #[cfg(feature = "jemalloc")]
-const MALLCTL: Option<Mallctl> = if cfg!(debug_assertions) { None } else { Some(tikv_jemalloc_sys::mallctl) };
+const MALLCTL: Option<Mallctl> = Some(tikv_jemalloc_sys::mallctl);
 #[cfg(not(feature = "jemalloc"))]
 const MALLCTL: Option<Mallctl> = None;
 

@@ -1,7 +1,7 @@
 //! CPU time that store operations need, measured for the whole process: it includes the writer thread and sled's
 //! threads.
 //!
-//! `cargo bench -p pintle-raftstore --bench machine`
+//! `cargo bench --package pintle-benches --bench store`
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -25,7 +25,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The server uses the same allocator.
-#[cfg(all(unix, not(debug_assertions)))]
+#[cfg(all(unix, feature = "jemalloc"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
