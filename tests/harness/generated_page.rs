@@ -4,7 +4,8 @@
 use std::fs;
 
 /// The text above this line is written by hand.
-const MARKER: &str = "<!-- The rest is generated: PINTLE_UPDATE_DOCS=1 cargo tests --lib reference_is_current -->\n";
+const MARKER: &str =
+    "<!-- The rest is generated: PINTLE_UPDATE_DOCS=1 cargo tests --lib reference_is_current -->\n";
 /// With this variable, the tests write the pages.
 const UPDATE_VARIABLE: &str = "PINTLE_UPDATE_DOCS";
 

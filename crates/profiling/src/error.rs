@@ -12,7 +12,9 @@ pub enum ProfileError {
     #[error("CPU profiling failed: {0}")]
     Sampler(#[from] pprof::Error),
     /// The program has another allocator.
-    #[error("heap profiles need jemalloc, which this build does not have; build it with the default features")]
+    #[error(
+        "heap profiles need jemalloc, which this build does not have; build it with the default features"
+    )]
     NoJemalloc,
     /// jemalloc rejected a request.
     #[error("jemalloc's {name} failed: {source}; _RJEM_MALLOC_CONF must not turn off `prof`")]

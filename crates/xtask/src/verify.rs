@@ -101,7 +101,13 @@ fn tests(args: &Args) -> Outcome {
     if args.plain_tests || !exists("cargo-nextest", "--version") {
         return plain_tests();
     }
-    program::run(linting(&mut cargo(&["nextest", "run", "--no-default-features", "--workspace", "--no-fail-fast"])))?;
+    program::run(linting(&mut cargo(&[
+        "nextest",
+        "run",
+        "--no-default-features",
+        "--workspace",
+        "--no-fail-fast",
+    ])))?;
     program::run(linting(&mut cargo(&["tests", "--doc", "--quiet"])))
 }
 
