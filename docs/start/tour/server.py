@@ -29,7 +29,7 @@ DISCOVERY = {
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         """Responds to an AdmissionReview."""
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         path = self.path_without_query()
@@ -46,7 +46,7 @@ class Handler(BaseHTTPRequestHandler):
         }
         self.send_json({"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": response})
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         """Serves the extension API."""
         path = self.path_without_query()
         if path == f"/apis/{API}":
@@ -58,10 +58,10 @@ class Handler(BaseHTTPRequestHandler):
         else:
             self.send_error(404)
 
-    def path_without_query(self):
+    def path_without_query(self) -> str:
         return self.path.partition("?")[0]
 
-    def send_json(self, document):
+    def send_json(self, document: object) -> None:
         body = json.dumps(document).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
@@ -70,14 +70,14 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-def write_manifests(port):
+def write_manifests(port: int) -> None:
     ca_bundle = base64.b64encode((PKI / "ca.crt").read_bytes()).decode()
     for template in Path("templates").glob("*.yaml"):
         manifest = Template(template.read_text()).substitute(PORT=port, CA_BUNDLE=ca_bundle)
         Path(template.name).write_text(manifest)
 
 
-def main():
+def main() -> None:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(PKI / "server.crt", PKI / "server.key")
 

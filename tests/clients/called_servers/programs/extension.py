@@ -21,7 +21,7 @@ OPENAPI = {
 
 
 class Extension(BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_GET(self) -> None:
         if self.path == "/apis" and AGGREGATED in self.headers["Accept"]:
             self.respond(GROUPS, AGGREGATED)
         elif self.path == "/apis/example.com/v1":
@@ -31,7 +31,7 @@ class Extension(BaseHTTPRequestHandler):
         else:
             self.send_error(404)
 
-    def do_POST(self):
+    def do_POST(self) -> None:
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if review["request"]["name"] == "redirect" and not self.path.startswith(OTHER):
             self.send_response(307)
@@ -42,7 +42,7 @@ class Extension(BaseHTTPRequestHandler):
         status = {"message": self.headers["X-Remote-User"]}
         self.respond({**review, "response": {"uid": review["request"]["uid"], "allowed": False, "status": status}})
 
-    def respond(self, document, content_type="application/json"):
+    def respond(self, document: object, content_type: str = "application/json") -> None:
         body = json.dumps(document).encode()
         self.send_response(200)
         self.send_header("Content-Type", content_type)
@@ -52,7 +52,7 @@ class Extension(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    def log_message(self, *_):
+    def log_message(self, format: str, *args: object) -> None:
         pass
 
 

@@ -10,7 +10,7 @@ app = Flask(__name__)
 
 # The API server drops the slash at the end of a path, and Flask redirects to add it again.
 @app.post("/review/")
-def deny():
+def deny() -> object:
     review = request.get_json()
     review["response"] = {"uid": review["request"]["uid"], "allowed": False, "status": {"message": request.full_path}}
     if review["request"]["name"] == "streamed":
