@@ -1,8 +1,7 @@
 //! Counts the instructions that requests cost an API server in user mode.
 //!
-//! The main task of openraft is left out: in a debug build it checks its invariants on each tick of its timer, which
-//! would be most of the count. Rare work, such as the renewal of the server's Lease, falls into only some laps, so the
-//! cheapest lap counts.
+//! Tasks that run on a timer are left out, because a slow machine has more of their ticks per request. Rare work, such
+//! as the renewal of the server's Lease, falls into only some laps, so the cheapest lap counts.
 
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
@@ -11,15 +10,19 @@ use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes. The task of openraft
+/// Runs an API server under callgrind. Its start is not instrumented, which would take minutes. Each excluded task
 /// has a name for each of rustc's two manglings.
 pub(super) const WRAPPER: &str = "valgrind --quiet --tool=callgrind --callgrind-out-file=callgrind \
     --instr-atstart=no --fair-sched=try \
     --toggle-collect=openraft::core::raft_core::RaftCore<*>::main::{{closure}} \
     --toggle-collect=<openraft::core::raft_core::RaftCore<*>>::main::{closure#0} \
+    --toggle-collect=pintle_raftstore::node::start::*::run::{{closure}} \
+    --toggle-collect=<pintle_raftstore::node::Node>::run::{closure#0} \
+    --toggle-collect=pintle_flowcontrol::memory::monitor::MemoryMonitor::run::{{closure}} \
+    --toggle-collect=<pintle_flowcontrol::memory::monitor::MemoryMonitor>::run::{closure#0} \
     --collect-atstart=yes";
 
-const LAPS: usize = 4;
+const LAPS: usize = 3;
 /// Long enough that one tick of a timer more or less does not matter.
 const LAP_TIME: Duration = Duration::from_secs(2);
 
