@@ -79,10 +79,12 @@ impl Printers {
         if tokens::contains(convertor, "NewDefaultTableConvertor") {
             return Ok(Vec::new());
         }
-        let shared = shared.filter(|_| tokens::contains(convertor, "AddHandlers"));
-        shared.ok_or_else(|| {
-            store.function.error(format!("the columns of the TableConvertor of {kind} are unknown"))
-        })
+        match shared {
+            Some(columns) if tokens::contains(convertor, "AddHandlers") => Ok(columns),
+            _ => {
+                Err(store.function.error(format!("the columns of the TableConvertor of {kind} are unknown")))
+            }
+        }
     }
 }
 

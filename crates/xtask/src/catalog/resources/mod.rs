@@ -146,8 +146,7 @@ impl Writer<'_> {
         add(collection.is_some_and(|method| tokens::contains(&method.tokens, "Unsupported")), "no-gc");
         add(store.member("TTLFunc").is_some(), "expires");
 
-        let returns_deleted =
-            store.member("ReturnDeletedObject").is_some_and(|it| tokens::text(it) != "false");
+        let returns_deleted = store.flag("ReturnDeletedObject")?;
         let documents_status = self.published.deletes_to_status(resource);
         add(returns_deleted, if documents_status { "returns-deleted=status" } else { "returns-deleted" });
         words.extend(store.resets()?.map(|members| format!("resets={members}")));

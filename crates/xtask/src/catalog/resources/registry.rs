@@ -66,6 +66,13 @@ impl Store {
         member(&split(&self.literal, ","), key)
     }
 
+    /// Value of a field of the literal that is `true`, `false` or absent.
+    pub(super) fn flag(&self, key: &str) -> Result<bool, Failure> {
+        let Some(value) = self.member(key) else { return Ok(false) };
+        let unknown = |_| self.function.error(format!("expected `{key}: true` or `{key}: false`"));
+        tokens::text(value).parse().map_err(unknown)
+    }
+
     /// Part of the keys between `/registry/` and the namespace or name.
     pub(super) fn prefix(&self, checkout: &Checkout, resource: &Resource) -> Result<String, Failure> {
         if !self.package.path.starts_with(REGISTRY) {
@@ -109,8 +116,10 @@ impl Store {
     /// Fields that a write to the resource can't change.
     pub(super) fn resets(&self) -> Result<Option<String>, Failure> {
         // Without this field, the store never asks its strategy.
-        let method = self.method("GetResetFields")?.filter(|_| self.member("ResetFieldsStrategy").is_some());
-        method.map(reset_fields).transpose()
+        if self.member("ResetFieldsStrategy").is_none() {
+            return Ok(None);
+        }
+        self.method("GetResetFields")?.map(reset_fields).transpose()
     }
 
     /// Fields that a write to a subresource can't change.
