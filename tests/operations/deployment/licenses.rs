@@ -68,6 +68,24 @@ async fn packages_have_the_licences_of_all_that_their_bill_lists() {
     assert!(!names.contains("proptest"), "the bill has a crate that only tests use");
 }
 
+#[tokio::test]
+async fn without_dpkg_packages_are_built_with_a_warning() {
+    if !can_package().await {
+        return;
+    }
+    let directory = Directory::new();
+    let output = directory.path().to_str().unwrap();
+    let tools = small_tools(&directory);
+
+    let script = r#"ln -s /bin/false "$1/dpkg-query"
+        PATH="$1:$PATH" "$0" package --binary /bin/true "$2" --output "$1" 2>&1
+        cat "$1"/pintle-*.cdx.json"#;
+    let printed = succeeds(run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await);
+
+    assert!(printed.contains("warning: the packages lack licences"), "{printed}");
+    assert!(printed.contains(r#""aggregate": "incomplete""#), "{printed}");
+}
+
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{path:?}: {error}"))
 }

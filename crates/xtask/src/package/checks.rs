@@ -33,13 +33,17 @@ pub(super) fn sources() -> Result<String, Failure> {
     Ok(commit)
 }
 
-/// Checks that no program is missing, and that the server was built from this commit without changes.
+/// Checks that no program and no licence is missing, and that the server was built from this commit without changes.
 ///
 /// # Errors
 /// If not.
 pub(super) fn programs(release: &Release, commit: &str) -> Outcome {
     if release.programs.len() <= TOOLS.len() {
         return Err(Failure::Found("a release needs all programs\nhelp: set --tools".to_owned()));
+    }
+
+    if !release.gaps.is_empty() {
+        return Err(Failure::Found("a release needs all licences\nhelp: see the warnings above".to_owned()));
     }
 
     let server = &release.server().path;

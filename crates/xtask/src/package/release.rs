@@ -1,6 +1,7 @@
 //! The packaged programs, and facts that all packages contain.
 
 use super::contents::crates::{self, Crates};
+use super::contents::gaps::Gaps;
 use super::contents::licenses;
 use super::contents::system::{self, SystemPackage};
 use super::contents::toolchain::Toolchain;
@@ -48,6 +49,7 @@ pub(super) struct Release {
     pub(super) libraries: BTreeSet<PathBuf>,
     /// Where the libraries and the certificates of the image come from.
     pub(super) system_packages: Vec<SystemPackage>,
+    pub(super) gaps: Gaps,
     /// Licence files by name.
     licenses: Vec<(&'static str, Vec<u8>)>,
 }
@@ -56,7 +58,7 @@ impl Release {
     /// Reads or builds the programs, and finds what they contain.
     ///
     /// # Errors
-    /// If the build fails, a file can't be read, the time is invalid, or a licence is unknown.
+    /// If the build fails, a file can't be read, or the time is invalid.
     pub(super) fn load(args: &Args) -> Result<Release, Failure> {
         // First, so that a mistake is reported before the long build.
         let maintainer = maintainer::from_environment()?;
@@ -67,13 +69,14 @@ impl Release {
 
         let packages: Vec<_> = programs.iter().map(|program| program.package).collect();
         let crates = crates::of(&packages, &build::rustc_print("host-tuple")?)?;
-        let licenses = licenses::files(&crates, &toolchain)?;
+        let mut gaps = Gaps::default();
+        let licenses = licenses::files(&crates, &toolchain, &mut gaps)?;
 
         let mut shared = BTreeSet::new();
         for program in &programs {
             shared.extend(libraries(&program.path)?);
         }
-        let system_packages = system::packages(&shared)?;
+        let system_packages = gaps.record(system::packages(&shared)).unwrap_or_default();
 
         Ok(Release {
             programs,
@@ -89,6 +92,7 @@ impl Release {
             toolchain,
             libraries: shared,
             system_packages,
+            gaps,
             licenses,
         })
     }

@@ -26,6 +26,12 @@ pub(in crate::package) fn bill(release: &Release) -> Vec<u8> {
     let system = release.system_packages.iter().map(of_system_package);
     let components = crates.chain([of_toolchain(&release.toolchain)]).chain(system);
 
+    let aggregate = if release.gaps.is_empty() { "complete" } else { "incomplete" };
+    let composition = Value::from([
+        ("aggregate", Value::from(aggregate)),
+        ("dependencies", Value::from_iter([Value::from(RELEASE)])),
+    ]);
+
     to_pretty_json(&Value::from([
         ("bomFormat", Value::from("CycloneDX")),
         ("specVersion", "1.6".into()),
@@ -33,6 +39,7 @@ pub(in crate::package) fn bill(release: &Release) -> Vec<u8> {
         ("metadata", Value::from([("timestamp", Value::from(release.date())), ("component", subject)])),
         ("components", components.collect()),
         ("dependencies", dependencies(release)),
+        ("compositions", Value::from_iter([composition])),
     ]))
 }
 

@@ -1,6 +1,7 @@
 //! The licence files that each package has.
 
 use super::crates::{Crate, Crates};
+use super::gaps::Gaps;
 use super::system::COMMON_LICENSES;
 use super::toolchain::Toolchain;
 use crate::failure::Failure;
@@ -21,20 +22,24 @@ After the list come the licence files of the crates, and of the C code and the d
 
 ";
 
-/// Names and contents of the files.
+/// Names and contents of the files. One that this machine can't provide is left out, and recorded in `gaps`.
 ///
 /// # Errors
-/// If a file can't be read, or no text is found for the licence of a crate.
+/// If Pintle's own can't be read.
 pub(in crate::package) fn files(
     crates: &Crates,
     toolchain: &Toolchain,
+    gaps: &mut Gaps,
 ) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
-    Ok(vec![
-        ("LICENSE", read(Path::new("LICENSE"))?),
-        ("NOTICE", read(Path::new("NOTICE"))?),
-        ("THIRD-PARTY-CRATES.txt", of_crates(crates, toolchain)?.into_bytes()),
-        ("THIRD-PARTY-RUST.html", read(&toolchain.notices)?),
-    ])
+    let mut files = vec![("LICENSE", read(Path::new("LICENSE"))?), ("NOTICE", read(Path::new("NOTICE"))?)];
+
+    if let Some(text) = gaps.record(of_crates(crates, toolchain)) {
+        files.push(("THIRD-PARTY-CRATES.txt", text.into_bytes()));
+    }
+    if let Some(notices) = gaps.record(toolchain.notices()) {
+        files.push(("THIRD-PARTY-RUST.html", notices));
+    }
+    Ok(files)
 }
 
 fn of_crates(crates: &Crates, toolchain: &Toolchain) -> Result<String, Failure> {

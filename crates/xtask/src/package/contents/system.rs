@@ -55,6 +55,11 @@ pub(in crate::package) fn packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<
 /// # Errors
 /// If a file can't be read.
 pub(in crate::package) fn add_licenses(root: &mut FileTree, packages: &[SystemPackage]) -> Outcome {
+    // An empty list would claim that the image has no such files.
+    if packages.is_empty() {
+        return Ok(());
+    }
+
     for SystemPackage { name, .. } in packages {
         let path = format!("/usr/share/doc/{name}/copyright");
         let copyright = read_text(Path::new(&path))?;

@@ -3,6 +3,7 @@
 use crate::failure::Failure;
 use crate::package::build::rustc_print;
 use crate::program::printed;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,25 +13,30 @@ pub(super) const LICENSE: &str = "(Apache-2.0 OR MIT) AND Unicode-3.0";
 /// The toolchain that builds the programs.
 pub(in crate::package) struct Toolchain {
     pub(super) version: String,
-    /// Copyright notices of the standard library, in HTML.
-    pub(super) notices: PathBuf,
+    notices: PathBuf,
     /// Directory with the standard texts of licences, as `SPDX_ID.txt`.
     pub(super) licenses: PathBuf,
 }
 
 impl Toolchain {
     /// # Errors
-    /// If rustc fails, or was installed without its notices.
+    /// If rustc fails.
     pub(in crate::package) fn find() -> Result<Toolchain, Failure> {
         let documents = Path::new(&rustc_print("sysroot")?).join("share/doc/rust");
         let notices = documents.join("COPYRIGHT-library.html");
-        if !notices.exists() {
-            let reason = "is missing, but packages must contain it\nhelp: install Rust with rustup";
-            return Err(Failure::file(&notices, reason));
-        }
 
         let version = printed(Command::new("rustc").arg("--version"))?;
         let version = version.split(' ').nth(1).unwrap_or(&version).to_owned();
         Ok(Toolchain { version, notices, licenses: documents.join("licenses") })
+    }
+
+    /// Copyright notices of the standard library, in HTML.
+    ///
+    /// # Errors
+    /// If Rust was installed without them, as some distributions do.
+    pub(super) fn notices(&self) -> Result<Vec<u8>, Failure> {
+        let missing =
+            |error| Failure::file(&self.notices, format!("{error}\nhelp: install Rust with rustup"));
+        fs::read(&self.notices).map_err(missing)
     }
 }
