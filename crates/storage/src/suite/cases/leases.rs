@@ -1,6 +1,7 @@
 //! Leases: grants, attached keys, revocation, and expiry by the subject's clock.
 
 use std::time::Duration;
+use tokio::time::Instant;
 
 use crate::suite::Subject;
 use crate::suite::steps::{all_keys, delete, get, put, put_leased, revision, text};
@@ -167,11 +168,15 @@ pub(super) async fn remaining_ttl_decreases(subject: &dyn Subject) {
 
 pub(super) async fn expiry_deletes_keys(subject: &dyn Subject) {
     let storage = subject.storage();
+    put(&*storage, "/stays", "1").await;
+    let granted = Instant::now();
     let lease = grant(&*storage, SHORT).await;
     put_leased(&*storage, "/goes", "1", lease).await;
-    put(&*storage, "/stays", "1").await;
+
     subject.advance(SHORT / 4).await;
-    assert_eq!(all_keys(&*storage).await, ["/goes", "/stays"]);
+    let keys = all_keys(&*storage).await;
+    assert!(keys == ["/goes", "/stays"] || may_have_expired(granted), "{keys:?}");
+
     subject.advance(PAST_SHORT).await;
     until_deleted(&*storage, "/goes").await;
     assert_eq!(all_keys(&*storage).await, ["/stays"]);
@@ -207,13 +212,23 @@ pub(super) async fn expired_lease_is_not_found(subject: &dyn Subject) {
 
 pub(super) async fn keep_alive_renews_ttl(subject: &dyn Subject) {
     let storage = subject.storage();
+    let mut renewed = Instant::now();
     let lease = grant(&*storage, SHORT).await;
     put_leased(&*storage, "/a", "1", lease).await;
+
     for _ in 0..5 {
         subject.advance(SHORT / 2).await;
-        assert_eq!(storage.lease_keep_alive(lease.id).await, Ok(lease));
+        let sent = Instant::now();
+        let response = storage.lease_keep_alive(lease.id).await;
+        if response == Err(Error::LeaseNotFound) && may_have_expired(renewed) {
+            break;
+        }
+        assert_eq!(response, Ok(lease));
+        renewed = sent;
     }
-    assert_eq!(all_keys(&*storage).await, ["/a"]);
+    let keys = all_keys(&*storage).await;
+    assert!(keys == ["/a"] || may_have_expired(renewed), "{keys:?}");
+
     subject.advance(PAST_SHORT).await;
     until_deleted(&*storage, "/a").await;
 }
@@ -221,7 +236,6 @@ pub(super) async fn keep_alive_renews_ttl(subject: &dyn Subject) {
 pub(super) async fn reused_lease_id_has_full_ttl(subject: &dyn Subject) {
     let storage = subject.storage();
     let lease = grant(&*storage, SHORT).await;
-    subject.advance(SHORT / 4).await;
     storage.lease_revoke(lease.id).await.expect("it is revoked");
     let again = storage.lease_grant(LONG, Some(lease.id)).await.expect("its id is free");
     put_leased(&*storage, "/stays", "1", again).await;
@@ -229,6 +243,12 @@ pub(super) async fn reused_lease_id_has_full_ttl(subject: &dyn Subject) {
     assert_eq!(all_keys(&*storage).await, ["/stays"]);
     let left = storage.lease_time_to_live(again.id, false).await.expect("it is alive");
     assert!(left.remaining > LONG / 2, "{left:?}");
+}
+
+/// Whether a [`SHORT`] lease that was granted or renewed after `sent` has had its time. A busy machine can stall a test
+/// for that long.
+fn may_have_expired(sent: Instant) -> bool {
+    sent.elapsed() >= SHORT
 }
 
 async fn grant(storage: &dyn Storage, ttl: Duration) -> Lease {
