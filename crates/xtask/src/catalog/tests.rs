@@ -5,6 +5,7 @@ use crate::go::testing::Tree;
 
 const TYPES: &str = "staging/src/k8s.io/api/toys/v1/types.go";
 const STRATEGY: &str = "pkg/registry/toys/kite/strategy.go";
+const STORAGE: &str = "pkg/registry/toys/kite/storage/storage.go";
 const PRINTERS: &str = "pkg/printers/internalversion/printers.go";
 const FURTHER_FIELDS: &str = "// Further fields.";
 
@@ -136,6 +137,28 @@ fn input_must_describe_a_new_resource_and_its_generation() {
     tree.write(input::RESOURCES, "");
     let error = generate(&tree).unwrap_err().to_string();
     assert!(error.contains("add `resource toys.example.org kites`"), "{error}");
+}
+
+#[test]
+fn deletes_are_never_guessed() {
+    let policy =
+        "{ return false }\nfunc (kiteStrategy) DefaultGarbageCollectionPolicy() Policy { return rest.Burn }";
+    for (file, old, new, reason) in [
+        (
+            STORAGE,
+            "ReturnDeletedObject: true",
+            "ReturnDeletedObject: isWindy()",
+            "`ReturnDeletedObject: true`",
+        ),
+        (STRATEGY, "{ return false }", policy, "expected a known garbage collection policy"),
+        (input::RESOURCES, "generation=1:spec", "generation=1:spec orphan", "never orphans"),
+    ] {
+        let tree = Tree::new();
+        tree.edit(file, old, new);
+
+        let error = generate(&tree).unwrap_err().to_string();
+        assert!(error.contains(reason), "{new}: {error}");
+    }
 }
 
 #[test]

@@ -142,9 +142,12 @@ impl Writer<'_> {
         add(store.answer("AllowUnconditionalUpdate")?, "unconditional");
         entry.strategy.iter().for_each(|word| add(true, word));
 
-        let collection = store.method("DefaultGarbageCollectionPolicy")?;
-        add(collection.is_some_and(|method| tokens::contains(&method.tokens, "Unsupported")), "no-gc");
-        add(store.member("TTLFunc").is_some(), "expires");
+        let policies = store.garbage_collection_policies()?;
+        if entry.strategy.iter().any(|word| word == "orphan") && !policies.contains(&"OrphanDependents") {
+            return Err(entry.heading.error("upstream's strategy never orphans dependents"));
+        }
+        add(policies.contains(&"Unsupported"), "no-gc");
+        add(store.member("TTLFunc").is_some_and(|function| tokens::text(function) != "nil"), "expires");
 
         let returns_deleted = store.flag("ReturnDeletedObject")?;
         let documents_status = self.published.deletes_to_status(resource);

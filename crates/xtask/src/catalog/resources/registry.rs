@@ -15,6 +15,9 @@ const EMBEDDED: [&str; 2] =
 /// Package with the prefixes of keys that are not the plural.
 const STORAGE_FACTORY: &str = "k8s.io/kubernetes/pkg/kubeapiserver";
 
+/// Values of `rest.GarbageCollectionPolicy`.
+const POLICIES: [&str; 3] = ["DeleteDependents", "OrphanDependents", "Unsupported"];
+
 /// Stores by kind.
 pub(super) fn stores(checkout: &Checkout) -> Result<HashMap<String, Store>, Failure> {
     let is_registry = |path: &&str| EMBEDDED.iter().chain([&REGISTRY]).any(|root| path.starts_with(root));
@@ -111,6 +114,21 @@ impl Store {
             [receiver] => Ok(self.strategies.method(receiver, name)),
             _ => Err(self.strategies.error("expected one strategy with the method PrepareForCreate")),
         }
+    }
+
+    /// Policies that `DefaultGarbageCollectionPolicy` can return. Which one may depend on the version of the request.
+    pub(super) fn garbage_collection_policies(&self) -> Result<Vec<&'static str>, Failure> {
+        let Some(method) = self.method("DefaultGarbageCollectionPolicy")? else { return Ok(Vec::new()) };
+
+        let mut policies = Vec::new();
+        for statement in method.tokens.windows(4).filter(|words| words[0].is("return")) {
+            let policy = POLICIES.into_iter().find(|name| statement[3].is(name));
+            policies.push(policy.ok_or_else(|| method.error("expected a known garbage collection policy"))?);
+        }
+        if policies.is_empty() {
+            return Err(method.error("expected `return rest.POLICY`"));
+        }
+        Ok(policies)
     }
 
     /// Fields that a write to the resource can't change.
