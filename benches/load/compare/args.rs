@@ -40,8 +40,8 @@ pub(crate) struct CompareArgs {
     /// Number of Pods for gets and lists
     #[arg(long, default_value_t = 5000, value_parser = at_least_one())]
     pub(super) pods: usize,
-    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes. Tasks
-    /// that run on a timer are left out
+    /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes. openraft's
+    /// main task and the memory monitor are left out
     #[arg(long)]
     pub(super) instructions: bool,
     /// Fail if the last server needs a quarter more instructions than this file lists

@@ -1,7 +1,8 @@
 //! Counts the instructions that requests cost an API server in user mode.
 //!
-//! Tasks that run on a timer are left out, because a slow machine has more of their ticks per request. Rare work, such
-//! as the renewal of the server's Lease, falls into only some laps, so the cheapest lap counts.
+//! The main task of openraft and the memory monitor are left out: in a debug build each tick of their timers is
+//! expensive, and a slow machine has more ticks per request. Rare work, such as the renewal of the server's Lease,
+//! falls into only some laps, so the cheapest lap counts.
 
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
@@ -16,8 +17,6 @@ pub(super) const WRAPPER: &str = "valgrind --quiet --tool=callgrind --callgrind-
     --instr-atstart=no --fair-sched=try \
     --toggle-collect=openraft::core::raft_core::RaftCore<*>::main::{{closure}} \
     --toggle-collect=<openraft::core::raft_core::RaftCore<*>>::main::{closure#0} \
-    --toggle-collect=pintle_raftstore::node::start::*::run::{{closure}} \
-    --toggle-collect=<pintle_raftstore::node::Node>::run::{closure#0} \
     --toggle-collect=pintle_flowcontrol::memory::monitor::MemoryMonitor::run::{{closure}} \
     --toggle-collect=<pintle_flowcontrol::memory::monitor::MemoryMonitor>::run::{closure#0} \
     --collect-atstart=yes";

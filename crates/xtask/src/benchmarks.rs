@@ -26,7 +26,7 @@ pub(crate) fn run_briefly() -> Outcome {
     program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
 }
 
-/// Fails if a row has become more expensive. Unlike times, instructions hardly depend on the machine and its load.
+/// Fails if a row has become more expensive. Unlike times, instructions depend little on the machine and its load.
 pub(crate) fn count_instructions() -> Outcome {
     if !cfg!(target_arch = "x86_64") {
         println!("SKIPPED: the counts in {BASELINE} are for x86-64");
