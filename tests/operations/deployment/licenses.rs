@@ -82,7 +82,7 @@ async fn without_dpkg_packages_are_built_with_a_warning() {
         cat "$1"/pintle-*.cdx.json"#;
     let printed = succeeds(run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await);
 
-    assert!(printed.contains("warning: the packages lack licences"), "{printed}");
+    assert!(printed.contains("warning: the packages will lack licences"), "{printed}");
     assert!(printed.contains(r#""aggregate": "incomplete""#), "{printed}");
 }
 

@@ -1,6 +1,6 @@
 //! What `cargo xtask release` checks: that the packages come from one commit, and tell which.
 
-use super::release::{Release, TOOLS};
+use super::release::{LICENSES_HELP, Release, TOOLS};
 use crate::failure::Failure;
 use crate::program::printed;
 use crate::{Outcome, version};
@@ -42,8 +42,8 @@ pub(super) fn programs(release: &Release, commit: &str) -> Outcome {
         return Err(Failure::Found("a release needs all programs\nhelp: set --tools".to_owned()));
     }
 
-    if !release.gaps.is_empty() {
-        return Err(Failure::Found("a release needs all licences\nhelp: see the warnings above".to_owned()));
+    if !release.has_all_licenses {
+        return Err(Failure::Found(format!("a release needs all licences\n{LICENSES_HELP}")));
     }
 
     let server = &release.server().path;

@@ -1,7 +1,6 @@
 //! The packaged programs, and facts that all packages contain.
 
 use super::contents::crates::{self, Crates};
-use super::contents::gaps::Gaps;
 use super::contents::licenses;
 use super::contents::system::{self, SystemPackage};
 use super::contents::toolchain::Toolchain;
@@ -19,6 +18,8 @@ use time::format_description::well_known::Rfc3339;
 /// Programs besides the server, and the packages of the workspace that have them.
 pub(super) const TOOLS: [(&str, &str); 2] =
     [("pintle-chaos", "pintle-chaos"), ("pintle-load", "pintle-benches")];
+
+pub(super) const LICENSES_HELP: &str = "help: build them on Debian or Ubuntu, with Rust from rustup";
 
 /// One of the packaged programs.
 pub(super) struct Program {
@@ -49,7 +50,8 @@ pub(super) struct Release {
     pub(super) libraries: BTreeSet<PathBuf>,
     /// Where the libraries and the certificates of the image come from.
     pub(super) system_packages: Vec<SystemPackage>,
-    pub(super) gaps: Gaps,
+    /// False if this machine can't provide some. A private cluster can do without them; a release can't.
+    pub(super) has_all_licenses: bool,
     /// Licence files by name.
     licenses: Vec<(&'static str, Vec<u8>)>,
 }
@@ -58,25 +60,28 @@ impl Release {
     /// Reads or builds the programs, and finds what they contain.
     ///
     /// # Errors
-    /// If the build fails, a file can't be read, or the time is invalid.
+    /// If the build fails, a file can't be read, the time is invalid, or a licence is unknown.
     pub(super) fn load(args: &Args) -> Result<Release, Failure> {
         // First, so that a mistake is reported before the long build.
         let maintainer = maintainer::from_environment()?;
         let time = time()?;
         let toolchain = Toolchain::find()?;
+        let has_all_licenses = toolchain.has_licenses() && system::has_dpkg();
+        if !has_all_licenses {
+            eprintln!("warning: the packages will lack licences, so don't distribute them\n{LICENSES_HELP}");
+        }
 
         let programs = programs(args)?;
 
         let packages: Vec<_> = programs.iter().map(|program| program.package).collect();
         let crates = crates::of(&packages, &build::rustc_print("host-tuple")?)?;
-        let mut gaps = Gaps::default();
-        let licenses = licenses::files(&crates, &toolchain, &mut gaps)?;
+        let licenses = licenses::files(&crates, &toolchain)?;
 
         let mut shared = BTreeSet::new();
         for program in &programs {
             shared.extend(libraries(&program.path)?);
         }
-        let system_packages = gaps.record(system::packages(&shared)).unwrap_or_default();
+        let system_packages = system::packages(&shared)?;
 
         Ok(Release {
             programs,
@@ -92,7 +97,7 @@ impl Release {
             toolchain,
             libraries: shared,
             system_packages,
-            gaps,
+            has_all_licenses,
             licenses,
         })
     }

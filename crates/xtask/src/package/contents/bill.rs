@@ -26,7 +26,8 @@ pub(in crate::package) fn bill(release: &Release) -> Vec<u8> {
     let system = release.system_packages.iter().map(of_system_package);
     let components = crates.chain([of_toolchain(&release.toolchain)]).chain(system);
 
-    let aggregate = if release.gaps.is_empty() { "complete" } else { "incomplete" };
+    // Never `complete`: `--binary` may have been built from other crates.
+    let aggregate = if release.system_packages.is_empty() { "incomplete" } else { "unknown" };
     let composition = Value::from([
         ("aggregate", Value::from(aggregate)),
         ("dependencies", Value::from_iter([Value::from(RELEASE)])),

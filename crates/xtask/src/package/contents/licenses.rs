@@ -1,7 +1,6 @@
 //! The licence files that each package has.
 
 use super::crates::{Crate, Crates};
-use super::gaps::Gaps;
 use super::system::COMMON_LICENSES;
 use super::toolchain::Toolchain;
 use crate::failure::Failure;
@@ -22,22 +21,19 @@ After the list come the licence files of the crates, and of the C code and the d
 
 ";
 
-/// Names and contents of the files. One that this machine can't provide is left out, and recorded in `gaps`.
+/// Names and contents of the files. Without the licences of the toolchain, there are only Pintle's own.
 ///
 /// # Errors
-/// If Pintle's own can't be read.
+/// If a file can't be read, or no text is found for the licence of a crate.
 pub(in crate::package) fn files(
     crates: &Crates,
     toolchain: &Toolchain,
-    gaps: &mut Gaps,
 ) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
     let mut files = vec![("LICENSE", read(Path::new("LICENSE"))?), ("NOTICE", read(Path::new("NOTICE"))?)];
 
-    if let Some(text) = gaps.record(of_crates(crates, toolchain)) {
-        files.push(("THIRD-PARTY-CRATES.txt", text.into_bytes()));
-    }
-    if let Some(notices) = gaps.record(toolchain.notices()) {
-        files.push(("THIRD-PARTY-RUST.html", notices));
+    if toolchain.has_licenses() {
+        files.push(("THIRD-PARTY-CRATES.txt", of_crates(crates, toolchain)?.into_bytes()));
+        files.push(("THIRD-PARTY-RUST.html", read(&toolchain.notices)?));
     }
     Ok(files)
 }

@@ -8,7 +8,6 @@
 
 pub(super) mod bill;
 pub(super) mod crates;
-pub(super) mod gaps;
 pub(super) mod licenses;
 pub(super) mod system;
 pub(super) mod toolchain;

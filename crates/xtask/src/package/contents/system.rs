@@ -30,15 +30,17 @@ pub(in crate::package) struct SystemPackage {
     pub(super) source_version: String,
 }
 
-/// The packages of these libraries, and that of the CA bundle.
+pub(in crate::package) fn has_dpkg() -> bool {
+    program::exists("dpkg-query", "--version")
+}
+
+/// The packages of these libraries, and that of the CA bundle. Without dpkg, none is known.
 ///
 /// # Errors
 /// If a library belongs to no package, so that its licence is unknown.
 pub(in crate::package) fn packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<SystemPackage>, Failure> {
-    if !program::exists("dpkg-query", "--version") {
-        let reason =
-            "the licences of the image's libraries come from dpkg\nhelp: build it on Debian or Ubuntu";
-        return Err(Failure::Found(reason.to_owned()));
+    if !has_dpkg() {
+        return Ok(Vec::new());
     }
 
     let mut names = BTreeSet::from(["ca-certificates".to_owned()]);

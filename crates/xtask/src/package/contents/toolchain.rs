@@ -3,7 +3,6 @@
 use crate::failure::Failure;
 use crate::package::build::rustc_print;
 use crate::program::printed;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +12,8 @@ pub(super) const LICENSE: &str = "(Apache-2.0 OR MIT) AND Unicode-3.0";
 /// The toolchain that builds the programs.
 pub(in crate::package) struct Toolchain {
     pub(super) version: String,
-    notices: PathBuf,
+    /// Copyright notices of the standard library, in HTML.
+    pub(super) notices: PathBuf,
     /// Directory with the standard texts of licences, as `SPDX_ID.txt`.
     pub(super) licenses: PathBuf,
 }
@@ -30,13 +30,8 @@ impl Toolchain {
         Ok(Toolchain { version, notices, licenses: documents.join("licenses") })
     }
 
-    /// Copyright notices of the standard library, in HTML.
-    ///
-    /// # Errors
-    /// If Rust was installed without them, as some distributions do.
-    pub(super) fn notices(&self) -> Result<Vec<u8>, Failure> {
-        let missing =
-            |error| Failure::file(&self.notices, format!("{error}\nhelp: install Rust with rustup"));
-        fs::read(&self.notices).map_err(missing)
+    /// Whether it has its notices and the standard texts. Some distributions install Rust without them.
+    pub(in crate::package) fn has_licenses(&self) -> bool {
+        self.notices.exists()
     }
 }
