@@ -1,5 +1,5 @@
 //! Compares the `/// Upstream:` lines of validation functions with kube-apiserver's functions, so that a new release can
-//! be ported function by function: `cargo test --test integration upstream:: -- --nocapture` lists what is missing.
+//! be ported function by function: `cargo tests --test integration upstream:: -- --nocapture` lists what is missing.
 #![allow(clippy::print_stderr, reason = "the list of missing functions is the result")]
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -40,7 +40,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 pub(crate) fn run_if_changed() -> Outcome {
     let inputs = inputs()?;
     if fs::read(RECORD).is_ok_and(|recorded| recorded == inputs) {
-        println!("up to date: no manifest has changed since the installation recorded in {RECORD}");
+        println!("up to date: no input has changed since the installation recorded in {RECORD}");
         return Ok(());
     }
     test(&Args::default())?;
@@ -68,10 +68,13 @@ fn test(args: &Args) -> Outcome {
     program::run(linting(&mut tests).env("PINTLE_TEST_BINARY", program))
 }
 
-/// Hashes of the manifests, which select dependencies, features and compiler flags. All other files are compiled by other
-/// stages in the same way.
+/// Hashes of the manifests, which select dependencies, features and compiler flags, and of the code that depends on the
+/// feature `jemalloc`. All other files are compiled by other stages in the same way.
 fn inputs() -> Result<Vec<u8>, Failure> {
-    let mut files = vec![PathBuf::from("Cargo.toml")];
+    let mut files = Vec::from(
+        ["Cargo.toml", "crates/pintle/src/main.rs", "crates/profiling/src/heap/jemalloc.rs"]
+            .map(PathBuf::from),
+    );
     let packages = entries(Path::new("crates"))?.into_iter().filter(|path| !path.ends_with("xtask"));
     files.extend(packages.map(|package| package.join("Cargo.toml")));
     files.retain(|file| file.is_file());

@@ -40,7 +40,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let mut stages = Stages::default();
     let outcome = runs.iter().try_for_each(|run| match run {
         Run::Tests => stages.run("tests", "run the failed test alone, with PINTLE_LONG_TESTS=1", || {
-            program::run(cargo(&["tests"]).env("PINTLE_LONG_TESTS", "1"))
+            // With jemalloc, which `cargo verify` leaves out.
+            program::run(cargo(&["test", "--workspace"]).env("PINTLE_LONG_TESTS", "1"))
         }),
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {

@@ -22,7 +22,7 @@ use std::process::Command;
 /// Flags of `cargo verify`.
 #[derive(clap::Args, Default)]
 pub(crate) struct Args {
-    /// Use `cargo test` even if cargo-nextest is installed
+    /// Use `cargo tests` even if cargo-nextest is installed
     #[arg(long)]
     plain_tests: bool,
 }

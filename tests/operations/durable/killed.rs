@@ -1,7 +1,7 @@
 //! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never
 //! decrease.
 //!
-//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture`
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo tests --test operations durable::killed -- --nocapture`
 //! kills more often, with reproducible delays.
 
 use super::{CONFIG_MAPS, config_map, resource_version};
