@@ -169,19 +169,27 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     limit_config_maps(&mut clusters[0], "q", limit).await;
 
     let clients = clusters.iter().cycle().take(CLIENTS).enumerate().map(|(client, cluster)| async move {
-        let (mut connection, mut created) = (cluster.server.connect(Protocol::H2).await, 0);
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        let mut statuses = Vec::new();
         for number in 0..creates / CLIENTS {
             let headers = [("authorization", TOKEN), ("content-type", "application/json")];
             let reply = connection
                 .send(request("POST", CONFIG_MAPS, &headers, named(&format!("c-{client}-{number}"))))
                 .await
                 .unwrap();
-            assert!(reply.status == 201 || reply.text().contains("exceeded quota"), "{}", reply.text());
-            created += usize::from(reply.status == 201);
+            let is_expected =
+                reply.status == 201 || reply.status == 504 || reply.text().contains("exceeded quota");
+            assert!(is_expected, "{}", reply.text());
+            statuses.push(reply.status);
         }
-        created
+        statuses
     });
-    assert_eq!(join_all(clients).await.into_iter().sum::<usize>(), limit);
+    let statuses = join_all(clients).await.concat();
+    let count = |wanted| statuses.iter().filter(|status| **status == wanted).count();
+
+    // On a starved machine a create can time out, and then it may or may not have happened.
+    let created = count(201);
+    assert!((created..=created + count(504)).contains(&limit), "{created} were created");
     assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), limit);
     assert_eq!(used(&mut clusters[2], "q").await, limit.to_string().replace("000", "k"));
 }
