@@ -95,6 +95,18 @@ impl Plan {
         ctl(&[&["--endpoints", &self.clients.join(",")], &words[..]].concat()).await
     }
 
+    /// Changes the members. As etcd does, the leader rejects that until it has heard from enough of them lately.
+    pub async fn reconfigure(&self, line: &str) -> Ended {
+        let begun = Instant::now();
+        loop {
+            let ended = self.ctl(line).await;
+            if !ended.stderr.contains("unhealthy cluster") || begun.elapsed() > HEALTHY_MAX {
+                return ended;
+            }
+            sleep(Duration::from_millis(200)).await;
+        }
+    }
+
     /// Waits until all members are healthy and have published their client URLs.
     pub async fn healthy(&self) {
         let begun = Instant::now();

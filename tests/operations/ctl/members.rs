@@ -55,7 +55,8 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     assert_eq!(output.matches("Finished defragmenting").count(), 3, "{output}");
 
     // A member is added as a learner, starts with the printed configuration, and is promoted.
-    let output = good(plan.ctl(&format!("member add member-3 --peer-urls {} --learner", all.peers[3])).await);
+    let output =
+        good(plan.reconfigure(&format!("member add member-3 --peer-urls {} --learner", all.peers[3])).await);
     let initial = output.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER=\"")).unwrap();
     let initial = initial.trim_end_matches('"');
     assert!(
@@ -81,7 +82,7 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     }
     all.healthy().await;
     good(all.ctl("hashkv").await);
-    let output = good(plan.ctl(&format!("member remove {added}")).await);
+    let output = good(plan.reconfigure(&format!("member remove {added}")).await);
     assert!(output.contains("removed from cluster"), "{output}");
     drop(joined);
     assert_eq!(good(plan.ctl("member list").await).lines().count(), 3);

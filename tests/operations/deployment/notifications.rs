@@ -131,7 +131,7 @@ async fn removed_member_ends_with_that_exit_status() {
     plan.healthy().await;
     let members = good(plan.ctl("member list").await);
     let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
-    good(plan.ctl(&format!("member remove {}", line.split(',').next().unwrap())).await);
+    good(plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await);
     drop(second);
     let (peer, client) = (&plan.peers[1], &plan.clients[1]);
     let words =

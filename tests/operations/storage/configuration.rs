@@ -20,7 +20,7 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     first.clients.truncate(2);
     let _members = [0, 1].map(|index| first.start(index, &directory.path().join(index.to_string())));
     first.healthy().await;
-    let output = good(first.ctl(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
+    let output = good(first.reconfigure(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
     let variables = output.lines().filter(|line| line.starts_with("ETCD_")).map(|line| {
         let (name, value) = line.split_once('=').unwrap();
         (name.to_owned(), value.trim_matches('"').to_owned())
