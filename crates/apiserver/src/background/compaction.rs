@@ -7,6 +7,9 @@
 //! least one interval, and for less than two, even if the server that compacted stops.
 //!
 //! The value of the key tells the watch cache of every server which revisions it may no longer list.
+//!
+//! Storage without space rejects the put of the key, although a compaction would free space. Each server then
+//! compacts without the key, and still only to the revision that it has seen one interval ago.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -106,17 +109,18 @@ struct Compactor {
 impl Compactor {
     /// Compacts, unless another server did so since the last check. Returns the compacted revision.
     async fn compact_if_due(&mut self, storage: &dyn Storage) -> Result<Option<Revision>> {
-        let is_unchanged = Compare::new(COMPACT_REV_KEY, Relation::Equal, Target::Version(self.key_version));
-        let increment = Op::put(COMPACT_REV_KEY, self.revision_at_check.to_string());
-        let txn = Txn::new().when(is_unchanged).then(increment).otherwise(Op::get(COMPACT_REV_KEY));
-        let response = storage.txn(txn).await?;
-
-        let oldest = std::mem::replace(&mut self.revision_at_check, response.revision);
-        if !response.succeeded {
-            self.key_version = version(response.responses);
-            return Ok(None);
+        let oldest = self.revision_at_check;
+        match self.increment_key(storage).await {
+            Ok(true) => {}
+            Ok(false) => return Ok(None),
+            // On etcd, a write without space has an unknown outcome. If the key was incremented, the other servers
+            // leave this compaction to this one.
+            Err(error @ (Error::NoSpace | Error::Unknown(_))) => {
+                tracing::warn!(%error, "can't write compact_rev_key; compacting storage history without it");
+                self.revision_at_check = storage.revision().await?;
+            }
+            Err(error) => return Err(error),
         }
-        self.key_version += 1;
 
         // First check of the cluster: the revision of one interval ago is unknown.
         if oldest == Revision::ZERO {
@@ -130,6 +134,19 @@ impl Compactor {
             Err(error) => Err(error),
         }
     }
+
+    /// Increments the shared key, unless another server did so since the last check. Returns whether it did.
+    async fn increment_key(&mut self, storage: &dyn Storage) -> Result<bool> {
+        let is_unchanged = Compare::new(COMPACT_REV_KEY, Relation::Equal, Target::Version(self.key_version));
+        let increment = Op::put(COMPACT_REV_KEY, self.revision_at_check.to_string());
+        let txn = Txn::new().when(is_unchanged).then(increment).otherwise(Op::get(COMPACT_REV_KEY));
+        let response = storage.txn(txn).await?;
+
+        self.revision_at_check = response.revision;
+        self.key_version =
+            if response.succeeded { self.key_version + 1 } else { version(response.responses) };
+        Ok(response.succeeded)
+    }
 }
 
 /// Version of the key in the response; 0 if the key does not exist.
@@ -141,17 +158,44 @@ fn version(responses: Vec<OpResponse>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use parking_lot::Mutex;
     use pintle_handlers::test_server;
-    use pintle_storage::StorageClusters;
-    use pintle_storage::memory::Memory;
+    use pintle_storage::memory::{Memory, TxnHook};
+    use pintle_storage::{Reason, StorageClusters, TxnResponse};
     use tokio::task::JoinSet;
     use tokio_util::sync::CancellationToken;
     use tokio_util::task::TaskTracker;
 
     const INTERVAL: Duration = Duration::from_secs(300);
 
+    /// Storage that fails all transactions while it has an error.
+    struct Rejecting {
+        memory: Memory,
+        error: Mutex<Option<Error>>,
+    }
+
+    impl Rejecting {
+        fn with(error: Error) -> Arc<Rejecting> {
+            Arc::new(Rejecting { memory: Memory::new(), error: Mutex::new(Some(error)) })
+        }
+    }
+
+    impl TxnHook for Rejecting {
+        fn memory(&self) -> &Memory {
+            &self.memory
+        }
+
+        async fn on_txn(&self, txn: Txn) -> Result<TxnResponse> {
+            let error = self.error.lock().clone();
+            match error {
+                Some(error) => Err(error),
+                None => self.memory.txn(txn).await,
+            }
+        }
+    }
+
     /// Starts the loop of one API server. It stops when the set is dropped.
-    fn start_server(storage: &Arc<Memory>) -> JoinSet<()> {
+    fn start_server(storage: &Arc<impl Storage>) -> JoinSet<()> {
         let storage = Arc::clone(storage);
         let mut running = JoinSet::new();
         running.spawn(async move { compact_every(&*storage, ClusterIndex::MAIN, INTERVAL, |_| ()).await });
@@ -218,6 +262,47 @@ mod tests {
         write(&storage).await;
         tokio::time::sleep(INTERVAL * 2).await;
         assert!(!can_be_read(&storage, revision).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn servers_compact_storage_without_space_and_keep_one_interval() {
+        const STEPS: usize = 10;
+        let of_etcd = Error::Unknown(Reason::Unavailable(Error::NoSpace.to_string().into()));
+
+        for error in [Error::NoSpace, of_etcd] {
+            let storage = Rejecting::with(error);
+            let _first = start_server(&storage);
+            tokio::time::sleep(INTERVAL / 3).await;
+            let _second = start_server(&storage);
+
+            let mut written = Vec::new();
+            for _ in 0..4 * STEPS {
+                written.push(write(&storage.memory).await);
+                tokio::time::sleep(INTERVAL / STEPS as u32).await;
+
+                let one_interval_old = written[written.len().saturating_sub(STEPS)];
+                assert!(can_be_read(&storage.memory, one_interval_old).await);
+            }
+            assert!(!can_be_read(&storage.memory, written[2 * STEPS - 2]).await);
+
+            // With space, the servers take turns again.
+            tokio::time::sleep(INTERVAL / 10).await;
+            *storage.error.lock() = None;
+            tokio::time::sleep(INTERVAL * 2).await;
+            assert_eq!(key_version(&storage.memory).await.0, 2);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn server_without_access_to_the_key_does_not_compact() {
+        let storage = Rejecting::with(Error::NotApplied(Reason::Unavailable("permission denied".into())));
+        let old = write(&storage.memory).await;
+        write(&storage.memory).await;
+
+        let _server = start_server(&storage);
+        tokio::time::sleep(INTERVAL * 4).await;
+
+        assert!(can_be_read(&storage.memory, old).await);
     }
 
     #[tokio::test(start_paused = true)]
