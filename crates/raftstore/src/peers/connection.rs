@@ -3,9 +3,10 @@
 use crate::raft::PeerError;
 use http::Uri;
 use parking_lot::Mutex;
-use pintle_storage::dial::{Endpoint, MemberTls, Transport, dial};
+use pintle_storage::dial::{Driver, Endpoint, MemberTls, Transport, dial};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -17,9 +18,18 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct PeerConnection {
     addresses: Vec<Endpoint>,
     tls: Option<Arc<MemberTls>>,
-    open: tokio::sync::Mutex<Option<Open>>,
-    driver: Mutex<JoinSet<()>>,
+    state: Mutex<State>,
 }
+
+#[derive(Debug, Default)]
+struct State {
+    attempt: Option<Attempt>,
+    /// Each establishes a connection, and then drives it.
+    tasks: JoinSet<()>,
+}
+
+/// Outcome of a connection attempt; `None` while it lasts.
+type Attempt = watch::Receiver<Option<Result<Open, PeerError>>>;
 
 #[derive(Clone)]
 struct Open {
@@ -35,63 +45,113 @@ impl std::fmt::Debug for Open {
 
 impl PeerConnection {
     pub(super) fn new(addresses: Vec<Endpoint>, tls: Option<Arc<MemberTls>>) -> PeerConnection {
-        PeerConnection { addresses, tls, open: tokio::sync::Mutex::default(), driver: Mutex::default() }
+        PeerConnection { addresses, tls, state: Mutex::default() }
     }
 
-    /// Returns the connection. Concurrent callers share a connection attempt.
+    /// Returns the connection. Concurrent callers share a connection attempt. It continues when they give up,
+    /// because a handshake with a distant member takes longer than some of them wait.
     ///
     /// # Errors
     /// [`PeerError::Unreachable`].
     pub(super) async fn transport(&self) -> Result<(Transport, Uri), PeerError> {
-        let mut open = self.open.lock().await;
-        if let Some(open) = open.as_ref().filter(|open| !open.transport.is_closed()) {
-            return Ok((open.transport.clone(), open.origin.clone()));
-        }
-        *open = None;
-        let connection = self.connect().await?;
-        *open = Some(connection.clone());
-        Ok((connection.transport, connection.origin))
+        let mut attempt = self.attempt();
+        let outcome = attempt.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
+
+        let cancelled = || PeerError::Unreachable("the connection attempt was cancelled".to_owned());
+        let open = outcome.ok_or_else(cancelled)??;
+        Ok((open.transport, open.origin))
     }
 
     /// Records that another member responds on this connection. If it does not use the first URL, it is closed, so that
     /// the first one is tried again.
     pub(super) fn note_wrong_member(&self) {
-        // The owner of the lock is creating a new connection.
-        let Ok(mut open) = self.open.try_lock() else { return };
         let first = self.addresses.first().map(|address| &address.origin);
-        if open.as_ref().is_some_and(|open| Some(&open.origin) != first) {
-            *open = None;
-        }
-    }
-
-    async fn connect(&self) -> Result<Open, PeerError> {
-        let mut why = "the member has no peer URL".to_owned();
-        for address in &self.addresses {
-            // As in etcd, the scheme of the URL decides: a member with certificates can also reach members without TLS.
-            let tls = self.tls.as_ref().filter(|_| address.uses_tls());
-            if address.uses_tls() && tls.is_none() {
-                why = format!("{address}: this member has no peer certificates (--peer-cert-file)");
-                continue;
-            }
-            match timeout(CONNECT_TIMEOUT, dial(address, tls)).await {
-                Ok(Ok((transport, driver))) => {
-                    self.drive(driver);
-                    return Ok(Open { transport, origin: address.origin.clone() });
-                }
-                Ok(Err(error)) => why = format!("{address}: {error}"),
-                Err(_) => why = format!("{address}: connection timed out"),
-            }
-        }
-        Err(PeerError::Unreachable(why))
-    }
-
-    fn drive(&self, driver: pintle_storage::dial::Driver) {
-        let mut driving = self.driver.lock();
-        while driving.try_join_next().is_some() {}
-        driving.spawn(async move {
-            if let Err(error) = driver.await {
-                tracing::debug!(%error, "connection to another member closed");
-            }
+        self.state.lock().attempt.take_if(|attempt| match &*attempt.borrow() {
+            Some(Ok(open)) => Some(&open.origin) != first,
+            Some(Err(_)) | None => false,
         });
+    }
+
+    /// Returns the last attempt, or starts a new one if that has failed or its connection is closed.
+    fn attempt(&self) -> Attempt {
+        let mut state = self.state.lock();
+        if let Some(attempt) = state.attempt.as_ref().filter(|attempt| is_usable(attempt)) {
+            return attempt.clone();
+        }
+        while state.tasks.try_join_next().is_some() {}
+
+        let (outcome, attempt) = watch::channel(None);
+        state.tasks.spawn(connect_and_drive(self.addresses.clone(), self.tls.clone(), outcome));
+        state.attempt.insert(attempt).clone()
+    }
+}
+
+fn is_usable(attempt: &Attempt) -> bool {
+    let is_running = attempt.has_changed().is_ok();
+    match &*attempt.borrow() {
+        None => is_running,
+        Some(Ok(open)) => !open.transport.is_closed(),
+        Some(Err(_)) => false,
+    }
+}
+
+async fn connect_and_drive(
+    addresses: Vec<Endpoint>,
+    tls: Option<Arc<MemberTls>>,
+    outcome: watch::Sender<Option<Result<Open, PeerError>>>,
+) {
+    let (open, driver) = match connect(&addresses, tls.as_ref()).await {
+        Ok(connected) => connected,
+        Err(error) => return drop(outcome.send_replace(Some(Err(error)))),
+    };
+    outcome.send_replace(Some(Ok(open)));
+    // The connection closes when nobody has its transport any more.
+    drop(outcome);
+
+    if let Err(error) = driver.await {
+        tracing::debug!(%error, "connection to another member closed");
+    }
+}
+
+async fn connect(addresses: &[Endpoint], tls: Option<&Arc<MemberTls>>) -> Result<(Open, Driver), PeerError> {
+    let mut why = "the member has no peer URL".to_owned();
+    for address in addresses {
+        // As in etcd, the scheme of the URL decides: a member with certificates can also reach members without TLS.
+        let tls = tls.filter(|_| address.uses_tls());
+        if address.uses_tls() && tls.is_none() {
+            why = format!("{address}: this member has no peer certificates (--peer-cert-file)");
+            continue;
+        }
+        match timeout(CONNECT_TIMEOUT, dial(address, tls)).await {
+            Ok(Ok((transport, driver))) => {
+                return Ok((Open { transport, origin: address.origin.clone() }, driver));
+            }
+            Ok(Err(error)) => why = format!("{address}: {error}"),
+            Err(_) => why = format!("{address}: connection timed out"),
+        }
+    }
+    Err(PeerError::Unreachable(why))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+    use tokio::io::AsyncReadExt;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn an_attempt_continues_after_its_caller_has_given_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let connection = PeerConnection::new(vec![Endpoint::parse(&url).unwrap()], None);
+
+        assert!(connection.transport().now_or_never().is_none());
+
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut preface = [0; 14];
+        socket.read_exact(&mut preface).await.unwrap();
+        assert_eq!(&preface, b"PRI * HTTP/2.0");
+        assert!(matches!(connection.transport().now_or_never(), Some(Ok(_))));
     }
 }
