@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use pintle_raftstore::crash_point::CrashPoint;
 use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
 use pintle_raftstore::node::{Node, StartError};
+use pintle_raftstore::raft::RaftTimeouts;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,6 +56,7 @@ pub(crate) struct Host {
     /// Error of its wall clock, in seconds.
     pub(crate) wall_offset: i64,
     pub(crate) flags: Flags,
+    pub(crate) timeouts: RaftTimeouts,
     pub(crate) running: Option<Running>,
     /// ID of its member, if that has lost data on this machine.
     pub(crate) lost_member: Option<u64>,
@@ -115,6 +117,7 @@ impl Host {
             pace: 1000,
             wall_offset: 0,
             flags: Flags::default(),
+            timeouts: options::SETTINGS,
             running: None,
             lost_member: None,
             restart_at: None,
@@ -148,7 +151,7 @@ impl Host {
     /// Starts the node. `scale` multiplies its limits.
     pub(crate) fn start(&mut self, net: &Network, seed: u64, scale: u64) {
         net.note(format_args!("{} starts", self.address));
-        let options = self.flags.options(self.address, scale);
+        let options = self.flags.options(self.address, self.timeouts, scale);
         let data_dir = Arc::new(self.disk.clone());
         let transport = NodeTransport { net: net.clone(), address: self.address };
         let results = Arc::new(Mutex::new(ProcessResults::default()));

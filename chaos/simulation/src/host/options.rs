@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Raft timeouts, shorter than in production so that a run contains more elections.
-const SETTINGS: RaftTimeouts =
+pub(super) const SETTINGS: RaftTimeouts =
     RaftTimeouts { heartbeat: Duration::from_millis(50), election: Duration::from_millis(300) };
 
 /// Maximum size of a log record: so small that one command often needs several records.
@@ -50,7 +50,7 @@ impl Flags {
     }
 
     /// Options with limits so small that every run exceeds them. `scale` multiplies those in bytes.
-    pub(super) fn options(&self, address: Address, scale: u64) -> Options {
+    pub(super) fn options(&self, address: Address, settings: RaftTimeouts, scale: u64) -> Options {
         let factor = scale as usize;
         let store = store::MemoryLimits {
             recent_bytes: 6000 * factor,
@@ -84,7 +84,7 @@ impl Flags {
             members: self.peer_urls(),
             existing: self.existing,
             token: self.token.clone(),
-            settings: SETTINGS,
+            settings,
             limits: Limits::default(),
             bounds,
             since_epoch: wall_time,

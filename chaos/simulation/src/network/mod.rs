@@ -57,6 +57,8 @@ struct State {
     in_flight: BTreeMap<(u64, u64), Delivery>,
     random: Random,
     quality: NetworkQuality,
+    /// Time that each message takes in addition to the delays of the quality, in microseconds.
+    distance: u64,
     /// Pairs of addresses (sender, receiver) whose messages are dropped.
     cut: BTreeSet<(Address, Address)>,
     up: BTreeMap<Address, ReachableNode>,
@@ -106,6 +108,7 @@ impl Network {
             in_flight: BTreeMap::new(),
             random,
             quality: NetworkQuality::GOOD,
+            distance: 0,
             cut: BTreeSet::new(),
             up: BTreeMap::new(),
             trace,
@@ -175,6 +178,11 @@ impl Network {
         self.0.lock().quality = quality;
     }
 
+    #[cfg(test)]
+    pub(crate) fn set_distance(&self, distance: u64) {
+        self.0.lock().distance = distance;
+    }
+
     /// Drops all messages from `from` to `to`.
     pub(crate) fn cut(&self, from: Address, to: Address) {
         self.0.lock().cut.insert((from, to));
@@ -218,7 +226,7 @@ impl Network {
         let NetworkQuality { delay, late, .. } = state.quality;
         let usual = state.random.below(delay) + 1;
         let takes = if state.random.one_in(late) { usual * 100 } else { usual };
-        state.now + takes
+        state.now + state.distance + takes
     }
 
     /// Schedules a delivery.

@@ -1,5 +1,7 @@
 //! Single faults that random runs hit only now and then, and the checks of progress.
 
+mod late_responses;
+
 use super::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};
 use crate::checks::FIRST_REVISION;
 use crate::host::MEMBERS;

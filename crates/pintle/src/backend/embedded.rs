@@ -31,8 +31,7 @@ const NAME: &str = "default";
 const PEER_URL: &str = "http://localhost:2380";
 const TOKEN: &str = "etcd-cluster";
 
-/// Short election timeout, which delays each start: no other member can win. A single member sends no heartbeats, but
-/// each tick wakes the processor.
+/// Short election timeout, because no other member can win. A single member sends no heartbeats.
 const SINGLE_MEMBER: RaftTimeouts =
     RaftTimeouts { heartbeat: Duration::from_millis(95), election: Duration::from_millis(100) };
 

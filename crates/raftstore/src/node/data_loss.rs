@@ -47,7 +47,7 @@ impl Node {
 pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
     let interval = inner.settings.election / 2;
     let responds = |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < interval);
-    loop {
+    while inner.consensus.wait_for_other_members().await.is_ok() {
         let next = Instant::now() + interval;
         if !inner.consensus.has_heard_leader_within(interval) {
             let mut others = inner.consensus.members();

@@ -8,8 +8,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Interval between checks.
+/// Interval between checks during a write.
 const TICK: Duration = Duration::from_millis(250);
+/// Interval between checks while nothing is written. A stall can be detected this much later.
+const IDLE_TICK: Duration = Duration::from_secs(1);
 /// Time that a single write may take, unless [`STALL_ELECTIONS`] election timeouts are longer.
 const STALL_MIN: Duration = Duration::from_secs(5);
 const STALL_ELECTIONS: u32 = 5;
@@ -41,7 +43,9 @@ pub(super) async fn watch(inner: Arc<Inner>) {
     let mut state_timer = WriteTimer::default();
     let mut resigned_term = None;
     loop {
-        tokio::time::sleep(TICK).await;
+        let is_writing = log_timer.write.is_some() || state_timer.write.is_some();
+        tokio::time::sleep(if is_writing { TICK } else { IDLE_TICK }).await;
+
         let log_elapsed = log_timer.tick(inner.log_backlog.current_step());
         let state_elapsed = state_timer.tick(inner.awaited_state_write());
         let stall = if log_elapsed >= limit {

@@ -18,9 +18,9 @@ use pintle_wire::pintle::command::command::Command;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 
-/// Interval between checks for expired leases. A lease can live this much longer. Each check examines all leases.
+/// Minimum interval between checks, each of which examines all leases. A lease can live this much longer.
 const TICK: Duration = Duration::from_millis(250);
 /// Maximum number of revocations of expired leases in flight. Each is a proposal, and they must not displace those of
 /// clients.
@@ -164,6 +164,7 @@ impl Inner {
     /// Renews a lease as the leader. An expired lease can't be renewed: this waits for its revocation, so that a client
     /// that is notified of the expiry finds the keys deleted.
     pub(super) async fn keep_alive_as_leader(&self, id: i64) -> std::result::Result<i64, PeerError> {
+        self.prolong_until_confirmed(id);
         let leadership = self.leading().await?;
         loop {
             let granted = self.granted(id)?;
@@ -184,6 +185,18 @@ impl Inner {
                 },
                 Renewal::Outdated => return Err(self.not_leading()),
             }
+        }
+    }
+
+    /// Moves the deadline of a lease when its keep-alive arrives. It must not expire while a slow quorum confirms
+    /// the leadership. The client learns nothing of this.
+    fn prolong_until_confirmed(&self, id: i64) {
+        let Some(granted) = self.store.granted(id) else { return };
+        let leadership = self.consensus.leadership();
+
+        let mut deadlines = self.lease_expiry.deadlines.lock();
+        if leadership.is_leader && deadlines.are_of(leadership.term) {
+            deadlines.renew(leadership.term, granted, Instant::now());
         }
     }
 
@@ -235,15 +248,20 @@ impl Inner {
 pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
     loop {
         tokio::time::sleep(TICK).await;
+        let applied = inner.consensus.progress().applied;
         let leadership = inner.consensus.leadership();
         if !leadership.is_leader {
             inner.lease_expiry.deadlines.lock().clear();
+            if inner.consensus.wait_until_leader().await.is_err() {
+                return;
+            }
             continue;
         }
         // A new leader may not have applied the last checkpoints yet.
         if !inner.lease_expiry.deadlines.lock().are_of(leadership.term) && inner.leading().await.is_err() {
             continue;
         }
+
         let leases = inner.store.all_granted();
         let expired = {
             let mut deadlines = inner.lease_expiry.deadlines.lock();
@@ -253,10 +271,26 @@ pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
         let revocations = stream::iter(expired).map(|(id, grant)| inner.end(id, grant, leadership));
         revocations.buffer_unordered(REVOCATIONS_MAX).for_each(|()| std::future::ready(())).await;
         inner.checkpoint_leases(&leases).await;
+
+        inner.wait_for_lease_work(applied, &leases).await;
     }
 }
 
 impl Inner {
+    /// Waits for an entry after `applied`, or until a [`TICK`] before a lease expires or needs a checkpoint. Each
+    /// grant and each new leader is such an entry.
+    async fn wait_for_lease_work(&self, applied: u64, leases: &[GrantedLease]) {
+        let interval = self.bounds.lease_checkpoint_interval;
+        let due = self.lease_expiry.deadlines.lock().next_due(leases, interval);
+
+        // After an error, too, the leases are checked again.
+        let changed = self.consensus.wait_applied(applied + 1);
+        match due {
+            Some(due) => drop(timeout_at(due - TICK, changed).await),
+            None => drop(changed.await),
+        }
+    }
+
     /// Proposes the revocation of a lease. After a failure it is proposed again later.
     async fn end(&self, id: i64, grant: u64, leadership: Leadership) {
         let ended = self.propose_end(id, grant, leadership).await;

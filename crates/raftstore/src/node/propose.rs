@@ -158,8 +158,8 @@ impl Inner {
         deadline: Instant,
     ) -> std::result::Result<AppliedCommand, ProposeError> {
         let peer = self.peer(leader).ok_or(ProposeError::NotDelivered)?;
-        // A frozen leader never responds, so the wait ends when another member becomes the leader.
-        let response = self.consensus.while_leads(leader, peer.propose(ProposeRequest { command }));
+        // A frozen leader never responds, so the wait ends soon after another member has become the leader.
+        let response = self.consensus.while_may_commit(leader, peer.propose(ProposeRequest { command }));
         let response = match timeout_at(deadline, response).await {
             Ok(Ok(response)) => response,
             Ok(Err(PeerError::Unreachable(_) | PeerError::Rejected(Rejection::NotLeader(_)))) => {

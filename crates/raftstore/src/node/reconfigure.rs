@@ -260,7 +260,7 @@ impl Inner {
 /// Completes changes that were interrupted: until then, a majority of the old voters is needed, too (Raft dissertation,
 /// section 4.3). Promotes new voters that have caught up.
 pub(super) async fn complete_changes(inner: Arc<Inner>) {
-    loop {
+    while inner.consensus.wait_for_unfinished_change().await.is_ok() {
         tokio::time::sleep(inner.settings.heartbeat).await;
         if !inner.consensus.leadership().is_leader {
             continue;

@@ -16,7 +16,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// Measures until the node stops.
 pub(super) async fn measure(inner: Arc<Inner>) {
     let mut histograms: HashMap<u64, Histogram> = HashMap::new();
-    loop {
+    while inner.consensus.wait_for_other_members().await.is_ok() {
         tokio::time::sleep(INTERVAL).await;
         let others = inner.consensus.members().into_iter().filter(|other| other.id != inner.identity.member);
         let measured = others.map(|other| {

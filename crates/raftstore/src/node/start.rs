@@ -341,7 +341,7 @@ impl Node {
         let consensus = inner.consensus.clone();
         node.run(async move { consensus.permit_log_reversions().await });
         let consensus = inner.consensus.clone();
-        node.run(async move { consensus.start_elections_early().await });
+        node.run(async move { consensus.run_timers().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(removed_member::watch(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));

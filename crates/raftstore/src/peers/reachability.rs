@@ -8,8 +8,8 @@ use tokio::time::Instant;
 /// A member that does not respond to repeated requests for this long counts as unreachable.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Requests with a longer interval between them are not counted together, because the first one may have been
-/// abandoned.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// abandoned. A leader repeats a heartbeat only after its timeout.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Outcome of a request, as far as the connection is concerned.
 #[derive(Debug)]

@@ -1,8 +1,9 @@
 //! Consensus as the other modules use it: proposals, reads, membership changes and requests of peers.
 
 mod append_window;
-mod early_election;
+mod elections;
 mod error;
+mod heartbeats;
 mod leader_change;
 mod membership;
 mod participation;
@@ -18,7 +19,7 @@ use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
 use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
-use super::network::Network;
+use super::network::{Network, RESPONSE_TIMEOUT};
 use super::peers::Peers;
 use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
@@ -26,20 +27,21 @@ use super::state_machine::{Applier, entry_id};
 use super::types::{Config, Member};
 use crate::log::{EntryId, Log};
 use crate::store::Store;
-use error::{not_written, stopped};
+use error::{ended, not_written, stopped};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::metrics::RaftMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use openraft::{Raft, ReadPolicy, SnapshotPolicy};
+use openraft::{LinearizerOption, Raft, RaftState, SnapshotPolicy};
 use parking_lot::Mutex;
 use participation::Participation;
 use pintle_storage::Batcher;
 use proposals::PendingProposal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 /// Maximum number of entries in a message to a peer. The log store limits their size.
@@ -71,6 +73,8 @@ pub struct Consensus {
     disk_quota: DiskQuota,
     settings: RaftTimeouts,
     leader_contact: LeaderContact,
+    /// Whether this leader sends no heartbeats, because it has lost its quorum.
+    are_heartbeats_paused: Arc<AtomicBool>,
     participation: Arc<Mutex<Participation>>,
     acknowledgements: Arc<Acknowledgements>,
     /// Whether a leader has found that this member lacks entries which it has acknowledged.
@@ -117,6 +121,7 @@ impl Consensus {
             disk_quota,
             settings,
             leader_contact: LeaderContact::new(settings.election),
+            are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
             acknowledgements,
             is_log_reverted: watch::Sender::new(false),
@@ -144,12 +149,31 @@ impl Consensus {
         let mut metrics = self.raft.metrics();
         let membership_known = async {
             while metrics.borrow_watched().membership_config.voter_ids().next().is_none() {
-                metrics.changed().await.map_err(|_| ConsensusError::Stopped("it has ended".to_owned()))?;
+                metrics.changed().await.map_err(|_| ended())?;
             }
             Ok(())
         };
         // A member that has only voted so far learns the membership from the leader.
         timeout(self.settings.election, membership_known).await.unwrap_or(Ok(()))
+    }
+
+    /// Sends heartbeats and starts elections. Runs until consensus stops.
+    pub async fn run_timers(&self) {
+        if let Err(error) = tokio::try_join!(self.send_heartbeats(), self.start_elections()) {
+            tracing::debug!(%error, "consensus has stopped; its timers end");
+        }
+    }
+
+    /// Reads the state of openraft, after it has handled all earlier requests. Its metrics may be older.
+    async fn inspect<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&RaftState<Config>) -> T + Send + 'static,
+    ) -> Result<T, ConsensusError> {
+        // `with_raft_state` logs an error if its caller no longer waits.
+        let (sender, receiver) = oneshot::channel();
+        let respond = move |state: &RaftState<Config>| drop(sender.send(read(state)));
+        self.raft.external_request(respond).await.map_err(stopped)?;
+        receiver.await.map_err(|_| ended())
     }
 
     /// Lets this leader send entries again to the followers for which that is safe. Runs until consensus
@@ -186,7 +210,12 @@ impl Consensus {
     /// [`NotLeader`](ConsensusError::NotLeader), [`NoQuorum`](ConsensusError::NoQuorum),
     /// [`Stopped`](ConsensusError::Stopped).
     pub async fn read_index(&self) -> Result<EntryId, ConsensusError> {
-        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+        // No acknowledgement of a message that was sent before this call counts, however recent it is.
+        let max_ack_age = Some(Duration::ZERO);
+        let sends_heartbeat = !self.are_heartbeats_paused.load(Ordering::Relaxed);
+        let option = LinearizerOption::new(max_ack_age, sends_heartbeat).with_wait_timeout(RESPONSE_TIMEOUT);
+
+        match self.raft.get_read_linearizer(option).await {
             Ok(linearizer) => Ok(entry_id(linearizer.read_log_id().log_id())),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
                 Err(ConsensusError::NotLeader(to.leader_id))
@@ -250,11 +279,10 @@ impl Consensus {
 
 fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    // A vote request times out after `election_timeout_min`, which has to include a sync of the voter's log.
-    // `election_timeout_max` is the lease of a leader: nobody votes during it, and the leader pauses its heartbeats
-    // after it. So neither can be shortened for a faster failover; `start_elections_early` provides that.
+    // `election_timeout_max` is the lease of a leader, during which nobody votes. `election_timeout_min` is how long
+    // its successor may wait for the last entries in a transfer.
     let heartbeat = millis(settings.heartbeat);
-    let election_min = (millis(settings.election) / 2).max(heartbeat.saturating_add(1));
+    let election_min = millis(settings.election).saturating_sub(1).max(heartbeat.saturating_add(1));
     let election_max = millis(settings.election).max(election_min.saturating_add(1));
     let config = openraft::Config {
         cluster_name: "pintle".to_owned(),
@@ -266,11 +294,9 @@ fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         snapshot_policy: SnapshotPolicy::Never,
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: u64::MAX,
-        enable_pre_vote: Some(true),
+        // `run_timers` replaces the tick.
+        enable_tick: false,
         enable_leader_restore: Some(false),
-        // etcd's CheckQuorum. A leader without a quorum pauses its heartbeats: the followers that it still
-        // reaches would never vote for another member. This is the shortest pause that openraft accepts.
-        quorum_loss_probe_interval: Some(election_max.saturating_mul(2)),
         ..openraft::Config::default()
     };
     config.validate().map_err(|error| ConsensusError::Stopped(error.to_string()))

@@ -69,11 +69,6 @@ impl LeaderContact {
         }
     }
 
-    /// Time at which the last message has arrived.
-    pub(super) fn last_message(&self) -> Option<Instant> {
-        self.contact.lock().map(|contact| contact.last_message)
-    }
-
     /// Whether a message has arrived within the [`timeout`](Self::timeout).
     pub(super) fn is_recent(&self) -> bool {
         self.is_within(self.timeout())

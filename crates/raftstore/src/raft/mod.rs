@@ -11,6 +11,7 @@ mod codec;
 mod conflict;
 mod consensus;
 mod disk_quota;
+mod heartbeat_stream;
 mod initial_state;
 mod leader_contact;
 mod log_reversion;

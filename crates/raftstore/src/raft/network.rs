@@ -1,5 +1,6 @@
 //! Adapter from the peers to openraft's network.
 
+use super::heartbeat_stream::HeartbeatStream;
 use super::initial_state::members;
 use super::log_reversion::{Acknowledged, Acknowledgements};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
@@ -19,14 +20,15 @@ use openraft::raft::{
     TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use pintle_wire::pintle::peer::AppendResponse;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Maximum time for the response to an append request before the member counts as unreachable. It may have to write
-/// megabytes on a busy disk.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum time for a response before the member counts as unreachable. It may have to write megabytes on a busy
+/// disk.
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Rpc<T> = Result<T, RPCError<Config>>;
 
@@ -48,6 +50,10 @@ pub(super) struct Connection {
     peers: Arc<dyn Peers>,
     store: Arc<Store>,
     acknowledgements: Arc<Acknowledgements>,
+    /// Whether openraft sends only heartbeats on it, one after the other.
+    is_for_heartbeats: bool,
+    /// The stream of the last successful heartbeat, with the URLs for which it was opened.
+    heartbeats: Option<(Vec<String>, HeartbeatStream)>,
 }
 
 impl Network {
@@ -71,7 +77,13 @@ impl RaftNetworkFactory<Config> for Network {
             peers: Arc::clone(&self.peers),
             store: Arc::clone(&self.store),
             acknowledgements: Arc::clone(&self.acknowledgements),
+            is_for_heartbeats: false,
+            heartbeats: None,
         }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> Connection {
+        Connection { is_for_heartbeats: true, ..self.new_client(target, member).await }
     }
 }
 
@@ -102,6 +114,11 @@ impl RaftNetworkV2<Config> for Connection {
             // openraft delays its retries in the stream of requests. So connect only after the first request: otherwise
             // an unreachable member would be retried in a busy loop.
             let Some(first) = input.next().await else { return Ok(stream::empty().boxed()) };
+            if self.is_for_heartbeats {
+                let result = self.send_heartbeat(&first).await?;
+                return Ok(stream::iter([Ok(result)]).boxed());
+            }
+
             let member = self.current_member();
             let follower = self.follower_log(&member, first.vote.leader_id.term);
             let required = follower.required;
@@ -129,16 +146,12 @@ impl RaftNetworkV2<Config> for Connection {
         })
     }
 
-    async fn vote(&mut self, request: VoteRequest<Config>, option: RPCOption) -> Rpc<VoteResponse<Config>> {
-        self.request_vote(request, false, option).await
+    async fn vote(&mut self, request: VoteRequest<Config>, _: RPCOption) -> Rpc<VoteResponse<Config>> {
+        self.request_vote(request, false).await
     }
 
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<Config>,
-        option: RPCOption,
-    ) -> Rpc<VoteResponse<Config>> {
-        self.request_vote(request, true, option).await
+    async fn pre_vote(&mut self, request: VoteRequest<Config>, _: RPCOption) -> Rpc<VoteResponse<Config>> {
+        self.request_vote(request, true).await
     }
 
     async fn full_snapshot(
@@ -173,11 +186,9 @@ impl RaftNetworkV2<Config> for Connection {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<Config>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Rpc<TransferLeaderResponse<Config>> {
-        let peer = self.peer();
-        let response = peer.transfer_leader(wire_transfer(&request));
-        let response = within(option.hard_ttl(), response).await?;
+        let response = self.peer().transfer_leader(wire_transfer(&request)).await.map_err(failed)?;
         if response.refused.is_empty() {
             return Ok(Ok(()));
         }
@@ -210,15 +221,31 @@ impl Connection {
         FollowerLog { id: self.target, term, before, required, acknowledgements }
     }
 
-    async fn request_vote(
-        &self,
-        request: VoteRequest<Config>,
-        pre_vote: bool,
-        option: RPCOption,
-    ) -> Rpc<VoteResponse<Config>> {
-        let peer = self.peer();
-        let response = peer.vote(wire_vote_request(&request, pre_vote));
-        read_voted(within(option.hard_ttl(), response).await?).map_err(invalid_message)
+    async fn send_heartbeat(
+        &mut self,
+        request: &AppendEntriesRequest<Config>,
+    ) -> Rpc<StreamAppendResult<Config>> {
+        let member = self.current_member();
+        let follower = self.follower_log(&member, request.vote.leader_id.term);
+        let request = wire_append(request, follower.required);
+
+        let sent = match self.heartbeats.take() {
+            Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
+            _ => HeartbeatStream::open(&*self.peers.peer(self.target, &member), request).await,
+        };
+        let (response, stream) = sent.map_err(failed)?;
+
+        let result = follower.read(response)?;
+        // The stream ends after the first rejection.
+        if result.is_ok() {
+            self.heartbeats = Some((member.peer_urls, stream));
+        }
+        Ok(result)
+    }
+
+    async fn request_vote(&self, request: VoteRequest<Config>, pre_vote: bool) -> Rpc<VoteResponse<Config>> {
+        let response = self.peer().vote(wire_vote_request(&request, pre_vote)).await.map_err(failed)?;
+        read_voted(response).map_err(invalid_message)
     }
 }
 
@@ -234,6 +261,15 @@ struct FollowerLog {
 }
 
 impl FollowerLog {
+    /// Converts a response for openraft.
+    fn read(&self, response: AppendResponse) -> Rpc<StreamAppendResult<Config>> {
+        match read_appended(response).map_err(invalid_message)? {
+            Some(result) if self.admit(&result) => Ok(result),
+            Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
+            None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
+        }
+    }
+
     /// Records a response. Returns whether openraft may get it.
     fn admit(&self, result: &StreamAppendResult<Config>) -> bool {
         let missing = match result {
@@ -259,7 +295,7 @@ impl FollowerLog {
 
 /// Responses to append requests, each with a timeout that starts when there is a pending request.
 struct AppendResponses {
-    responses: BoxStream<'static, Result<pintle_wire::pintle::peer::AppendResponse, PeerError>>,
+    responses: BoxStream<'static, Result<AppendResponse, PeerError>>,
     sent: Arc<AtomicU64>,
     received: u64,
     follower: FollowerLog,
@@ -269,7 +305,7 @@ impl AppendResponses {
     async fn next(&mut self) -> Rpc<Option<StreamAppendResult<Config>>> {
         let mut due = self.sent.load(Ordering::Relaxed);
         let response = loop {
-            match tokio::time::timeout(APPEND_TIMEOUT, self.responses.next()).await {
+            match tokio::time::timeout(RESPONSE_TIMEOUT, self.responses.next()).await {
                 Ok(response) => break response,
                 // A request sent before this wait began has had no response during all of it.
                 Err(_) if due > self.received => {
@@ -280,18 +316,7 @@ impl AppendResponses {
         };
         let Some(response) = response else { return Ok(None) };
         self.received += 1;
-        match read_appended(response.map_err(failed)?).map_err(invalid_message)? {
-            Some(result) if self.follower.admit(&result) => Ok(Some(result)),
-            Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
-            None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
-        }
-    }
-}
-
-async fn within<T>(time: Duration, asking: impl Future<Output = Result<T, PeerError>>) -> Rpc<T> {
-    match tokio::time::timeout(time, asking).await {
-        Ok(response) => response.map_err(failed),
-        Err(_) => Err(failed(PeerError::TimedOut)),
+        self.follower.read(response.map_err(failed)?).map(Some)
     }
 }
 

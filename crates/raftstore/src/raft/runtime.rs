@@ -1,12 +1,16 @@
 //! Adapter from tokio to openraft's runtime. In simulations, the random numbers for election timeouts come from the
 //! simulation.
 
+use super::network::RESPONSE_TIMEOUT;
 use crate::executor;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand_of_openraft::SeedableRng;
 use rand_of_openraft::rngs::SmallRng;
 use std::future::Future;
 use std::time::Duration;
+
+/// Point in time, as openraft reports it.
+pub(super) type Instant = <Runtime as AsyncRuntime>::Instant;
 
 /// Runtime for openraft's tasks: the current one when it is created.
 #[derive(Debug)]
@@ -41,11 +45,13 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::sleep_until(deadline)
     }
 
+    /// openraft limits its requests to other members with this: a heartbeat to the heartbeat interval, and a vote to
+    /// less than the election timeout. It has no setting for these limits, and would discard later responses.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        TokioRuntime::timeout(duration.max(RESPONSE_TIMEOUT), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

@@ -171,6 +171,16 @@ impl LeaseDeadlines {
         due.into_iter().map(|(_, lease)| self.checkpoint(&lease, number, now)).collect()
     }
 
+    /// Earliest time at which one of the applied `leases` expires, or needs a checkpoint after `interval`.
+    pub(super) fn next_due(&self, leases: &[GrantedLease], interval: Duration) -> Option<Instant> {
+        let due = |granted: &GrantedLease| {
+            let deadline = self.by_lease.get(&granted.lease.id)?;
+            let left_at_checkpoint = granted.lease.remaining().saturating_sub(interval);
+            Some(deadline.at.checked_sub(left_at_checkpoint).unwrap_or_else(Instant::now))
+        };
+        leases.iter().filter_map(due).min()
+    }
+
     fn checkpoint(&mut self, lease: &LeaseRecord, number: u64, now: Instant) -> CheckpointedLease {
         let (mut remaining_millis, mut previous) = (0, 0);
         // The first checkpoint has the granted TTL. It only gives the lease a number, which the next one names.
@@ -228,6 +238,17 @@ mod tests {
         assert!(matches!(deadlines.renew(1, REGRANTED, after(10)), Renewal::Ending(_)));
         let granted = GrantedLease { grant: 3, ..LEASE };
         assert!(matches!(deadlines.renew(1, granted, after(0)), Renewal::Renewed));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_is_due_at_its_next_checkpoint_or_when_it_expires() {
+        let mut deadlines = LeaseDeadlines::default();
+        assert_eq!(deadlines.next_due(&[], Duration::from_secs(3)), None);
+
+        deadlines.sync(1, &[LEASE]);
+        assert_eq!(deadlines.next_due(&[LEASE], Duration::from_secs(30)), Some(after(10)));
+        assert_eq!(deadlines.next_due(&[LEASE], Duration::from_secs(3)), Some(after(3)));
+        assert_eq!(deadlines.next_due(&[with_checkpoint(1, 7000)], Duration::from_secs(3)), Some(after(6)));
     }
 
     #[tokio::test(start_paused = true)]

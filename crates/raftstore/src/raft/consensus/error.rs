@@ -45,6 +45,11 @@ pub(super) fn not_written(error: RaftError<Config, ClientWriteError<Config>>) ->
     }
 }
 
+/// Error for a channel that openraft has closed.
+pub(super) fn ended() -> ConsensusError {
+    ConsensusError::Stopped("it has ended".to_owned())
+}
+
 pub(super) fn stopped(fatal: Fatal<Config>) -> ConsensusError {
     ConsensusError::Stopped(fatal.to_string())
 }

@@ -50,6 +50,21 @@ impl Consensus {
         self.metrics.borrow_watched().membership_config.membership().get_joint_config().len() > 1
     }
 
+    /// Waits until this member leads a cluster that is in a joint consensus, or has a learner that was added as a
+    /// voter.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped).
+    pub async fn wait_for_unfinished_change(&self) -> Result<(), ConsensusError> {
+        let unfinished = self.wait_for_role(|role| {
+            let membership = role.membership_config.membership();
+            let is_joining = |id: u64| membership.get_node(&id).is_some_and(|member| member.joins_as_voter);
+            let is_joint = membership.get_joint_config().len() > 1;
+            role.state.is_leader() && (is_joint || membership.learner_ids().any(is_joining))
+        });
+        unfinished.await.map(drop)
+    }
+
     /// Completes a joint consensus with the new set of voters.
     ///
     /// # Errors

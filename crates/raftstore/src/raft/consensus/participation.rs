@@ -48,28 +48,22 @@ impl Participation {
 impl Consensus {
     /// Makes this member neither vote nor start elections. It still follows a leader.
     pub fn disable_elections(&self) {
-        self.change_participation(|participation| participation.elections_disabled = true);
+        self.participation.lock().elections_disabled = true;
     }
 
     /// Makes this member vote and start elections again.
     pub fn enable_elections(&self) {
-        self.change_participation(|participation| participation.elections_disabled = false);
+        self.participation.lock().elections_disabled = false;
     }
 
     /// Sets whether the disk is stalled. Meanwhile this member does not become the leader.
     pub fn set_disk_stall(&self, stall: Option<DiskStall>) {
-        self.change_participation(|participation| participation.disk_stall = stall);
+        self.participation.lock().disk_stall = stall;
     }
 
     /// What the disk has stopped writing, if anything.
     pub fn disk_stall(&self) -> Option<DiskStall> {
         self.participation.lock().disk_stall
-    }
-
-    fn change_participation(&self, change: impl FnOnce(&mut Participation)) {
-        let mut participation = self.participation.lock();
-        change(&mut participation);
-        self.raft.runtime_config().elect(participation.check_may_lead().is_ok());
     }
 }
 

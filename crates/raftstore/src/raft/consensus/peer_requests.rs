@@ -6,11 +6,12 @@ use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
 use super::super::state_machine::snapshot;
 use super::super::types::Config;
-use super::Consensus;
 use super::append_window::append_window;
+use super::error::stopped;
+use super::{Consensus, ConsensusError};
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError};
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use pintle_wire::pintle::peer as wire;
 use std::io;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ impl Consensus {
         });
 
         let is_log_reverted = self.is_log_reverted.clone();
-        let responses = self.raft.stream_append(checked).map(move |result| {
+        let responses = self.respond_in_order(checked.boxed()).map(move |result| {
             response_counter.count();
             if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
@@ -59,7 +60,7 @@ impl Consensus {
             }
             match result {
                 Ok(result) => Ok(wire_appended(&result)),
-                Err(fatal) => Err(PeerError::Rejected(Rejection::Unavailable(fatal.to_string()))),
+                Err(error) => Err(unavailable(&error)),
             }
         });
         // The error that ended the requests, if the leader did not end them itself. It is sent after all earlier
@@ -73,6 +74,27 @@ impl Consensus {
             }))
         });
         responses.chain(last).boxed()
+    }
+
+    /// Responds to requests, up to the first rejection. Heartbeats are handled one by one. From the first
+    /// request with entries on, openraft reads ahead.
+    fn respond_in_order(
+        &self,
+        requests: BoxStream<'static, AppendEntriesRequest<Config>>,
+    ) -> BoxStream<'static, Result<StreamAppendResult<Config>, ConsensusError>> {
+        let parts = stream::unfold(Some((self.clone(), requests)), |state| async move {
+            let (consensus, mut requests) = state?;
+            let request = requests.next().await?;
+            if !request.entries.is_empty() {
+                let responses = consensus.raft.stream_append(stream::iter([request]).chain(requests));
+                return Some((responses.map(|result| result.map_err(stopped)).boxed(), None));
+            }
+
+            let result = consensus.handle_heartbeat(request).await;
+            let state = matches!(result, Ok(Ok(_))).then_some((consensus, requests));
+            Some((stream::iter([result]).boxed(), state))
+        });
+        parts.flatten().boxed()
     }
 
     fn check_append(

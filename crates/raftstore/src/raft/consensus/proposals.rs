@@ -8,7 +8,7 @@
 use super::super::proposal_queue::QueuedProposal;
 use super::super::proposal_responder::ProposalResponder;
 use super::super::types::{Config, Proposal};
-use super::error::not_written;
+use super::error::{ended, not_written};
 use super::{Consensus, ConsensusError};
 use crate::store::ApplyResult;
 use bytes::Bytes;
@@ -62,7 +62,6 @@ impl Consensus {
         command: Bytes,
         queued: QueuedProposal,
     ) -> Result<(u64, ApplyResult), ConsensusError> {
-        let ended = || ConsensusError::Stopped("it has ended".to_owned());
         let (responder, outcome) = ProposalResponder::new(queued);
         let _writer = self.batcher.push(PendingProposal { command, responder }).ok_or_else(ended)?;
 

@@ -2,10 +2,11 @@
 
 use super::super::leader_contact::Lag;
 use super::super::types::{Config, Member};
+use super::error::ended;
 use super::{Consensus, ConsensusError};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
-use openraft::metrics::RaftMetrics;
+use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -124,8 +125,32 @@ impl Consensus {
             if leadership != seen {
                 return Ok(leadership);
             }
-            metrics.changed().await.map_err(|_| ConsensusError::Stopped("it has ended".to_owned()))?;
+            metrics.changed().await.map_err(|_| ended())?;
         }
+    }
+
+    /// Waits until this member is the leader.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped).
+    pub async fn wait_until_leader(&self) -> Result<(), ConsensusError> {
+        self.wait_for_role(|role| role.state.is_leader()).await.map(drop)
+    }
+
+    /// Waits until the cluster has another member than this one.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped).
+    pub async fn wait_for_other_members(&self) -> Result<(), ConsensusError> {
+        self.wait_for_role(has_other_members).await.map(drop)
+    }
+
+    /// Waits for a vote, state or membership. Unlike the other metrics, these do not change with every message.
+    pub(super) async fn wait_for_role(
+        &self,
+        is_reached: impl Fn(&RaftServerMetrics<Config>) -> bool + Send,
+    ) -> Result<RaftServerMetrics<Config>, ConsensusError> {
+        self.raft.server_metrics().wait_until(is_reached).await.map_err(|_| ended())
     }
 
     /// Waits until consensus stops because of an error, and returns the error.
@@ -186,7 +211,7 @@ impl Consensus {
             last.is_some_and(|last| last.index >= applied)
         });
 
-        flushed.await.map_err(|_| ConsensusError::Stopped("it has ended".to_owned()))?;
+        flushed.await.map_err(|_| ended())?;
         Ok(())
     }
 
@@ -208,6 +233,10 @@ impl Consensus {
 /// called for every request.
 fn voters(metrics: &RaftMetrics<Config>) -> impl Iterator<Item = u64> {
     metrics.membership_config.get_joint_config().iter().flatten().copied()
+}
+
+pub(super) fn has_other_members(role: &RaftServerMetrics<Config>) -> bool {
+    role.membership_config.nodes().any(|(id, _)| *id != role.id)
 }
 
 fn has_several_voters(metrics: &RaftMetrics<Config>) -> bool {

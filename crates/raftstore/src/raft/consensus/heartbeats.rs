@@ -1,0 +1,99 @@
+//! Heartbeats: when a leader sends them, and how a follower responds without waiting for its disk.
+//!
+//! A leader without a quorum pauses its heartbeats, because the followers that it still reaches would never vote
+//! for another member. That is etcd's CheckQuorum. openraft can't step down, so after a pause it tries again.
+
+use super::error::stopped;
+use super::status::has_other_members;
+use super::{Consensus, ConsensusError};
+use crate::raft::runtime::Instant;
+use crate::raft::types::{Config, LogId, Vote};
+use openraft::Instant as _;
+use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::sleep;
+
+impl Consensus {
+    /// Sends heartbeats whenever this member leads other members. Runs until consensus stops.
+    pub(super) async fn send_heartbeats(&self) -> Result<(), ConsensusError> {
+        loop {
+            let vote = self.wait_for_role(has_followers).await?.vote;
+            self.send_heartbeats_with(vote).await?;
+            self.are_heartbeats_paused.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Sends the heartbeats of one term.
+    async fn send_heartbeats_with(&self, vote: Vote) -> Result<(), ConsensusError> {
+        let role = self.raft.server_metrics();
+        let is_leading = |role: &RaftServerMetrics<Config>| role.vote == vote && has_followers(role);
+        let mut last_contact = Instant::now();
+
+        while is_leading(&role.borrow_watched()) {
+            last_contact = last_contact.max(self.last_quorum_contact().unwrap_or(last_contact));
+            let is_paused = is_paused(last_contact.elapsed(), self.leader_contact.timeout());
+            self.are_heartbeats_paused.store(is_paused, Ordering::Relaxed);
+
+            if !is_paused {
+                self.raft.trigger().heartbeat().await.map_err(stopped)?;
+            }
+            sleep(self.settings.heartbeat).await;
+        }
+        Ok(())
+    }
+
+    /// When the last message was sent that a quorum has acknowledged.
+    fn last_quorum_contact(&self) -> Option<Instant> {
+        if self.sole_voter_term().is_some() {
+            return Some(Instant::now());
+        }
+        self.metrics.borrow_watched().last_quorum_acked.map(|acked| acked.into_inner())
+    }
+
+    /// Handles an append request without entries. openraft responds only when all entries that it has received
+    /// are durable, so slow disks would cost the leader its quorum.
+    pub(super) async fn handle_heartbeat(
+        &self,
+        request: AppendEntriesRequest<Config>,
+    ) -> Result<StreamAppendResult<Config>, ConsensusError> {
+        let vote = request.vote;
+        let previous = request.prev_log_id;
+        // Asked after the request has arrived: the response confirms reads that began before it was sent.
+        let is_accepted = async {
+            let follows = self.inspect(move |state| *state.vote_ref() == vote).await;
+            follows == Ok(true) && self.is_durable(vote, previous)
+        };
+
+        tokio::select! {
+            biased;
+            response = self.raft.append_entries(request) => {
+                let response = response.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
+                Ok(response.into_stream_result(previous, previous))
+            }
+            true = is_accepted => Ok(Ok(previous)),
+        }
+    }
+
+    /// Whether the log of this leader is known to be durable here, up to `entry`. The leader may count the
+    /// response for a commit.
+    fn is_durable(&self, leader: Vote, entry: Option<LogId>) -> bool {
+        let Some(entry) = entry else { return true };
+        let flushed = self.raft.watch_log_progress().get().and_then(|point| point.last_log_id);
+
+        // A log that has an entry of this leader's term also has the same entries before it.
+        flushed.is_some_and(|last| last.leader_id.term == leader.leader_id.term && last.index >= entry.index)
+    }
+}
+
+fn has_followers(role: &RaftServerMetrics<Config>) -> bool {
+    role.state.is_leader() && has_other_members(role)
+}
+
+/// While no quorum responds, periods with and without heartbeats alternate.
+fn is_paused(silence: Duration, period: Duration) -> bool {
+    let periods = silence.as_nanos().checked_div(period.as_nanos());
+    periods.is_some_and(|periods| periods % 2 == 1)
+}
