@@ -96,9 +96,12 @@ impl Operator {
                 self.add_voter(address, is_learner).await;
             }
             Job::Replace { address, member } => {
-                // Learners that never start would make the cluster reject the changes.
+                // Learners that never start would make the cluster reject the changes, so they go first.
                 let is_in_the_way = |other: &MemberStatus| other.id == member || other.is_learner;
-                while let Some(other) = self.members().await.into_iter().find(is_in_the_way) {
+                let next = |members: Vec<MemberStatus>| {
+                    members.into_iter().filter(is_in_the_way).max_by_key(|other| other.is_learner)
+                };
+                while let Some(other) = next(self.members().await) {
                     self.remove(&other).await;
                     sleep(RETRY).await;
                 }
