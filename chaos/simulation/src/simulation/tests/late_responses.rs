@@ -5,11 +5,13 @@ use crate::host::MEMBERS;
 use crate::network::{Address, NetworkQuality};
 use crate::random::Random;
 use crate::simulation::{SECOND, Simulation};
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt, stream};
 use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
 use pintle_raftstore::node::Node;
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_wire::etcdserverpb::PutRequest;
+use pintle_wire::pintle::peer::AppendRequest;
+use pintle_wire::pintle::raft::{LogId, Vote};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -172,10 +174,24 @@ fn heartbeat_does_not_acknowledge_entries_that_are_not_durable() {
     }
 
     let write = cluster.spawn(cluster.leader, |node| async move { node.put(put()).await });
-    run_for(&mut cluster.simulation, 2 * SECOND);
-    let read = cluster.spawn(cluster.leader, |node| async move { node.linearize().await });
+    run_for(&mut cluster.simulation, SECOND);
 
-    assert_eq!(cluster.wait(read), Ok(()));
+    let heartbeat_behind_last_entry = |entries: u64| {
+        cluster.spawn(cluster.follower, move |node| async move {
+            let leadership = node.leadership();
+            let term = leadership.term;
+            let vote = Some(Vote { term, node: leadership.leader.unwrap(), committed: true });
+            let previous = Some(LogId { term, index: node.progress().last - entries });
+            let request = AppendRequest { vote, previous, ..AppendRequest::default() };
+            node.append_for_peer(stream::iter([Ok(request)]).boxed()).next().await
+        })
+    };
+    let of_durable_entry = heartbeat_behind_last_entry(1);
+    let of_pending_entry = heartbeat_behind_last_entry(0);
+    run_for(&mut cluster.simulation, SECOND);
+
+    assert!(matches!(cluster.wait(of_durable_entry), Some(Ok(_))));
+    assert!(!of_pending_entry.is_finished());
     assert!(!write.is_finished());
 }
 
