@@ -46,7 +46,8 @@ impl Node {
 /// A leader contacts those that do not respond, because it pauses its heartbeats when it has no quorum.
 pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
     let interval = inner.settings.election / 2;
-    let responds = |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < interval);
+    let responds =
+        |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < inner.settings.election);
     while inner.consensus.wait_for_other_members().await.is_ok() {
         let next = Instant::now() + interval;
         if !inner.consensus.has_heard_leader_within(interval) {

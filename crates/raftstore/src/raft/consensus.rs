@@ -15,6 +15,7 @@ pub use error::ConsensusError;
 pub use participation::DiskStall;
 pub use status::{Leadership, MemberStatus, Progress};
 
+use super::confirmations::Confirmations;
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
 use super::log_reversion::Acknowledgements;
@@ -77,6 +78,7 @@ pub struct Consensus {
     are_heartbeats_paused: Arc<AtomicBool>,
     participation: Arc<Mutex<Participation>>,
     acknowledgements: Arc<Acknowledgements>,
+    confirmations: Arc<Confirmations>,
     /// Whether a leader has found that this member lacks entries which it has acknowledged.
     is_log_reverted: watch::Sender<bool>,
     proposals: Arc<ProposalQueue>,
@@ -107,7 +109,13 @@ impl Consensus {
         let applied = applier.applied();
         let config = Arc::new(config(settings)?);
         let acknowledgements = Arc::new(Acknowledgements::default());
-        let network = Network::new(peers, Arc::clone(&store), Arc::clone(&acknowledgements));
+        let confirmations = Arc::new(Confirmations::default());
+        let network = Network::new(
+            peers,
+            Arc::clone(&store),
+            Arc::clone(&acknowledgements),
+            Arc::clone(&confirmations),
+        );
         let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
         let raft = raft.map_err(stopped)?;
         let snapshot_receiver = Arc::new(SnapshotReceiver::new(store));
@@ -124,6 +132,7 @@ impl Consensus {
             are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
             acknowledgements,
+            confirmations,
             is_log_reverted: watch::Sender::new(false),
             proposals: ProposalQueue::new(),
             batcher: Arc::new(Batcher::lingering()),
@@ -210,6 +219,17 @@ impl Consensus {
     /// [`NotLeader`](ConsensusError::NotLeader), [`NoQuorum`](ConsensusError::NoQuorum),
     /// [`Stopped`](ConsensusError::Stopped).
     pub async fn read_index(&self) -> Result<EntryId, ConsensusError> {
+        let begun = self.confirmations.ticket();
+        let read = self.ask_for_read_index().await?;
+
+        let configs = self.metrics.borrow_watched().membership_config.membership().get_joint_config().clone();
+        let confirmed = self.confirmations.wait_for_quorum(self.id, read.term, begun, &configs);
+        timeout(self.settings.election, confirmed).await.map_err(|_| ConsensusError::NoQuorum)?;
+        Ok(read)
+    }
+
+    /// The read index is an entry of the leader's term. openraft sends a heartbeat for it, but may not wait for that.
+    async fn ask_for_read_index(&self) -> Result<EntryId, ConsensusError> {
         // No acknowledgement of a message that was sent before this call counts, however recent it is.
         let max_ack_age = Some(Duration::ZERO);
         let sends_heartbeat = !self.are_heartbeats_paused.load(Ordering::Relaxed);

@@ -8,6 +8,7 @@
 //! ```
 
 mod codec;
+mod confirmations;
 mod conflict;
 mod consensus;
 mod disk_quota;

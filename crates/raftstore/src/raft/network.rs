@@ -1,5 +1,6 @@
 //! Adapter from the peers to openraft's network.
 
+use super::confirmations::Confirmations;
 use super::heartbeat_stream::HeartbeatStream;
 use super::initial_state::members;
 use super::log_reversion::{Acknowledged, Acknowledgements};
@@ -38,6 +39,7 @@ pub(super) struct Network {
     peers: Arc<dyn Peers>,
     store: Arc<Store>,
     acknowledgements: Arc<Acknowledgements>,
+    confirmations: Arc<Confirmations>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -50,6 +52,7 @@ pub(super) struct Connection {
     peers: Arc<dyn Peers>,
     store: Arc<Store>,
     acknowledgements: Arc<Acknowledgements>,
+    confirmations: Arc<Confirmations>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
@@ -62,8 +65,9 @@ impl Network {
         peers: Arc<dyn Peers>,
         store: Arc<Store>,
         acknowledgements: Arc<Acknowledgements>,
+        confirmations: Arc<Confirmations>,
     ) -> Network {
-        Network { peers, store, acknowledgements }
+        Network { peers, store, acknowledgements, confirmations }
     }
 }
 
@@ -77,6 +81,7 @@ impl RaftNetworkFactory<Config> for Network {
             peers: Arc::clone(&self.peers),
             store: Arc::clone(&self.store),
             acknowledgements: Arc::clone(&self.acknowledgements),
+            confirmations: Arc::clone(&self.confirmations),
             is_for_heartbeats: false,
             heartbeats: None,
         }
@@ -229,6 +234,7 @@ impl Connection {
         let follower = self.follower_log(&member, request.vote.leader_id.term);
         let request = wire_append(request, follower.required);
 
+        let ticket = self.confirmations.ticket();
         let sent = match self.heartbeats.take() {
             Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
             _ => HeartbeatStream::open(&*self.peers.peer(self.target, &member), request).await,
@@ -236,6 +242,10 @@ impl Connection {
         let (response, stream) = sent.map_err(failed)?;
 
         let result = follower.read(response)?;
+        if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
+            self.confirmations.note(self.target, follower.term, ticket);
+        }
+
         // The stream ends after the first rejection.
         if result.is_ok() {
             self.heartbeats = Some((member.peer_urls, stream));
@@ -383,8 +393,12 @@ mod tests {
             bounds: MemoryLimits::default(),
         };
         let store = Store::open(options, || Ok::<_, crate::store::OpenError>(None)).unwrap();
-        let mut network =
-            Network::new(InProcessTransport::default().peers(1, 2), Arc::new(store), Arc::default());
+        let mut network = Network::new(
+            InProcessTransport::default().peers(1, 2),
+            Arc::new(store),
+            Arc::default(),
+            Arc::default(),
+        );
         let mut connection = network.new_client(3, &Member::default()).await;
         let option = || RPCOption::new(Duration::from_secs(1));
         // openraft delays its retries in this stream.
