@@ -332,6 +332,8 @@ groups:
 
       - alert: PintleStorageDiskNearlyFull
         expr: |
+          pintle_storage_disk_needed_bytes{job="etcd"} / pintle_storage_disk_available_bytes{job="etcd"} > 0.8
+          or
           etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd"}
           / (etcd_server_quota_backend_bytes{job="etcd"} > 0) > 0.8
         for: 10m
@@ -339,7 +341,7 @@ groups:
         annotations:
           summary: A storage member has little space left.
           runbook_url: docs/operations/troubleshooting.md#the-storage-is-full
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the space for its data."
+          description: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of its disk or its quota."
 
       - alert: PintleStorageDiskStalled
         expr: pintle_storage_disk_stalled{job="etcd"} == 1

@@ -74,6 +74,7 @@ storage:
   # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
   initialClusterState: ""
   volume:
+    # Enough for 1.5 GiB of data and history on disk (docs/operations/storage.md#disk-space). An upgrade can't change it.
     size: 10Gi
     # Default: the default StorageClass. Use fast local disks or SSDs.
     storageClassName: ""

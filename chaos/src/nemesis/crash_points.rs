@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// Size of a log entry that makes the log grow.
 const BALLAST_BYTES: usize = 64 << 10;
-/// Number of snapshots after which a member has purged all earlier entries. It keeps those of the last two.
+/// Number of snapshots after which a member has purged all earlier entries. It keeps at most those of the last two.
 const SNAPSHOTS_TO_PURGE: usize = 3;
 
 /// Work during which a member passes a point.

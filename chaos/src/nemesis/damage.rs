@@ -37,14 +37,19 @@ impl Nemesis {
         Ok(())
     }
 
-    /// An older snapshot and the log must suffice. If both snapshots are damaged, the member must fetch one from
-    /// another member, as soon as that has one that is recent enough.
+    /// An older snapshot and the log must suffice. If there is none, or both are damaged, the member must fetch one
+    /// from another member, as soon as that has one that is recent enough.
     pub(super) async fn flip_snapshot(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.down(cluster).await?;
         let directory = cluster.members[index].directory();
         let mut snapshots = files(&directory.join("snapshots"))?;
         snapshots.retain(|(path, _)| path.extension().is_some_and(|extension| extension == "snapshot"));
         snapshots.sort();
+        if cluster.len() == 1 && snapshots.len() == 1 {
+            self.note("the only snapshot of the only member is left intact");
+            return cluster.heal().await;
+        }
+
         let flipped = if cluster.len() > 2 && self.random.random_bool(0.4) { 2 } else { 1 };
         for (path, size) in snapshots.iter().rev().take(flipped) {
             flip(path, self.random.random_range(0..(*size).max(1)))?;

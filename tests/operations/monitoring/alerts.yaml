@@ -160,6 +160,31 @@ tests:
           - {labels: '{alertname="PintleStorageMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryNearLimit"}', value: 1}
 
+  - name: a disk or a quota is nearly full
+    interval: 1m
+    input_series:
+      # The quota is larger than the disk allows.
+      - {series: 'pintle_storage_disk_needed_bytes{job="etcd", instance="disk"}', values: 81x30}
+      - {series: 'pintle_storage_disk_available_bytes{job="etcd", instance="disk"}', values: 100x30}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="disk"}', values: 10x30}
+      - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="disk"}', values: 100x30}
+      - {series: 'pintle_storage_disk_needed_bytes{job="etcd", instance="quota"}', values: 10x30}
+      - {series: 'pintle_storage_disk_available_bytes{job="etcd", instance="quota"}', values: 100x30}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="quota"}', values: 81x30}
+      - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="quota"}', values: 100x30}
+      - {series: 'pintle_storage_disk_needed_bytes{job="etcd", instance="unmeasured"}', values: 10x30}
+      - {series: 'pintle_storage_disk_available_bytes{job="etcd", instance="unmeasured"}', values: 0x30}
+      # A copy of the data takes space for a short time.
+      - {series: 'pintle_storage_disk_needed_bytes{job="etcd", instance="copying"}', values: 70x30}
+      - {series: 'pintle_storage_disk_available_bytes{job="etcd", instance="copying"}', values: 100x27 80x2}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="PintleStorageDiskNearlyFull", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{instance="disk"}', value: 1}
+          - {labels: '{instance="quota"}', value: 1}
+          - {labels: '{instance="unmeasured"}', value: 1}
+
   - name: no series at all are no sign of health
     interval: 1m
     promql_expr_test:

@@ -88,6 +88,8 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
         "etcd_server_proposals_failed_total",
         "etcd_server_proposals_pending",
         "etcd_server_quota_backend_bytes",
+        "pintle_storage_disk_available_bytes",
+        "pintle_storage_disk_needed_bytes",
         "etcd_mvcc_db_total_size_in_bytes",
         "etcd_mvcc_db_total_size_in_use_in_bytes",
         "etcd_disk_wal_fsync_duration_seconds_bucket",

@@ -70,7 +70,7 @@ impl Flags {
             store,
             log,
             cache_bytes: 0,
-            log_bytes: Some(8000 * scale),
+            log_bytes: 8000 * scale,
             reserve_bytes: 1,
             quota_bytes: 0,
             compare_every: Some(Duration::from_secs(10)),

@@ -89,7 +89,8 @@ pub(crate) struct StorageArgs {
     /// memory of the machine
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     pub(super) memory_limit_bytes: usize,
-    /// Minimum free disk space, in bytes; below it, writes that need space are rejected with a NOSPACE alarm
+    /// Minimum free disk space besides that for a copy of the data, in bytes; below it, writes that need space are
+    /// rejected with a NOSPACE alarm
     #[arg(long, value_name = "BYTES", default_value_t = 192 << 20)]
     pub(super) disk_reserve_bytes: u64,
     /// Quota of the data size, in bytes; above it, writes that need space are rejected with a NOSPACE alarm; 0 disables
@@ -101,7 +102,7 @@ pub(crate) struct StorageArgs {
           value_parser = clap::value_parser!(u64).range(64 << 10..=1 << 30))]
     pub(super) log_segment_bytes: u64,
     /// Growth of the Raft log between two snapshots, in bytes; a larger state raises it
-    #[arg(long, value_name = "BYTES", default_value_t = 256 << 20)]
+    #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().log_bytes)]
     pub(super) snapshot_log_bytes: u64,
     /// Limit of the cluster version, which keeps a downgrade possible; 0 means no limit
     #[arg(long, value_name = "VERSION", default_value_t = 0)]
@@ -228,7 +229,7 @@ impl StorageArgs {
                 reserve_bytes: self.disk_reserve_bytes,
                 quota_bytes: self.quota_backend_bytes,
                 log: log::Options { segment_bytes: self.log_segment_bytes, ..log::Options::default() },
-                log_bytes: Some(self.snapshot_log_bytes),
+                log_bytes: self.snapshot_log_bytes,
                 compare_every: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
                 max_cluster_version: NonZeroU32::new(self.max_cluster_version),
                 ..ResourceLimits::default()

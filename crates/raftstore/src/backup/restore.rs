@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::sync_channel;
 
 /// Options of a restore. All except the data directory and the name must be the same for every member.
@@ -175,14 +176,19 @@ impl NewMember {
     fn write_snapshot(&self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<(), BackupError> {
         let size = self.content.size;
         let mut written = 0;
-        snapshots::write::<SnapshotError>(&*data_dir.snapshot_files()?, &self.header, |add| {
-            let visited = self.content.visit::<SnapshotError>(&mut |record| {
-                written += record.encoded_len() as u64;
-                progress(Stage::Writing, written.min(size), size);
-                if self.kept.has(&record) { add(&record) } else { Ok(()) }
-            });
-            visited.map(drop)
-        })?;
+        snapshots::write::<SnapshotError>(
+            &*data_dir.snapshot_files()?,
+            &self.header,
+            &AtomicU64::new(0),
+            |add| {
+                let visited = self.content.visit::<SnapshotError>(&mut |record| {
+                    written += record.encoded_len() as u64;
+                    progress(Stage::Writing, written.min(size), size);
+                    if self.kept.has(&record) { add(&record) } else { Ok(()) }
+                });
+                visited.map(drop)
+            },
+        )?;
         Ok(())
     }
 }

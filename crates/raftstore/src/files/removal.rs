@@ -11,6 +11,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -25,6 +26,30 @@ const PAUSE: Duration = Duration::from_millis(4);
 
 /// Locked while a file is freed, so that several files don't add up to a large step.
 static FREEING: Mutex<()> = Mutex::new(());
+
+/// Size of the removed files that are not freed yet.
+static PENDING_BYTES: AtomicU64 = AtomicU64::new(0);
+
+/// Counts a file in [`PENDING_BYTES`] while it exists.
+struct Pending(u64);
+
+impl Pending {
+    fn new(bytes: u64) -> Pending {
+        PENDING_BYTES.fetch_add(bytes, Ordering::Relaxed);
+        Pending(bytes)
+    }
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        PENDING_BYTES.fetch_sub(self.0, Ordering::Relaxed);
+    }
+}
+
+/// Size in bytes of the files that this process has removed, and whose space is not all free yet.
+pub(crate) fn pending_bytes() -> u64 {
+    PENDING_BYTES.load(Ordering::Relaxed)
+}
 
 /// Removes a file. The space of a large one is freed in the background.
 pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
@@ -61,7 +86,9 @@ fn is_worth_pacing(file: &File) -> bool {
 }
 
 fn free_in_background(file: File, directory: PathBuf) -> io::Result<JoinHandle<()>> {
+    let pending = Pending::new(file.metadata()?.len());
     std::thread::Builder::new().name("free-file".to_owned()).spawn(move || {
+        let _pending = pending;
         if let Err(error) = free_in_steps(&file, &directory) {
             tracing::debug!(%error, "can't truncate a removed file; it is freed at once");
         }

@@ -1,6 +1,6 @@
 //! Ordered index of all keys with their versions (etcd's treeIndex).
 
-use super::{ChangeId, KeyVersions, Record, Version};
+use super::{KeyVersions, Record, SizedChange, Version};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -164,6 +164,7 @@ impl KeyIndex {
     /// or later.
     pub fn push(&mut self, record: &Record) -> Option<Record> {
         let version = record.version;
+        let bytes = u32::try_from(record.encoded_len()).expect("records are bounded by a request's size");
         let is_kept = self.keeps_values && !version.is_deletion();
         let kept = if is_kept { Some(Bytes::copy_from_slice(&record.value)) } else { None };
         let value = kept.as_ref().unwrap_or(&record.value).clone();
@@ -175,13 +176,13 @@ impl KeyIndex {
                 if entry.versions.latest().at.revision >= version.at.revision {
                     return None;
                 }
-                entry.versions.push(version);
+                entry.versions.push(version, bytes);
                 entry.value = kept;
                 occupied.key().clone()
             }
             Entry::Vacant(vacant) => {
                 let key = vacant.key().clone();
-                vacant.insert(IndexEntry { versions: KeyVersions::new(version), value: kept });
+                vacant.insert(IndexEntry { versions: KeyVersions::new(version, bytes), value: kept });
                 key
             }
         };
@@ -196,7 +197,7 @@ impl KeyIndex {
         revision: u64,
         from: &[u8],
         steps: usize,
-        mut forgotten: impl FnMut(ChangeId),
+        mut forgotten: impl FnMut(SizedChange),
     ) -> Option<Bytes> {
         let mut removed = Vec::new();
         let next = self.walk_mut(from, steps, |key, entry| {
@@ -246,6 +247,7 @@ impl KeyIndex {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::key_index::ChangeId;
 
     fn bytes(text: &'static str) -> Bytes {
         Bytes::from_static(text.as_bytes())
@@ -279,7 +281,7 @@ mod tests {
         let mut forgotten = Vec::new();
         let mut from = Some(Bytes::new());
         while let Some(key) = from {
-            from = index.compact(7, &key, 1, |at| forgotten.push(at.revision));
+            from = index.compact(7, &key, 1, |change| forgotten.push(change.at.revision));
         }
         assert_eq!(forgotten, [2, 3, 6]);
         let left: Vec<_> =

@@ -1,6 +1,6 @@
 //! The versions of one key, oldest first. Most keys have one version, which needs no allocation.
 
-use super::ChangeId;
+use super::{ChangeId, SizedChange};
 
 /// One version of a key: a value or a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,29 +33,46 @@ impl Version {
     }
 }
 
+/// A version, and the length of its encoded record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SizedVersion {
+    version: Version,
+    bytes: u32,
+}
+
+impl SizedVersion {
+    fn revision(&self) -> u64 {
+        self.version.at.revision
+    }
+
+    fn change(&self) -> SizedChange {
+        SizedChange { at: self.version.at, bytes: self.bytes }
+    }
+}
+
 /// All versions of a key since the last compaction, and the one that was current at the compaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyVersions {
-    latest: Version,
+    latest: SizedVersion,
     /// Versions before `latest`, oldest first. Boxed, because most keys have none.
     #[expect(clippy::box_collection, reason = "a pointer is 16 bytes shorter than a vector")]
-    older: Option<Box<Vec<Version>>>,
+    older: Option<Box<Vec<SizedVersion>>>,
 }
 
 impl KeyVersions {
-    /// Versions of a key that was written for the first time.
-    pub fn new(version: Version) -> KeyVersions {
-        KeyVersions { latest: version, older: None }
+    /// Versions of a key that was written for the first time, with a record of `bytes`.
+    pub fn new(version: Version, bytes: u32) -> KeyVersions {
+        KeyVersions { latest: SizedVersion { version, bytes }, older: None }
     }
 
     /// The newest version.
     pub fn latest(&self) -> &Version {
-        &self.latest
+        &self.latest.version
     }
 
     /// The newest version, unless it is a deletion.
     pub fn live(&self) -> Option<&Version> {
-        Some(&self.latest).filter(|version| !version.is_deletion())
+        Some(self.latest()).filter(|version| !version.is_deletion())
     }
 
     /// The version at `revision`, unless the key did not exist then.
@@ -63,13 +80,13 @@ impl KeyVersions {
         self.at(revision).filter(|version| !version.is_deletion())
     }
 
-    /// Adds a version.
+    /// Adds a version with a record of `bytes`.
     ///
     /// # Panics
     /// When the version is not newer than all others.
-    pub fn push(&mut self, version: Version) {
-        assert!(self.latest.at.revision < version.at.revision, "a key changes at most once in a revision");
-        let before = std::mem::replace(&mut self.latest, version);
+    pub fn push(&mut self, version: Version, bytes: u32) {
+        assert!(self.latest.revision() < version.at.revision, "a key changes at most once in a revision");
+        let before = std::mem::replace(&mut self.latest, SizedVersion { version, bytes });
         match &mut self.older {
             Some(older) => older.push(before),
             // A push would allocate room for four, and many keys change only once between two compactions.
@@ -78,49 +95,46 @@ impl KeyVersions {
     }
 
     /// Removes the versions that neither a read nor a watch at `revision` or later can see, and calls `forgotten` for
-    /// each. Returns whether no version is left. A deletion at `revision` itself stays, because a watch may start
-    /// there.
-    pub fn compact(&mut self, revision: u64, mut forgotten: impl FnMut(ChangeId)) -> bool {
-        let Some(older) = &mut self.older else { return self.forget_deletion(revision, forgotten) };
-        if self.latest.at.revision <= revision {
-            older.drain(..).for_each(|version| forgotten(version.at));
-            self.older = None;
-            return self.forget_deletion(revision, forgotten);
+    /// each. Returns whether no version is left.
+    pub fn compact(&mut self, revision: u64, forgotten: impl FnMut(SizedChange)) -> bool {
+        self.compacted(revision).for_each(forgotten);
+
+        let count = self.compacted_count(revision);
+        if count > self.older().len() {
+            return true;
         }
-        let count = older.partition_point(|version| version.at.revision <= revision);
-        let unseen = match count.checked_sub(1) {
-            Some(last) if older[last].is_seen_at(revision) => last,
-            _ => count,
-        };
-        older.drain(..unseen).for_each(|version| forgotten(version.at));
-        if older.is_empty() {
-            self.older = None;
-        } else if older.capacity() > 4 * older.len() {
-            older.shrink_to_fit();
+
+        if let Some(older) = &mut self.older {
+            older.drain(..count);
+            if older.is_empty() {
+                self.older = None;
+            } else if older.capacity() > 4 * older.len() {
+                older.shrink_to_fit();
+            }
         }
         false
     }
 
-    /// Handles a key with a single version: removes it if it is a deletion before `revision`.
-    fn forget_deletion(&self, revision: u64, mut forgotten: impl FnMut(ChangeId)) -> bool {
-        let is_gone = self.latest.is_deletion() && self.latest.at.revision < revision;
-        if is_gone {
-            forgotten(self.latest.at);
-        }
-        is_gone
-    }
-
     /// All versions, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Version> {
-        self.older().iter().chain(std::iter::once(&self.latest))
+        self.sized().map(|sized| &sized.version)
     }
 
     /// The versions that a read or watch at `compacted` or later can see: those that [`KeyVersions::compact`] keeps.
     pub fn visible(&self, compacted: u64) -> impl Iterator<Item = &Version> {
-        let held = self.at(compacted).map(|version| version.at);
-        self.iter().filter(move |version| {
-            version.at.revision > compacted || (Some(version.at) == held && version.is_seen_at(compacted))
-        })
+        self.iter().skip(self.compacted_count(compacted))
+    }
+
+    /// The versions that [`KeyVersions::compact`] removes.
+    pub fn compacted(&self, revision: u64) -> impl Iterator<Item = SizedChange> {
+        self.sized().take(self.compacted_count(revision)).map(SizedVersion::change)
+    }
+
+    /// Number of the oldest versions that are invisible at `revision` and later. A deletion at `revision` itself is
+    /// visible, because a watch may start there.
+    fn compacted_count(&self, revision: u64) -> usize {
+        let Some((position, current)) = self.find(revision) else { return 0 };
+        if current.is_seen_at(revision) { position } else { position + 1 }
     }
 
     /// The version that a change at `revision` replaced.
@@ -129,15 +143,25 @@ impl KeyVersions {
     }
 
     fn at(&self, revision: u64) -> Option<&Version> {
-        if self.latest.at.revision <= revision {
-            return Some(&self.latest);
-        }
-        let older = self.older();
-        let newer = older.partition_point(|version| version.at.revision <= revision);
-        newer.checked_sub(1).map(|position| &older[position])
+        self.find(revision).map(|(_, version)| version)
     }
 
-    fn older(&self) -> &[Version] {
+    /// The newest version at or below `revision`, and the number of versions before it.
+    fn find(&self, revision: u64) -> Option<(usize, &Version)> {
+        let older = self.older();
+        if self.latest.revision() <= revision {
+            return Some((older.len(), self.latest()));
+        }
+
+        let position = older.partition_point(|sized| sized.revision() <= revision).checked_sub(1)?;
+        Some((position, &older[position].version))
+    }
+
+    fn sized(&self) -> impl Iterator<Item = &SizedVersion> {
+        self.older().iter().chain(std::iter::once(&self.latest))
+    }
+
+    fn older(&self) -> &[SizedVersion] {
         self.older.as_ref().map_or(&[], |older| older.as_slice())
     }
 }
@@ -155,8 +179,8 @@ mod tests {
     }
 
     fn chain(versions: &[Version]) -> KeyVersions {
-        let mut chain = KeyVersions::new(versions[0]);
-        versions[1..].iter().for_each(|version| chain.push(*version));
+        let mut chain = KeyVersions::new(versions[0], 1);
+        versions[1..].iter().for_each(|version| chain.push(*version, 1));
         chain
     }
 
@@ -173,7 +197,7 @@ mod tests {
         for revision in 1..=10 {
             let whole = chain(&[put(2), put(4), deleted(6), put(8), deleted(9)]);
             let (mut compacted, mut forgotten) = (whole.clone(), Vec::new());
-            let gone = compacted.compact(revision, |at| forgotten.push(at.revision));
+            let gone = compacted.compact(revision, |change| forgotten.push(change.at.revision));
             assert_eq!(gone, revision > 9, "{revision}");
             for at in revision..12 {
                 let left = if gone { None } else { compacted.live_at(at) };

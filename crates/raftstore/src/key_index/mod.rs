@@ -32,6 +32,15 @@ pub struct ChangeId {
     pub sub: u32,
 }
 
+/// A change, and the length of its encoded record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SizedChange {
+    /// The change.
+    pub at: ChangeId,
+    /// Length in bytes.
+    pub bytes: u32,
+}
+
 /// A record is damaged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the record of revision {}.{} is damaged: {reason}", at.revision, at.sub)]

@@ -40,6 +40,21 @@ impl LogReader {
         lengths.map(|length| length as u64 + ENTRY_OVERHEAD).sum()
     }
 
+    /// The last entry that can be purged if about `bytes` of the entries up to `last` are to stay. Reads nothing.
+    pub fn purgeable(&self, last: u64, bytes: u64) -> u64 {
+        let index = self.index.read();
+        let mut purgeable = last;
+        let mut kept = 0;
+        while kept < bytes
+            && purgeable > 0
+            && let Some(length) = index.length(purgeable)
+        {
+            kept += length as u64 + ENTRY_OVERHEAD;
+            purgeable -= 1;
+        }
+        purgeable
+    }
+
     /// Whether a read from this entry on needs the disk. Only the newest entries are in memory.
     pub fn needs_disk(&self, from: u64) -> bool {
         matches!(self.index.read().find(from), Some(FoundEntry::OnDisk(..)))

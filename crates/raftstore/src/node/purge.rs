@@ -8,7 +8,7 @@ use pintle_wire::pintle::command::command::Command;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Time for the background task to purge the log after a snapshot. A leader first completes the replication of the
+/// Time for consensus to purge the log after a snapshot. A leader first completes the replication of the
 /// entries.
 const PURGE_WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -36,9 +36,11 @@ impl Node {
         let last_old_segment = rotation.request();
 
         for _ in 0..ATTEMPTS_MAX {
-            // Two snapshots are kept, and the log back to the older one.
+            // Up to two snapshots are kept, and the log back to the older one.
+            let older = self.write_later_snapshot().await?;
             self.write_later_snapshot().await?;
-            self.write_later_snapshot().await?;
+            // The background task would keep earlier entries for followers.
+            inner.consensus.purge(older).await.map_err(NodeError::from_read)?;
 
             let removal = async {
                 while !rotation.is_removed(last_old_segment) {
@@ -53,11 +55,10 @@ impl Node {
             .into())
     }
 
-    /// Writes a snapshot that is later than all existing ones.
-    async fn write_later_snapshot(&self) -> Result<()> {
+    /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.
+    async fn write_later_snapshot(&self) -> Result<u64> {
         self.apply_new_entry().await?;
-        self.inner.write_snapshot_in_space(self.inner.store.size_in_use()).await?;
-        Ok(())
+        self.inner.write_snapshot_in_space(self.inner.store.size_in_use()).await
     }
 
     /// Proposes an entry that changes nothing, and waits until this member has applied it.

@@ -64,10 +64,9 @@ pub struct ResourceLimits {
     pub log: log::Options,
     /// Cache size of the state database in bytes.
     pub cache_bytes: u64,
-    /// Bytes by which the log grows between two snapshots; more if the state is larger. `None` for the
-    /// default.
-    pub log_bytes: Option<u64>,
-    /// Free disk space in bytes below which writes are rejected.
+    /// Bytes by which the log grows between two snapshots; more if the state is larger.
+    pub log_bytes: u64,
+    /// Disk space in bytes that stays free, besides that for a copy of the data. Below it, writes are rejected.
     pub reserve_bytes: u64,
     /// Size of the data in bytes above which writes that grow it are rejected, as with etcd's --quota-backend-bytes. 0:
     /// no quota.
@@ -87,7 +86,7 @@ impl Default for ResourceLimits {
             store: store::MemoryLimits::default(),
             log: log::Options::default(),
             cache_bytes: 64 << 20,
-            log_bytes: None,
+            log_bytes: 64 << 20,
             reserve_bytes: 192 << 20,
             quota_bytes: 0,
             compare_every: Some(Duration::from_secs(12 * 60 * 60)),

@@ -1,7 +1,7 @@
 //! Metrics of a node. They have etcd's names where etcd has the same metric, so that dashboards and alerts continue to
 //! work. Current values are read when metrics are collected; only events are counted as they happen.
 
-use super::{Inner, Node, ResourceLimits};
+use super::{Inner, Node};
 use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -70,6 +70,14 @@ pub fn describe() {
         "pintle_storage_disk_stalled",
         "Whether the disk of this member has stopped completing writes."
     );
+    describe_gauge!(
+        "pintle_storage_disk_available_bytes",
+        "Disk space that this member can use, in bytes: the free space and its own files."
+    );
+    describe_gauge!(
+        "pintle_storage_disk_needed_bytes",
+        "Disk space that this member needs for its current data, in bytes."
+    );
     describe_gauge!("pintle_storage_log_bytes", "Size of the log in bytes.");
     describe_gauge!(
         "pintle_storage_disk_full",
@@ -77,7 +85,7 @@ pub fn describe() {
     );
     describe_gauge!(
         "etcd_server_quota_backend_bytes",
-        "Size in bytes that the state database can reach: the quota, or what the disk has space for."
+        "Size in bytes that the data can reach: the quota, or what the disk has space for."
     );
     describe_gauge!("pintle_storage_snapshot_index", "Index of the last log entry in the newest snapshot.");
     describe_counter!(
@@ -148,6 +156,9 @@ impl Node {
         gauge!("etcd_debugging_mvcc_watcher_total").set(store.watchers() as f64);
         gauge!("etcd_debugging_lease_granted_total").set(store.lease_count() as f64);
         gauge!("pintle_storage_log_bytes").set(self.log_bytes() as f64);
+        let disk = self.inner.disk_size();
+        gauge!("pintle_storage_disk_available_bytes").set(disk.available as f64);
+        gauge!("pintle_storage_disk_needed_bytes").set(disk.needed() as f64);
         gauge!("pintle_storage_disk_stalled").set(yes(self.disk_stall().is_some()));
         gauge!("pintle_storage_disk_full").set(yes(self.is_full()));
         gauge!("etcd_server_quota_backend_bytes").set(self.inner.size_limit() as f64);
@@ -162,15 +173,11 @@ impl Node {
 }
 
 impl Inner {
-    /// Size in bytes at which the state database can't grow any more: the quota or, without one, its size when the free
-    /// disk space is used up to the reserve.
+    /// Size in bytes that the data can reach: the quota or, without one, what the disk has space for.
     pub(super) fn size_limit(&self) -> u64 {
-        let ResourceLimits { quota_bytes, reserve_bytes, .. } = self.bounds;
-        if quota_bytes > 0 {
-            return quota_bytes;
+        match self.bounds.quota_bytes {
+            0 => self.disk_size().data_limit(),
+            quota => quota,
         }
-        let size = self.store.size().unwrap_or_else(|_| self.store.size_in_use());
-        // An error is logged by the task that watches the disk space.
-        size.saturating_add(self.data_dir.free().unwrap_or_default().saturating_sub(reserve_bytes))
     }
 }

@@ -28,7 +28,7 @@ use super::state_machine::{Applier, entry_id};
 use super::types::{Config, Member};
 use crate::log::{EntryId, Log};
 use crate::store::Store;
-use error::{ended, not_written, stopped};
+use error::{ended, stopped};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::metrics::RaftMetrics;
@@ -202,14 +202,6 @@ impl Consensus {
     pub async fn log_reverted(&self) {
         // `self` has the sender, so this does not fail.
         let _ = self.is_log_reverted.subscribe().wait_for(|is_reverted| *is_reverted).await;
-    }
-
-    /// Writes a blank entry and waits until it is applied.
-    ///
-    /// # Errors
-    /// As [`propose`](Self::propose).
-    pub async fn write_blank(&self) -> Result<(), ConsensusError> {
-        self.raft.write_blank().await.map(drop).map_err(not_written)
     }
 
     /// Returns the read index, confirmed by a quorum: a read that has applied it sees all writes acknowledged before

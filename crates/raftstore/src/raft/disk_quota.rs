@@ -3,8 +3,11 @@
 //! first failed write, so while the disk is exhausted no entry is passed to it; votes, truncation and reads continue.
 //!
 //! ```text
-//! free bytes:  0 | exhausted: no entries | reserve / 8 | low: no growth | reserve | sufficient
+//! free bytes:  0 | exhausted: no entries | reserve / 8 | low: no growth | reserve + copy | short | sufficient
 //! ```
+//!
+//! `copy` is the space for a snapshot or a defragmentation, so growth never takes what is needed to free space. While
+//! space is short, the member frees what it can.
 //!
 //! Part of the reserve is allocated in a file, so that other programs can't use it. It is released when they have
 //! filled the disk.
@@ -38,6 +41,8 @@ struct Disk {
     free_bytes: Option<u64>,
     /// Time since when the free space is below the reserve.
     low_since: Option<Instant>,
+    /// Whether space is low, or would soon be.
+    is_short: bool,
 }
 
 /// State of the free disk space.
@@ -53,16 +58,19 @@ enum DiskSpace {
 }
 
 impl DiskQuota {
-    /// Records the free space of the disk in bytes. `reserve` bytes should stay free.
-    pub fn note_free(&self, reserve: u64, free: u64) {
+    /// Records the free space of the disk in bytes. `reserve` bytes should stay free, and `copy` more for a copy of the
+    /// state.
+    pub fn note_free(&self, reserve: u64, copy: u64, free: u64) {
         let before = *self.0.disk.borrow();
-        let space = DiskSpace::of(reserve, free, before.space);
+        let space = DiskSpace::of(reserve, copy, free, before.space);
         let low_since = match space {
             DiskSpace::Sufficient => None,
             DiskSpace::Low | DiskSpace::Exhausted => before.low_since.or_else(|| Some(Instant::now())),
         };
         let left = Some(free.saturating_sub(reserve / 8));
-        self.0.disk.send_replace(Disk { space, free_bytes: left, low_since });
+        // The margin takes the writes that arrive while a snapshot is written.
+        let is_short = free < reserve.saturating_mul(2).saturating_add(copy + copy / 3);
+        self.0.disk.send_replace(Disk { space, free_bytes: left, low_since, is_short });
         if space == before.space {
             return;
         }
@@ -71,6 +79,7 @@ impl DiskQuota {
             DiskSpace::Low => tracing::error!(
                 free,
                 reserve,
+                copy,
                 "disk space is low (alarm NOSPACE): writes that grow the data are rejected unless a majority of \
                  members has space; delete keys and compact, or enlarge the disk"
             ),
@@ -113,6 +122,11 @@ impl DiskQuota {
     /// Whether this member's free disk space is below the reserve.
     pub fn is_low(&self) -> bool {
         self.0.disk.borrow().space != DiskSpace::Sufficient
+    }
+
+    /// Whether this member's free disk space is below the reserve, or near it.
+    pub fn is_short(&self) -> bool {
+        self.0.disk.borrow().is_short
     }
 
     /// Whether this member has no space for more data, on its disk or in its quota.
@@ -170,8 +184,9 @@ impl DiskQuota {
 impl DiskSpace {
     /// After low space, slightly more than the reserve is needed before it counts as sufficient, so that the state does
     /// not alternate.
-    fn of(reserve: u64, free: u64, before: DiskSpace) -> DiskSpace {
-        let sufficient = if before == DiskSpace::Sufficient { reserve } else { reserve + reserve / 8 };
+    fn of(reserve: u64, copy: u64, free: u64, before: DiskSpace) -> DiskSpace {
+        let margin = if before == DiskSpace::Sufficient { 0 } else { reserve / 8 };
+        let sufficient = reserve.saturating_add(copy).saturating_add(margin);
         match free {
             free if free < reserve / 8 => DiskSpace::Exhausted,
             free if free < sufficient => DiskSpace::Low,
@@ -212,12 +227,30 @@ mod tests {
 
     #[test]
     fn leaves_low_space_only_slightly_above_the_reserve() {
-        assert_eq!(DiskSpace::of(800, 800, Sufficient), Sufficient);
-        assert_eq!(DiskSpace::of(800, 799, Sufficient), Low);
-        assert_eq!(DiskSpace::of(800, 899, Low), Low);
-        assert_eq!(DiskSpace::of(800, 900, Low), Sufficient);
-        assert_eq!(DiskSpace::of(800, 99, Low), Exhausted);
-        assert_eq!(DiskSpace::of(0, 0, Sufficient), Sufficient, "without a reserve all writes are possible");
+        assert_eq!(DiskSpace::of(800, 0, 800, Sufficient), Sufficient);
+        assert_eq!(DiskSpace::of(800, 0, 799, Sufficient), Low);
+        assert_eq!(DiskSpace::of(800, 0, 899, Low), Low);
+        assert_eq!(DiskSpace::of(800, 0, 900, Low), Sufficient);
+        assert_eq!(DiskSpace::of(800, 0, 99, Low), Exhausted);
+        assert_eq!(
+            DiskSpace::of(0, 0, 0, Sufficient),
+            Sufficient,
+            "without a reserve all writes are possible"
+        );
+    }
+
+    #[tokio::test]
+    async fn keeps_space_for_a_copy_and_is_short_before_it_is_low() {
+        let quota = DiskQuota::default();
+        let state = |free| {
+            quota.note_free(800, 3000, free);
+            (quota.is_short(), quota.is_low(), quota.has(3000))
+        };
+
+        assert_eq!(state(5600), (false, false, true));
+        assert_eq!(state(3800), (true, false, true));
+        assert_eq!(state(3799), (true, true, true), "growth ends while the copy still fits");
+        assert!(!quota.is_exhausted());
     }
 
     #[test]

@@ -151,6 +151,11 @@ impl Block {
     }
 }
 
+/// Length of the frame of a record with `record_bytes`.
+pub(super) fn frame_len(record_bytes: u32) -> u64 {
+    FRAME as u64 + u64::from(record_bytes)
+}
+
 /// Number of pieces of a block with `bytes` of frames.
 pub(super) fn pieces(bytes: u64) -> u16 {
     u16::try_from((bytes + 4).div_ceil(VALUE_MAX as u64)).unwrap_or(u16::MAX)

@@ -21,6 +21,8 @@ pub(super) struct BlockEntry {
     pub(super) count: u32,
     /// Length of its frames in bytes.
     pub(super) bytes: u64,
+    /// Length of the frames that are not removed.
+    pub(super) live_bytes: u64,
     /// Its removed records, in order.
     pub(super) dead: Vec<ChangeId>,
 }
@@ -29,12 +31,6 @@ impl BlockEntry {
     /// Keys of its pieces.
     pub(super) fn keys(&self, first: ChangeId) -> impl Iterator<Item = Vec<u8>> + use<> {
         (0..block::pieces(self.bytes)).map(move |piece| block::block_key(first, piece))
-    }
-
-    /// Approximate number of bytes of records that are not removed.
-    fn in_use(&self) -> u64 {
-        let live = u64::from(self.count) - self.dead.len() as u64;
-        self.bytes * live / u64::from(self.count.max(1))
     }
 }
 
@@ -57,16 +53,16 @@ impl BlockIndex {
 
     /// Adds a block or replaces its description.
     pub(super) fn set(&mut self, first: ChangeId, entry: BlockEntry) {
-        self.in_use += entry.in_use();
+        self.in_use += entry.live_bytes;
         let before = self.blocks.insert(first, entry);
-        self.in_use -= before.map_or(0, |before| before.in_use());
+        self.in_use -= before.map_or(0, |before| before.live_bytes);
     }
 
     pub(super) fn remove(&mut self, first: ChangeId) {
-        self.in_use -= self.blocks.remove(&first).map_or(0, |before| before.in_use());
+        self.in_use -= self.blocks.remove(&first).map_or(0, |before| before.live_bytes);
     }
 
-    /// Approximate number of bytes of all records that are not removed.
+    /// Number of bytes of all records that are not removed.
     pub(super) fn in_use(&self) -> u64 {
         self.in_use
     }

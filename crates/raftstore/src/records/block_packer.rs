@@ -40,8 +40,9 @@ impl BlockPacker {
     pub(super) fn put(&mut self, block: Block) {
         let first = block.first;
         self.bytes += usize::try_from(block.bytes()).expect("it is in memory");
+        let bytes = block.bytes();
         let entry =
-            BlockEntry { last: block.last, count: block.count, bytes: block.bytes(), dead: Vec::new() };
+            BlockEntry { last: block.last, count: block.count, bytes, live_bytes: bytes, dead: Vec::new() };
         self.blocks.push((first, entry));
         for (piece, value) in block.finish() {
             self.batch.put(block_key(first, piece), value);

@@ -62,6 +62,11 @@ impl DiskBuilder {
         if self.flushes_batches { self.flush() } else { self.write() }
     }
 
+    /// Number of bytes of the records in the batches that were written.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.block_index.in_use()
+    }
+
     /// Completes and flushes the database.
     pub(crate) fn finish(
         self,

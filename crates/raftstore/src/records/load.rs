@@ -122,7 +122,7 @@ impl DiskReader<'_> {
 
     fn block(&mut self, first: ChangeId, frames: Bytes) -> Result<(), String> {
         let dead = self.dead.remove(&first).unwrap_or_default();
-        let mut entry = BlockEntry { last: first, count: 0, bytes: frames.len() as u64, dead };
+        let mut entry = BlockEntry { last: first, count: 0, bytes: frames.len() as u64, live_bytes: 0, dead };
         for frame in Frames(frames) {
             let (at, bytes) = frame.ok_or_else(|| format!("block {first:?} is damaged"))?;
             if at < first || self.last.is_some_and(|last| at <= last) {
@@ -133,6 +133,7 @@ impl DiskReader<'_> {
             entry.count += 1;
             let record = Record::decode(at, &bytes).ok_or_else(|| format!("record {at:?} is damaged"))?;
             if entry.dead.binary_search(&at).is_err() {
+                entry.live_bytes += block::frame_len(bytes.len() as u32);
                 self.record(record)?;
             }
         }

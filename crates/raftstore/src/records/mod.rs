@@ -40,7 +40,7 @@ use crate::counters::Counters;
 use crate::disk::{Disk, DiskError};
 use crate::executor::{self, Device};
 use crate::histograms::STATE_WRITE;
-use crate::key_index::{Change, ChangeId, LeaseRecord};
+use crate::key_index::{Change, LeaseRecord, SizedChange};
 use block_index::BlockIndex;
 use cache::Cache;
 use driver::Driver;
@@ -140,7 +140,7 @@ impl Records {
     }
 
     /// Removes compacted records.
-    pub(crate) fn clear(&self, records: Vec<ChangeId>) {
+    pub(crate) fn clear(&self, records: Vec<SizedChange>) {
         self.shared.queue.push(Item::Cleared(records));
     }
 
@@ -192,9 +192,16 @@ impl Records {
         self.shared.disk.is_temporary()
     }
 
-    /// Approximate number of bytes on disk of records that are not removed.
+    /// Number of bytes of the written records that are not removed.
     pub(crate) fn size_in_use(&self) -> u64 {
         self.shared.block_index.read().in_use()
+    }
+
+    /// Number of bytes that these records take on disk. Those that are not written yet take none.
+    pub(crate) fn stored_size_of(&self, changes: &[SizedChange]) -> u64 {
+        let block_index = self.shared.block_index.read();
+        let written = changes.iter().filter(|change| block_index.holding(change.at).is_some());
+        written.map(|change| block::frame_len(change.bytes)).sum()
     }
 }
 

@@ -3,7 +3,7 @@
 use super::metadata::StateMetadata;
 use super::recent;
 use crate::disk::DiskError;
-use crate::key_index::{Change, ChangeId, LeaseRecord};
+use crate::key_index::{Change, LeaseRecord, SizedChange};
 use parking_lot::{Condvar, Mutex};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) enum Item {
     /// Result of an applied entry: new metadata and changes.
     Applied { metadata: StateMetadata, changes: Option<Arc<[Change]>>, leases: Vec<LeaseChange> },
     /// Records to remove.
-    Cleared(Vec<ChangeId>),
+    Cleared(Vec<SizedChange>),
 }
 
 /// A lease before and after a change; `None` when it did not exist.

@@ -10,9 +10,9 @@ use super::queue::{Item, LeaseChange, QueuedWork};
 use super::set_checksum::{self, SetChecksum};
 use crate::disk::DiskError;
 use crate::histograms::timed;
-use crate::key_index::ChangeId;
+use crate::key_index::{ChangeId, SizedChange};
 use metrics::Histogram;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -38,6 +38,9 @@ struct Cleared {
     removed: Vec<ChangeId>,
     marked: Vec<(ChangeId, BlockEntry)>,
 }
+
+/// Records, each with its length in bytes.
+type RecordSizes = BTreeMap<ChangeId, u32>;
 
 /// Closes the queue when the writer panics, so that nothing waits for it.
 struct PanicGuard(Arc<Shared>);
@@ -86,15 +89,16 @@ impl Writer {
     }
 
     fn write(&mut self, items: Vec<Item>) -> Result<(), DiskError> {
-        let mut removed: BTreeSet<ChangeId> = items.iter().flat_map(Item::cleared).copied().collect();
-        let all_cleared: Vec<ChangeId> = removed.iter().copied().collect();
+        let cleared = items.iter().flat_map(Item::cleared);
+        let mut removed: RecordSizes = cleared.map(|change| (change.at, change.bytes)).collect();
+        let all_cleared: Vec<ChangeId> = removed.keys().copied().collect();
         let mut packing = BlockPacker::default();
         for item in items {
             let Item::Applied { metadata, changes, leases } = item else { continue };
             self.metadata = metadata;
             for change in changes.iter().flat_map(|changes| changes.iter()) {
                 // Records that were removed meanwhile are not written.
-                if removed.is_empty() || !removed.remove(&change.record.version.at) {
+                if removed.is_empty() || removed.remove(&change.record.version.at).is_none() {
                     packing.add(&change.record, &mut self.records);
                 }
             }
@@ -118,21 +122,21 @@ impl Writer {
         Ok(())
     }
 
-    /// Removes records from their blocks. They are marked as removed until most records of a block are; then the others
-    /// are written again.
-    fn clear(
-        &mut self,
-        cleared: &BTreeSet<ChangeId>,
-        packing: &mut BlockPacker,
-    ) -> Result<Cleared, DiskError> {
+    /// Removes records from their blocks. They are marked as removed until they are more than half of the block's bytes;
+    /// then the others are written again.
+    fn clear(&mut self, cleared: &RecordSizes, packing: &mut BlockPacker) -> Result<Cleared, DiskError> {
         let mut outcome = Cleared::default();
         for (first, (mut entry, records)) in self.by_block(cleared)? {
             let was_marked = !entry.dead.is_empty();
-            records.iter().for_each(|at| self.records.remove(set_checksum::of_record(*at)));
-            entry.dead.extend(records);
+            for SizedChange { at, bytes } in records {
+                self.records.remove(set_checksum::of_record(at));
+                entry.live_bytes = entry.live_bytes.saturating_sub(block::frame_len(bytes));
+                entry.dead.push(at);
+            }
             entry.dead.sort_unstable();
+
             let live = (entry.count as usize).saturating_sub(entry.dead.len());
-            if live > 0 && entry.dead.len() <= live {
+            if live > 0 && 2 * entry.live_bytes >= entry.bytes {
                 packing.batch.put(block::dead_key(first), block::dead_value(&entry.dead));
                 outcome.marked.push((first, entry));
                 continue;
@@ -153,15 +157,14 @@ impl Writer {
     /// Finds the blocks of the records.
     fn by_block(
         &self,
-        cleared: &BTreeSet<ChangeId>,
-    ) -> Result<BTreeMap<ChangeId, (BlockEntry, Vec<ChangeId>)>, DiskError> {
+        cleared: &RecordSizes,
+    ) -> Result<BTreeMap<ChangeId, (BlockEntry, Vec<SizedChange>)>, DiskError> {
         let block_index = self.shared.block_index.read();
-        let mut blocks: BTreeMap<ChangeId, (BlockEntry, Vec<ChangeId>)> = BTreeMap::new();
-        for at in cleared {
-            let Some((first, entry)) = block_index.holding(*at) else {
-                return Err(missing_record(*at));
-            };
-            blocks.entry(first).or_insert_with(|| (entry.clone(), Vec::new())).1.push(*at);
+        let mut blocks = BTreeMap::new();
+        for (&at, &bytes) in cleared {
+            let (first, entry) = block_index.holding(at).ok_or_else(|| missing_record(at))?;
+            let (_, records) = blocks.entry(first).or_insert_with(|| (entry.clone(), Vec::new()));
+            records.push(SizedChange { at, bytes });
         }
         Ok(blocks)
     }
@@ -200,7 +203,7 @@ impl Writer {
 }
 
 impl Item {
-    fn cleared(&self) -> &[ChangeId] {
+    fn cleared(&self) -> &[SizedChange] {
         match self {
             Item::Cleared(records) => records,
             Item::Applied { .. } => &[],

@@ -2,15 +2,17 @@
 
 use super::format::SnapshotHeader;
 use super::write::SnapshotWriter;
-use super::{SnapshotError, SnapshotFile, read};
+use super::{OlderSnapshot, SnapshotError, SnapshotFile, read};
 use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};
 use crate::log::EntryId;
 use crate::state_machine::CLUSTER_VERSION_MAX;
+use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Number of snapshots kept.
-const KEPT: usize = 2;
+/// Maximum number of snapshots.
+pub(super) const KEPT: usize = 2;
 const SUFFIX: &str = ".snapshot";
 /// Bytes of a new snapshot after which it is synced, so that a sync of the log never waits behind more.
 const SYNC_BYTES: usize = 1 << 20;
@@ -35,10 +37,13 @@ pub(crate) fn names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
     Ok(found.into_iter().map(|(_, _, name)| name).collect())
 }
 
-/// Last log entry that all kept snapshots contain. `None` until [`KEPT`] snapshots exist.
-pub(crate) fn covered(files: &dyn Files) -> Result<Option<u64>, SnapshotError> {
+/// The snapshot before the newest one.
+pub(crate) fn older(files: &dyn Files) -> Result<Option<OlderSnapshot>, SnapshotError> {
     let names = names_of_all(files)?;
-    Ok(names.get(KEPT - 1).and_then(|name| entry_id(name)).map(|entry_id| entry_id.index))
+    let Some((entry_id, name)) = names.into_iter().nth(1) else { return Ok(None) };
+
+    let size = open(files, &name)?.size().map_err(|source| SnapshotError::Io { file: name, source })?;
+    Ok(Some(OlderSnapshot { index: entry_id.index, size }))
 }
 
 /// Opens a snapshot and verifies all of it.
@@ -56,14 +61,16 @@ pub(crate) fn read_header(files: &dyn Files, name: &str) -> Result<SnapshotFile,
 }
 
 /// Writes a snapshot of `header` and the records that `fill` adds. The file is verified and durable when this returns.
+/// `written` follows the size of the file.
 pub(crate) fn write<E: From<SnapshotError>>(
     files: &dyn Files,
     header: &SnapshotHeader,
+    written: &AtomicU64,
     fill: impl FnOnce(&mut dyn FnMut(&crate::key_index::Record) -> Result<(), SnapshotError>) -> Result<(), E>,
 ) -> Result<SnapshotFile, E> {
     let applied = header.metadata.applied.unwrap_or_default();
     let unfinished = format!("{}{UNFINISHED}", name(applied));
-    let outcome = write_unfinished(files, &unfinished, header, fill);
+    let outcome = write_unfinished(files, &unfinished, header, written, fill);
     if outcome.is_err() {
         // The next start would remove it, but disk space may be short now.
         let _ = files.remove(&unfinished);
@@ -77,6 +84,7 @@ fn write_unfinished<E: From<SnapshotError>>(
     files: &dyn Files,
     unfinished: &str,
     header: &SnapshotHeader,
+    written: &AtomicU64,
     fill: impl FnOnce(&mut dyn FnMut(&crate::key_index::Record) -> Result<(), SnapshotError>) -> Result<(), E>,
 ) -> Result<(), E> {
     let file = create(files, unfinished)?;
@@ -84,6 +92,7 @@ fn write_unfinished<E: From<SnapshotError>>(
     let mut unsynced = 0;
     let mut append = |bytes: &[u8], offset| {
         file.write_at(bytes, offset).map_err(io)?;
+        written.store(offset + bytes.len() as u64, Ordering::Relaxed);
         unsynced += bytes.len();
         if unsynced >= SYNC_BYTES {
             file.sync().map_err(io)?;
@@ -103,7 +112,7 @@ fn finish(files: &dyn Files, unfinished: &str) -> Result<SnapshotFile, SnapshotE
     let verified = verify(files, unfinished)?;
     let name = rename(files, unfinished, verified.entry_id)?;
     CrashPoint::SnapshotRenamed.reach();
-    sync_and_prune(files)?;
+    sync_and_prune(files, KEPT)?;
     Ok(SnapshotFile { name, ..verified })
 }
 
@@ -114,12 +123,20 @@ pub(super) fn rename(files: &dyn Files, from: &str, entry_id: EntryId) -> Result
     Ok(name)
 }
 
-/// Makes the names of snapshots durable, then removes all but the newest [`KEPT`].
-pub(super) fn sync_and_prune(files: &dyn Files) -> Result<(), SnapshotError> {
-    let io = |file: String| move |source| SnapshotError::Io { file, source };
-    files.sync().map_err(io(DIRECTORY.to_owned()))?;
-    for old in names_of_all(files)?.into_iter().skip(KEPT) {
-        files.remove(&old).map_err(io(old))?;
+/// Makes the names of snapshots durable, then removes all but the newest `kept`.
+pub(crate) fn sync_and_prune(files: &dyn Files, kept: usize) -> Result<(), SnapshotError> {
+    // Listed first: a snapshot that gets its name after the sync is no reason to remove another one.
+    let names = names_of_all(files)?;
+    files.sync().map_err(|source| SnapshotError::Io { file: DIRECTORY.to_owned(), source })?;
+
+    for (_, old) in names.into_iter().skip(kept) {
+        match files.remove(&old) {
+            // A snapshot may be installed at the same time.
+            Err(source) if source.kind() != io::ErrorKind::NotFound => {
+                return Err(SnapshotError::Io { file: old, source });
+            }
+            Ok(()) | Err(_) => {}
+        }
     }
     Ok(())
 }
@@ -146,11 +163,11 @@ pub(super) fn create(files: &dyn Files, name: &str) -> Result<Arc<dyn File>, Sna
     files.create(name, 0).map_err(|source| SnapshotError::Io { file: name.to_owned(), source })
 }
 
-fn names_of_all(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
+fn names_of_all(files: &dyn Files) -> Result<Vec<(EntryId, String)>, SnapshotError> {
     let mut names: Vec<(EntryId, String)> =
         list(files)?.into_iter().filter_map(|name| Some((entry_id(&name)?, name))).collect();
     names.sort_unstable_by_key(|(entry_id, _)| std::cmp::Reverse((entry_id.index, entry_id.term)));
-    Ok(names.into_iter().map(|(_, name)| name).collect())
+    Ok(names)
 }
 
 fn list(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {

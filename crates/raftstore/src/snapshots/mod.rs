@@ -14,7 +14,7 @@ mod read;
 mod receive;
 mod write;
 
-pub(crate) use directory::{covered, names, read_header, set_aside, verify, write};
+pub(crate) use directory::{names, older, read_header, set_aside, sync_and_prune, verify, write};
 pub(crate) use format::{MAGIC, SnapshotHeader};
 pub(crate) use read::{length, read};
 pub use receive::IncomingSnapshot;
@@ -45,6 +45,15 @@ pub struct SnapshotFile {
     file: Arc<dyn File>,
     /// Set for a received snapshot until it is installed: the file has a temporary name.
     temporary: Option<Arc<receive::TemporaryFile>>,
+}
+
+/// The snapshot before the newest one. With the log after it, it can replace a damaged newest one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OlderSnapshot {
+    /// Index of its last log entry.
+    pub index: u64,
+    /// Size in bytes.
+    pub size: u64,
 }
 
 /// Error of creating or using a snapshot.

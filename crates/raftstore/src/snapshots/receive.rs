@@ -107,7 +107,7 @@ impl TemporaryFile {
 
     /// Makes the final name durable and removes old snapshots.
     pub(super) fn sync(&self) -> Result<(), SnapshotError> {
-        directory::sync_and_prune(&*self.directory)
+        directory::sync_and_prune(&*self.directory, directory::KEPT)
     }
 }
 

@@ -7,7 +7,7 @@ use super::shared::Shared;
 use super::shared_values::{RELEASE_INTERVAL, release_values};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
-use crate::key_index::ChangeId;
+use crate::key_index::SizedChange;
 use crate::records::Records;
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
@@ -267,7 +267,7 @@ struct Pinned;
 struct Removal {
     /// The state database that has them.
     records: Arc<Records>,
-    removed: Vec<ChangeId>,
+    removed: Vec<SizedChange>,
 }
 
 impl Removal {
@@ -286,7 +286,7 @@ impl Removal {
 
         let compacted = inner.state.compacted;
         let mut removed = Vec::new();
-        let next = inner.state.index.compact(compacted, from, STEP, |at| removed.push(at));
+        let next = inner.state.index.compact(compacted, from, STEP, |change| removed.push(change));
         let records = Arc::clone(&inner.records);
         drop(inner);
         drop(permission);
@@ -304,7 +304,7 @@ impl Removal {
     /// Makes the batches begin with the oldest records. If a deletion were removed before the versions that it deleted,
     /// a start in between would find the key again. And in this order each block is changed only once.
     fn sort(&mut self) {
-        self.removed.sort_unstable_by_key(|at| std::cmp::Reverse(*at));
+        self.removed.sort_unstable_by_key(|change| std::cmp::Reverse(change.at));
     }
 
     /// Queues the next batch of removals. Those that are pending when the member stops are repeated after the next

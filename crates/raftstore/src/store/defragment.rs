@@ -7,26 +7,22 @@
 //! ```
 
 use super::Store;
+use super::disk_space::copy_size;
 use super::read::for_each_visible;
 use super::shared::Shared;
 use crate::crash_point::CrashPoint;
 use crate::disk::{Disk, DiskError};
-use crate::key_index::Damaged;
+use crate::key_index::{Damaged, Record};
 use crate::records::{DiskBuilder, Records, Revision};
 use bytes::Bytes;
+use parking_lot::MutexGuard;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Smaller databases are not defragmented automatically.
 const SIZE_MIN: u64 = 64 << 20;
-/// A database is defragmented automatically when the visible revisions use less than one in this many of its bytes:
-/// removing the other revisions one by one would write more than a copy does. A new database needs 1.2 to 1.6 times the
-/// bytes of the visible revisions, so a defragmentation does not cause the next one.
-const VISIBLE_PART: u64 = 2;
-/// Free disk space needed for each byte to copy...
-const FREE_PER_BYTE: u64 = 2;
-/// ...plus this many bytes.
+/// Free disk space in bytes that a defragmentation leaves.
 const FREE_MIN: u64 = 48 << 20;
 /// Maximum number of revisions left to copy when apply is locked.
 const LOCKED_REVISIONS: u64 = 64;
@@ -81,40 +77,51 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     if size < SIZE_MIN && !is_temporary {
         return Ok(false);
     }
-    let visible = visible_bytes(shared, &records);
-    let would_shrink = visible < size / VISIBLE_PART;
-    Ok((would_shrink || is_temporary) && free_bytes(shared)? >= needed_bytes(visible))
+
+    let copy = copy_size(visible_bytes(shared, &records));
+    let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
+    let has_purpose = is_temporary || frees_enough(size, copy, is_space_short);
+    Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(FREE_MIN))
 }
 
-/// Free disk space needed to copy this many bytes.
-fn needed_bytes(copied: u64) -> u64 {
-    FREE_MIN.saturating_add(copied.saturating_mul(FREE_PER_BYTE))
+/// Whether a copy frees half of the file, or a quarter when space is short. Otherwise it is cheaper to remove single
+/// records, whose space sled uses again.
+fn frees_enough(file: u64, copy: u64, is_space_short: bool) -> bool {
+    let freed_min = if is_space_short { file / 4 } else { file / 2 };
+    file.saturating_sub(copy) >= freed_min
 }
 
 fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
     Ok(shared.options.volume.free()?.unwrap_or(u64::MAX))
 }
 
-/// Approximate number of bytes on disk used by visible revisions.
+/// Fails unless `bytes` more can be copied.
+fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
+    let needed = copy_size(bytes).saturating_add(FREE_MIN);
+    let free = free_bytes(shared)?;
+    if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
+}
+
+/// Number of bytes on disk used by visible revisions.
 fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
-    let mut visible = 0u64;
-    let mut all = 0u64;
+    let mut compacted_bytes = 0;
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
+        let mut changes = Vec::new();
         let inner = shared.state.read();
         let compacted = inner.state.compacted;
-        from = inner.state.index.walk(&key, STEP, |_, versions| {
-            visible += versions.visible(compacted).count() as u64;
-            all += versions.iter().count() as u64;
-        });
+        from =
+            inner.state.index.walk(&key, STEP, |_, versions| changes.extend(versions.compacted(compacted)));
+        drop(inner);
+
+        compacted_bytes += records.stored_size_of(&changes);
     }
-    let in_use = records.size_in_use();
-    let share = u128::from(in_use) * u128::from(visible) / u128::from(all.max(1));
-    u64::try_from(share).unwrap_or(in_use)
+    records.size_in_use().saturating_sub(compacted_bytes)
 }
 
 /// Defragments the state database while `is_running` returns true.
 pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Result<(), DefragmentError> {
+    let mut copying = Some(shared.copying.lock());
     let _one_at_a_time = shared.filling.lock();
     let check = || {
         let interrupted =
@@ -123,14 +130,11 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     };
     check()?;
     let records = Arc::clone(&shared.state.read().records);
-    let needed = needed_bytes(visible_bytes(shared, &records));
-    let free = free_bytes(shared)?;
-    if free < needed {
-        return Err(DefragmentError::NoSpace { needed, free });
-    }
+    check_space(shared, visible_bytes(shared, &records))?;
+
     let volume = &shared.options.volume;
     let disk = volume.create()?;
-    let before = match copy(shared, &disk, &check) {
+    let before = match copy(shared, &disk, &check, &mut copying) {
         Ok(before) => before,
         Err(error) => {
             volume.remove_newest()?;
@@ -153,17 +157,22 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
 
 /// Copies the state to an empty disk and switches to it. Returns the previous records. After an error they remain in
 /// use.
-fn copy(shared: &Shared, disk: &Arc<dyn Disk>, check: Check<'_>) -> Result<Arc<Records>, DefragmentError> {
+fn copy(
+    shared: &Shared,
+    disk: &Arc<dyn Disk>,
+    check: Check<'_>,
+    copying: &mut Option<MutexGuard<'_, ()>>,
+) -> Result<Arc<Records>, DefragmentError> {
     let pin = shared.pins.pin();
     let (compacted, revision, records) = {
         let inner = shared.state.read();
         (inner.state.compacted, inner.state.revision, Arc::clone(&inner.records))
     };
-    let mut copy =
-        Copy { fill: DiskBuilder::new(Arc::clone(disk))?, records: Arc::clone(&records), through: revision };
+    let fill = DiskBuilder::new(Arc::clone(disk))?;
+    let mut copy = Copy { shared, fill, records: Arc::clone(&records), through: revision, written: 0 };
     for_each_visible(shared, &records, compacted, revision, &mut |record| {
         check()?;
-        Ok::<(), DefragmentError>(copy.fill.add(record)?)
+        copy.add(record)
     })?;
     CrashPoint::DefragmentCopied.reach();
 
@@ -175,17 +184,20 @@ fn copy(shared: &Shared, disk: &Arc<dyn Disk>, check: Check<'_>) -> Result<Arc<R
     // Snapshots and hashes select records by the index, and the new database has no compacted revisions.
     let _no_other_pins = loop {
         check()?;
-        copy.catch_up(shared, LOCKED_REVISIONS, check)?;
+        copy.catch_up(LOCKED_REVISIONS, check)?;
         copy.fill.flush()?;
-        match shared.pins.try_remove_as_owner(&pin) {
-            Some(guard) => break guard,
-            None => std::thread::sleep(RETRY),
+        if let Some(guard) = shared.pins.try_remove_as_owner(&pin) {
+            break guard;
         }
+
+        // A slow backup must not keep snapshots from freeing the log.
+        drop(copying.take());
+        std::thread::sleep(RETRY);
     };
     let before = {
         let _nothing_is_applied = shared.applying.lock();
-        copy.catch_up(shared, 0, check)?;
-        copy.switch(shared)?
+        copy.catch_up(0, check)?;
+        copy.switch()?
     };
     before.abandon();
     remove_uncopied(shared, compacted);
@@ -193,18 +205,34 @@ fn copy(shared: &Shared, disk: &Arc<dyn Disk>, check: Check<'_>) -> Result<Arc<R
 }
 
 /// A copy in progress.
-struct Copy {
+struct Copy<'a> {
+    shared: &'a Shared,
     fill: DiskBuilder,
     records: Arc<Records>,
     /// Last copied revision.
     through: u64,
+    /// Bytes of records in the new database.
+    written: u64,
 }
 
-impl Copy {
+impl Copy<'_> {
+    /// Copies a record. Ends before the disk is full, because the log and the database in use need space, too.
+    fn add(&mut self, record: &Record) -> Result<(), DefragmentError> {
+        self.fill.add(record)?;
+
+        let written = self.fill.written_bytes();
+        if written > self.written {
+            self.written = written;
+            self.shared.copied_bytes.store(copy_size(written), Ordering::Relaxed);
+            check_space(self.shared, 0)?;
+        }
+        Ok(())
+    }
+
     /// Copies newer revisions until at most `left` are missing.
-    fn catch_up(&mut self, shared: &Shared, left: u64, check: Check<'_>) -> Result<(), DefragmentError> {
+    fn catch_up(&mut self, left: u64, check: Check<'_>) -> Result<(), DefragmentError> {
         loop {
-            let revision = shared.state.read().state.revision;
+            let revision = self.shared.state.read().state.revision;
             if revision - self.through <= left {
                 return Ok(());
             }
@@ -220,9 +248,9 @@ impl Copy {
             for revision in &history.revisions {
                 match revision {
                     Revision::Recent(changes) => {
-                        changes.iter().try_for_each(|change| self.fill.add(&change.record))?;
+                        changes.iter().try_for_each(|change| self.add(&change.record))?;
                     }
-                    Revision::Read(records) => records.iter().try_for_each(|record| self.fill.add(record))?,
+                    Revision::Read(records) => records.iter().try_for_each(|record| self.add(record))?,
                 }
             }
             assert!(history.through > self.through, "the history contains at least one revision");
@@ -232,7 +260,8 @@ impl Copy {
     }
 
     /// Replaces the records in use by the copy and returns them. Apply must be locked.
-    fn switch(self, shared: &Shared) -> Result<Arc<Records>, DefragmentError> {
+    fn switch(self) -> Result<Arc<Records>, DefragmentError> {
+        let shared = self.shared;
         let (metadata, leases) = {
             let inner = shared.state.read();
             (inner.metadata(), inner.leases())

@@ -15,6 +15,7 @@ mod apply;
 mod batch;
 mod compaction_gc;
 mod defragment;
+mod disk_space;
 mod leases;
 mod open;
 mod pacer;
@@ -180,8 +181,6 @@ pub struct HashKv {
 #[derive(Debug)]
 pub struct Store {
     shared: Arc<Shared>,
-    /// Locked while a snapshot is created.
-    snapshotting: Mutex<()>,
     newest: Mutex<Option<SnapshotFile>>,
     compaction_gc: CompactionGc,
 }
@@ -202,7 +201,7 @@ impl Store {
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
         // Compacted revisions of the last run may not be removed yet.
         compaction_gc.wake();
-        Ok(Store { shared, snapshotting: Mutex::default(), newest: Mutex::new(newest), compaction_gc })
+        Ok(Store { shared, newest: Mutex::new(newest), compaction_gc })
     }
 
     /// The last applied entry.
@@ -265,7 +264,7 @@ impl Store {
         records.size()
     }
 
-    /// Approximate size in bytes of all records that are not removed.
+    /// Size in bytes of all written records that are not removed.
     pub fn size_in_use(&self) -> u64 {
         self.shared.state.read().records.size_in_use()
     }

@@ -12,7 +12,7 @@ use crate::watch::{WatchSource, WatcherGroups};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 /// State shared by the store, its watchers and the compaction.
 #[derive(Debug)]
@@ -26,6 +26,12 @@ pub(super) struct Shared {
     pub(super) options: Options,
     /// Locked while a batch is applied or a snapshot is installed.
     pub(super) applying: Mutex<()>,
+    /// Locked while a snapshot or a defragmentation copies the state: disk space is reserved for one copy.
+    pub(super) copying: Mutex<()>,
+    /// Disk space in bytes that the last copy has taken, until the files that it replaces are removed.
+    pub(super) copied_bytes: AtomicU64,
+    /// Whether disk space is short, so that a smaller gain justifies a defragmentation.
+    pub(super) is_space_short: AtomicBool,
     /// Locked while a new state database is written.
     pub(super) filling: Mutex<()>,
     /// Number of snapshots waiting to be installed. They end a defragmentation early.
@@ -70,6 +76,9 @@ impl Shared {
             stopped: AtomicBool::new(false),
             options,
             applying: Mutex::default(),
+            copying: Mutex::default(),
+            copied_bytes: AtomicU64::new(0),
+            is_space_short: AtomicBool::new(false),
             filling: Mutex::default(),
             installing: AtomicUsize::new(0),
         }

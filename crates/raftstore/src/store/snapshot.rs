@@ -5,7 +5,7 @@ use super::{InstallError, Store, open};
 use crate::crash_point::CrashPoint;
 use crate::records::{Records, StateMetadata};
 use crate::snapshots::{
-    self, IncomingSnapshot, Sink, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotWriter,
+    self, IncomingSnapshot, OlderSnapshot, Sink, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotWriter,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,8 +21,8 @@ impl Store {
         self.snapshot_other_than(None)
     }
 
-    /// Verifies a snapshot that another member could not use. A damaged one is replaced by a new one (see
-    /// [`Store::snapshot`]) and set aside. Returns whether it was damaged. Blocks.
+    /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]), and
+    /// a damaged one is set aside. Returns whether it was unusable. Blocks.
     ///
     /// # Errors
     /// [`SnapshotError`] if no new snapshot can be created; the damaged one stays the newest then.
@@ -31,7 +31,10 @@ impl Store {
         if self.newest_snapshot().is_some_and(|newest| newest.is_same(doubted)) {
             self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
             tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
-            if let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &doubted.name) {
+            // After an I/O error it may still be good, and the only one.
+            if matches!(error, SnapshotError::Damaged { .. })
+                && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &doubted.name)
+            {
                 // It may have been set aside by an earlier attempt that could not create a new one.
                 tracing::warn!(%error, name = doubted.name, "can't set a damaged snapshot aside");
             }
@@ -41,7 +44,7 @@ impl Store {
     }
 
     fn snapshot_other_than(&self, damaged: Option<&SnapshotFile>) -> Result<SnapshotFile, SnapshotError> {
-        let _one_at_a_time = self.snapshotting.lock();
+        let _one_at_a_time = self.shared.copying.lock();
         // Keeps the revisions of the snapshot readable until it is written.
         let _pin = self.shared.pins.pin();
         let (header, records) = self.header()?;
@@ -55,7 +58,8 @@ impl Store {
         // The state database must not be behind the snapshot at the next start.
         records.flush().map_err(SnapshotError::Disk)?;
         let (compacted, revision) = (header.metadata.compacted, header.metadata.revision);
-        let snapshot = snapshots::write::<SnapshotError>(&*self.shared.options.snapshots, &header, |add| {
+        let files = &*self.shared.options.snapshots;
+        let snapshot = snapshots::write::<SnapshotError>(files, &header, &self.shared.copied_bytes, |add| {
             for_each_visible(&self.shared, &records, compacted, revision, &mut |record| add(record))
         })?;
         self.shared.counters.snapshots_written.fetch_add(1, Ordering::Relaxed);
@@ -97,13 +101,20 @@ impl Store {
         self.newest.lock().clone()
     }
 
-    /// Last log entry that all kept snapshots contain; the log up to it can be purged. `None` until enough snapshots
-    /// exist.
+    /// The snapshot before the newest one.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].
-    pub fn covered(&self) -> Result<Option<u64>, SnapshotError> {
-        snapshots::covered(&*self.shared.options.snapshots)
+    pub fn older_snapshot(&self) -> Result<Option<OlderSnapshot>, SnapshotError> {
+        snapshots::older(&*self.shared.options.snapshots)
+    }
+
+    /// Removes all snapshots but the newest one, which the caller must have verified. Blocks.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Io`].
+    pub fn remove_older_snapshot(&self) -> Result<(), SnapshotError> {
+        snapshots::sync_and_prune(&*self.shared.options.snapshots, 1)
     }
 
     /// Begins to receive a snapshot from another member, to be installed with [`Store::install`].

@@ -4,7 +4,7 @@ use super::model::{Model, key};
 use super::rng::Rng;
 use super::world::{World, everything};
 use bytes::Bytes;
-use pintle_raftstore::disk::SledVolume;
+use pintle_raftstore::disk::{Disk, SledVolume};
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::store::{EntryContent, MemoryLimits, OpenError, Options, Store};
@@ -68,6 +68,34 @@ fn compacting_most_revisions_frees_disk_space() {
         assert_eq!(everything(&store, 0).unwrap(), *model.now());
         assert_eq!(everything(&store, revision).unwrap(), *model.revisions[revision as usize]);
     }
+}
+
+#[test]
+fn many_small_compacted_versions_are_no_reason_to_copy_large_ones() {
+    let mut world = World::new();
+    world.bounds = MemoryLimits::default();
+    let store = world.open().unwrap();
+    let mut model = Model::new();
+    let large = Rng::new(1).bytes(8 * MEBIBYTE as usize);
+    for number in 1..10 {
+        apply(&store, model.put(key(number), large.clone()));
+    }
+    for _ in 0..100 {
+        apply(&store, model.put(key(0), Bytes::from_static(b"renewed")));
+    }
+    store.flush().unwrap();
+    let before = world.volume.newest().unwrap();
+
+    apply(&store, model.compact_at(model.revision()));
+    store.wait_for_compaction_gc();
+    store.flush().unwrap();
+
+    assert_eq!(
+        before.size().unwrap(),
+        world.volume.newest().unwrap().size().unwrap(),
+        "it is another database"
+    );
+    assert!(store.size_in_use() < 72 * MEBIBYTE + 1000, "the small versions are removed");
 }
 
 #[test]

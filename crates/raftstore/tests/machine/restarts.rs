@@ -82,6 +82,13 @@ fn removal_of_compacted_revisions_continues_after_a_restart() {
     world.check(&store, "after a restart");
     let live: usize = world.model().now().values().map(|kv| kv.key.len() + kv.value.len() + 60).sum();
     assert!(in_use <= 2 * live as u64 + 200, "{in_use} bytes are in use for {live}");
+
+    // Neither a start nor a copy without the removed records counts other bytes.
+    drop(store);
+    let store = world.open().unwrap();
+    assert_eq!(store.size_in_use(), in_use);
+    store.defragment().unwrap();
+    assert_eq!(store.size_in_use(), in_use);
 }
 
 #[test]

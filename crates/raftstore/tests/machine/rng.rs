@@ -1,5 +1,7 @@
 //! Random numbers with a fixed seed.
 
+use bytes::Bytes;
+
 /// A random number generator.
 #[derive(Debug)]
 pub(crate) struct Rng(u64);
@@ -18,6 +20,16 @@ impl Rng {
 
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         (self.next() >> 8) % bound
+    }
+
+    /// Bytes that can't be compressed.
+    pub(crate) fn bytes(&mut self, length: usize) -> Bytes {
+        let mut bytes = Vec::with_capacity(length + 8);
+        while bytes.len() < length {
+            bytes.extend_from_slice(&self.next().to_le_bytes());
+        }
+        bytes.truncate(length);
+        bytes.into()
     }
 
     pub(crate) fn one_in(&mut self, many: u64) -> bool {

@@ -40,6 +40,8 @@ pub(crate) struct Disk {
     free: AtomicU64,
     /// Free bytes reserved by the member.
     held: AtomicU64,
+    /// Whether the member's log and snapshots take their space from `free`.
+    counts_files: AtomicBool,
     speed: Option<u64>,
     written: Arc<AtomicU64>,
     /// While this is set, syncs of a log with a `speed` do not return.
@@ -56,6 +58,7 @@ impl Disk {
             has_log: AtomicBool::new(false),
             free: AtomicU64::new(PLENTY),
             held: AtomicU64::new(0),
+            counts_files: AtomicBool::new(false),
             speed,
             written: Arc::default(),
             hangs: Arc::default(),
@@ -64,6 +67,19 @@ impl Disk {
 
     fn set_free(&self, bytes: u64) {
         self.free.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Size of the log and the snapshots in bytes.
+    fn files_bytes(&self) -> u64 {
+        let size = |files: &MemoryFiles| -> u64 {
+            // A file may be removed meanwhile.
+            files.list().unwrap().iter().filter_map(|name| files.open(name).ok()?.size().ok()).sum()
+        };
+        size(&self.log) + size(&self.snapshots)
+    }
+
+    fn snapshot_count(&self) -> usize {
+        self.snapshots.list().unwrap().len()
     }
 }
 
@@ -124,7 +140,8 @@ impl DataDir for Disk {
     }
 
     fn free(&self) -> io::Result<u64> {
-        Ok(self.free.load(Ordering::Relaxed).saturating_sub(self.held.load(Ordering::Relaxed)))
+        let files = if self.counts_files.load(Ordering::Relaxed) { self.files_bytes() } else { 0 };
+        Ok(self.free.load(Ordering::Relaxed).saturating_sub(self.held.load(Ordering::Relaxed) + files))
     }
 
     fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
@@ -360,6 +377,85 @@ async fn deletes_continue_when_other_programs_use_all_free_space() {
     assert!(is_no_space(node.put(put("more", 10)).await));
     assert_eq!(node.delete_range(delete("first")).await.unwrap().deleted, 1);
     node.compact(compaction(node)).await.unwrap();
+}
+
+/// Writes 2 MB to the same ten keys, and compacts. Waits while there is no space.
+async fn overwrite(node: &Node) {
+    for key in 0..10 {
+        until("a put is accepted", async || node.put(put(&key.to_string(), 200_000)).await.is_ok()).await;
+    }
+    node.compact(compaction(node)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn constant_data_never_fills_a_disk_for_good() {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    disk.set_free(16 << 20);
+    disk.counts_files.store(true, Ordering::Relaxed);
+
+    // More than the disk has, and too little for a regular snapshot.
+    for _ in 0..12 {
+        overwrite(node).await;
+        // The member measures its disk ten times a second.
+        tokio::time::sleep(Duration::from_millis(120)).await;
+    }
+
+    until("the log is purged", async || node.progress().purged > 0 && !node.is_full()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_disk_is_freed_without_free_space() {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    for _ in 0..2 {
+        overwrite(node).await;
+        node.snapshot_now().await.unwrap();
+    }
+    until("the log is purged up to the older snapshot", async || node.progress().purged > 0).await;
+    assert_eq!(disk.snapshot_count(), 2);
+
+    let used = disk.files_bytes();
+    disk.counts_files.store(true, Ordering::Relaxed);
+    disk.set_free(used);
+
+    until("the older snapshot is removed", async || disk.snapshot_count() == 1).await;
+    until("the log after it is purged", async || disk.files_bytes() + 3_000_000 < used).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    for key in ["a", "b"] {
+        node.put(put(key, 1000)).await.unwrap();
+        node.snapshot_now().await.unwrap();
+    }
+    let newest = node.store().newest_snapshot().unwrap();
+    disk.snapshots.flip(&newest.name, 200);
+
+    disk.set_free(RESERVE / 2);
+    until("the log is purged", async || node.progress().purged >= newest.entry_id.index).await;
+
+    node.store().newest_snapshot().unwrap().verify().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
+    let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..bounds() }, None).await;
+    let leader = cluster.leader().await;
+    let (node, disk) = (&cluster.nodes[leader], &cluster.disks[leader]);
+    for _ in 0..2 {
+        overwrite(node).await;
+        node.snapshot_now().await.unwrap();
+    }
+
+    until("one snapshot is left", async || disk.snapshot_count() == 1 && node.progress().purged > 0).await;
+    let progress = node.progress();
+    assert!(progress.purged + 3 <= progress.snapshot, "{progress:?}");
+
+    node.purge_log().await.unwrap();
+    until("those entries are purged, too", async || node.progress().purged >= progress.last).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -45,7 +45,7 @@ pub(super) struct EtcdFlags(Vec<Flag>);
 /// Flags without effect: reason, type, names.
 const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
     (
-        "a snapshot is written when the Raft log has grown by --snapshot-log-bytes, and two are retained",
+        "a snapshot is written when the Raft log has grown by --snapshot-log-bytes, and up to two are retained",
         FlagType::Int,
         &["snapshot-count", "snapshot-catchup-entries", "max-snapshots", "max-wals"],
     ),
