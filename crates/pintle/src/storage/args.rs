@@ -83,7 +83,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(super) watch_progress_notify_interval: Duration,
     /// Size of the disk cache, in bytes; it may be exceeded by this size or by 32 MiB, whichever is more
-    #[arg(long, value_name = "BYTES", default_value_t = 64 << 20)]
+    #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().cache_bytes)]
     pub(super) state_cache_bytes: u64,
     /// Memory limit of the process, below which requests get their budget; 0 means the limit of its cgroup, or else the
     /// memory of the machine

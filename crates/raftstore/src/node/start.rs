@@ -85,7 +85,7 @@ impl Default for ResourceLimits {
         ResourceLimits {
             store: store::MemoryLimits::default(),
             log: log::Options::default(),
-            cache_bytes: 64 << 20,
+            cache_bytes: 4 << 20,
             log_bytes: 64 << 20,
             reserve_bytes: 192 << 20,
             quota_bytes: 0,
