@@ -177,6 +177,7 @@ impl Cluster {
             let memory = usage::memory(process)?;
             sum.resident += memory.resident;
             sum.peak += memory.peak;
+            sum.anonymous += memory.anonymous;
         }
         Ok(sum)
     }
@@ -184,6 +185,11 @@ impl Cluster {
     /// Disk usage of all members, in bytes.
     pub(crate) fn disk(&self) -> u64 {
         usage::disk(&self.directory)
+    }
+
+    /// Bytes that all members have written to the disk.
+    pub(crate) fn written(&self) -> Result<u64, Failure> {
+        self.processes().map(usage::written).sum()
     }
 
     /// Number of fsync calls of all members, according to their metrics.

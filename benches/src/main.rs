@@ -5,6 +5,7 @@
 //! cluster  processes of both servers     content  keys and values
 //! load     clients and measurements      usage    CPU time, memory, disk
 //! rows     benchmarks                    report   tables
+//! objects  values like real ones
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
@@ -12,17 +13,18 @@ mod cluster;
 mod content;
 mod failure;
 mod load;
+mod objects;
 mod report;
 mod rows;
 mod usage;
 
 use clap::Parser;
-use cluster::{Kind, Programs};
+use cluster::{Cluster, Kind, Programs};
 use failure::Failure;
 use indicatif::{ProgressBar, ProgressStyle};
 use load::Measured;
 use report::Pair;
-use rows::{ROWS, Row, Volume};
+use rows::{INTERVALS, ROWS, Row, Volume, Workload};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -34,6 +36,8 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Name of the benchmark of memory, disk usage and restarts.
 const STATE: &str = "state";
+/// Name of the benchmark of constant data over many compactions.
+const DISK: &str = "disk";
 
 /// Compare `pintle storage` with etcd
 #[derive(Debug, Parser)]
@@ -44,13 +48,14 @@ const STATE: &str = "state";
   list-5000                             a range of 5,000 keys
   watch-1000 watch-1000-shared          one writer, 1,000 watchers
   state                                 many keys: memory, disk, restarts
+  disk                                  12 compactions: peak disk, bytes written
 
 Examples:
   cargo storage-bench
   cargo storage-bench --rows put-64,get-64 --seconds 5 --repeats 1
   cargo storage-bench --nodes 3 --rows put-64")]
 struct Args {
-    /// Benchmarks to run; all by default
+    /// Benchmarks to run; by default all but `disk`, which takes half an hour
     #[arg(long, value_name = "ROWS", value_delimiter = ',', value_parser = names())]
     rows: Vec<String>,
     /// Duration of each measurement
@@ -68,6 +73,15 @@ struct Args {
     /// Number of updates in the benchmark `state`: ten minutes of a busy cluster
     #[arg(long, default_value_t = 300_000)]
     churn: u64,
+    /// Data and history in the benchmark `disk`, in MB
+    #[arg(long, value_name = "MB", default_value_t = 325, value_parser = clap::value_parser!(u64).range(1..))]
+    data_megabytes: u64,
+    /// Time between two compactions in the benchmark `disk`
+    #[arg(long, value_name = "SECONDS", default_value_t = 15)]
+    compaction_seconds: u64,
+    /// Workloads of the benchmark `disk` whose titles contain this text
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    workloads: String,
     /// Measure only this server
     #[arg(long, value_name = "KIND", value_parser = ["etcd", "pintle"])]
     only: Option<String>,
@@ -113,6 +127,9 @@ async fn run(args: &Args) -> Result<(), Failure> {
     if wanted(STATE) {
         println!("{} keys of {} bytes, {} updates", args.keys, content::VALUE_BYTES, args.churn);
         println!("\n{}", report::state(&bench.state().await?));
+    }
+    if args.rows.iter().any(|row| row == DISK) {
+        bench.disk().await?;
     }
     Ok(std::fs::remove_dir_all(&directory)?)
 }
@@ -172,6 +189,27 @@ impl Bench<'_> {
         Ok(pair)
     }
 
+    /// Prints each row when it is measured.
+    async fn disk(&self) -> Result<(), Failure> {
+        let Args { data_megabytes, compaction_seconds, nodes, .. } = *self.args;
+        let mut workloads = Workload::all(data_megabytes * 1_000_000)?;
+        workloads.retain(|workload| workload.title.contains(&self.args.workloads));
+
+        println!(
+            "{data_megabytes} MB of data and history, {INTERVALS} compactions, {compaction_seconds} s apart\n"
+        );
+        println!("{}", report::DISK_HEAD);
+        for workload in workloads {
+            for kind in self.kinds() {
+                let cluster = Cluster::start(kind, &self.programs, self.directory, nodes).await?;
+                let usage = workload.measure(&cluster, Duration::from_secs(compaction_seconds)).await?;
+                cluster.remove().await?;
+                println!("{}", report::disk(&workload.title, kind, &usage));
+            }
+        }
+        Ok(())
+    }
+
     fn kinds(&self) -> impl Iterator<Item = Kind> {
         let only = self.args.only.clone();
         let wanted = move |kind: &Kind| only.as_ref().is_none_or(|only| *only == kind.to_string());
@@ -196,7 +234,7 @@ fn programs(args: &Args) -> Result<Programs, Failure> {
 }
 
 fn names() -> clap::builder::PossibleValuesParser {
-    let names = ROWS.iter().map(|row| row.name).chain([STATE]);
+    let names = ROWS.iter().map(|row| row.name).chain([STATE, DISK]);
     clap::builder::PossibleValuesParser::new(names.collect::<Vec<_>>())
 }
 

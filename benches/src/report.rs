@@ -1,7 +1,8 @@
 //! Results as Markdown tables.
 
+use crate::cluster::Kind;
 use crate::load::Measured;
-use crate::rows::{Phase, State};
+use crate::rows::{DiskUsage, Phase, State};
 use std::fmt::Write;
 
 /// Measurements of both servers.
@@ -70,6 +71,21 @@ pub(crate) fn state(pair: &Pair<State>) -> String {
         );
     }
     text
+}
+
+/// Head of the table of the benchmark `disk`.
+pub(crate) const DISK_HEAD: &str = "| workload | server | peak disk MB | bytes written per byte | anonymous MB at the end | \
+                                    CPU µs per put |\n|---|---|---|---|---|---|";
+
+/// Row of the table of the benchmark `disk`.
+pub(crate) fn disk(workload: &str, server: Kind, usage: &DiskUsage) -> String {
+    format!(
+        "| {workload} | {server} | {} | {:.2} | {} | {} |",
+        megabytes(usage.peak_bytes),
+        usage.written_per_byte,
+        megabytes(usage.anonymous_bytes),
+        usage.cpu_per_put.as_micros(),
+    )
 }
 
 fn megabytes(bytes: u64) -> u64 {

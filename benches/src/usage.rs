@@ -13,6 +13,8 @@ pub(crate) struct Memory {
     pub(crate) resident: u64,
     /// Peak resident set size.
     pub(crate) peak: u64,
+    /// The part of the resident set that is not backed by files.
+    pub(crate) anonymous: u64,
 }
 
 /// CPU time of all threads, in user mode and in the kernel.
@@ -40,7 +42,21 @@ pub(crate) fn memory(process: u32) -> Result<Memory, Failure> {
         let line = status.lines().find_map(|line| line.strip_prefix(name))?;
         line.split_whitespace().next()?.parse::<u64>().ok().map(|kilobytes| kilobytes << 10)
     };
-    Ok(Memory { resident: bytes("VmRSS:").unwrap_or_default(), peak: bytes("VmHWM:").unwrap_or_default() })
+    Ok(Memory {
+        resident: bytes("VmRSS:").unwrap_or_default(),
+        peak: bytes("VmHWM:").unwrap_or_default(),
+        anonymous: bytes("RssAnon:").unwrap_or_default(),
+    })
+}
+
+/// Bytes that a process has caused to be written to disks.
+///
+/// # Errors
+/// If the process has ended.
+pub(crate) fn written(process: u32) -> Result<u64, Failure> {
+    let io = fs::read_to_string(format!("/proc/{process}/io"))?;
+    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes:")?.trim().parse().ok());
+    bytes.ok_or_else(|| Failure::Server(format!("can't parse /proc/{process}/io")))
 }
 
 /// Disk usage of a directory, in bytes. Files may be created and removed in the meantime.

@@ -1,5 +1,6 @@
 //! Table of all benchmarks.
 
+mod disk;
 mod keys;
 mod state;
 mod watch;
@@ -7,6 +8,7 @@ mod watch;
 use crate::cluster::{Cluster, Kind, Programs};
 use crate::failure::Failure;
 use crate::load::Measured;
+pub(crate) use disk::{DiskUsage, INTERVALS, Workload};
 pub(crate) use state::{Phase, State, Volume, measure as measure_state};
 use std::path::Path;
 use std::time::Duration;
