@@ -9,6 +9,7 @@
 )]
 
 use bytes::Bytes;
+use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
 use pintle_raftstore::key_index::{ChangeId, KeyIndex, Record, Span, Version};
@@ -198,6 +199,7 @@ fn open(directory: &Path) -> Store {
         volume: Arc::new(SledVolume::open_in(&directory.join("state"), 16 << 20).unwrap()),
         snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
         bounds: MemoryLimits::default(),
+        compression: Compression::default(),
     };
     Store::open(options, || Ok::<_, OpenError>(None)).unwrap()
 }

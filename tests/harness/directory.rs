@@ -1,6 +1,7 @@
 //! Directories for tests: temporary ones, kept when the test fails, and permanent ones.
 
 use crate::binary;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -64,15 +65,40 @@ impl Drop for Directory {
     }
 }
 
-/// Whether a file, or any file in a directory, contains `text`.
+/// Whether a file, or any file in a directory, contains `text`, as it is or in a zstd frame.
 pub fn files_contain(path: &Path, text: &str) -> bool {
-    let mut grep = std::process::Command::new("grep");
-    grep.args(["-rqF", text]).arg(path).env("LC_ALL", "C");
+    assert!(path.exists(), "{} does not exist", path.display());
+    let pattern = |source: &str| regex::bytes::Regex::new(source).unwrap();
+    let frame = pattern(r"(?-u)\x28\xB5\x2F\xFD");
+    let text = pattern(&regex::escape(text));
 
-    let output = grep.output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    // A running server may delete a file that grep has listed.
-    let is_complete = errors.lines().all(|line| line.ends_with("No such file or directory"));
-    assert!(path.exists() && output.status.code().is_some() && is_complete, "grep failed: {output:?}");
-    output.status.success()
+    any_file(path, &|bytes| {
+        let mut frames = frame.find_iter(bytes).map(|found| decompress(&bytes[found.start()..]));
+        text.is_match(bytes) || frames.any(|plain| text.is_match(&plain))
+    })
+}
+
+fn any_file(path: &Path, is_match: &dyn Fn(&[u8]) -> bool) -> bool {
+    let search = || -> io::Result<bool> {
+        let kind = path.metadata()?.file_type();
+        if !kind.is_dir() {
+            return Ok(kind.is_file() && is_match(&std::fs::read(path)?));
+        }
+        let entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
+        Ok(entries.iter().any(|entry| any_file(&entry.path(), is_match)))
+    };
+
+    match search() {
+        Ok(is_found) => is_found,
+        // A running server may delete a file that was listed.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+        Err(error) => panic!("can't search {}: {error}", path.display()),
+    }
+}
+
+/// As much of the first frame as can be decompressed: a part of it may be overwritten.
+fn decompress(bytes: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::new();
+    let _may_be_partial = zstd::Decoder::with_buffer(bytes).unwrap().single_frame().read_to_end(&mut plain);
+    plain
 }

@@ -206,8 +206,13 @@ fn oversized_record(mut segment: &[u8], max: usize) -> Option<usize> {
     loop {
         let length = number(segment, 0).filter(|length| *length > 0)?;
         let (record, rest) = segment.split_at_checked(8 + length)?;
-        let is_entry = record.get(8..10) == Some(&[2, 1]);
-        let first_entry = number(record, 22).filter(|_| is_entry).unwrap_or_default();
+        let first_entry = match record.get(8..10) {
+            Some([2, 1]) => number(record, 22),
+            // A compressed group, which is longer than a record only if it has a single entry.
+            Some([2, 6]) if number(record, 14) > Some(max) => number(record, 10),
+            _ => None,
+        };
+        let first_entry = first_entry.unwrap_or_default();
         if record.len() > max.max(first_entry) + OVERHEAD {
             return Some(record.len());
         }

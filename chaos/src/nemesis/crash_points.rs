@@ -5,6 +5,7 @@ use crate::cluster::{Admin, Bootstrap, Cluster, Log};
 use crate::failure::Failure;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Compare, Op, Relation, Storage, Target, Txn};
+use rand::RngCore;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::pin::pin;
@@ -33,7 +34,7 @@ enum Work {
     ChangeMembers,
 }
 
-const POINTS: [(&str, Work); 15] = [
+const POINTS: [(&str, Work); 16] = [
     ("snapshot-written", Work::WriteSnapshot),
     ("snapshot-renamed", Work::WriteSnapshot),
     ("log-purge-recorded", Work::WriteSnapshot),
@@ -44,6 +45,7 @@ const POINTS: [(&str, Work); 15] = [
     ("snapshot-install-written", Work::ReceiveSnapshot),
     ("compaction-applied", Work::Compact),
     ("compaction-removing", Work::Compact),
+    ("format-recorded", Work::Compact),
     ("defragment-copied", Work::Defragment),
     ("defragment-switched", Work::Defragment),
     ("member-added", Work::ChangeMembers),
@@ -204,7 +206,10 @@ async fn purge_log(storage: &Etcd, snapshots: &Path) {
 /// Adds a large entry to the log that changes no key, because its condition is false.
 async fn grow_log(storage: &Etcd) {
     let never = Compare::new("/ballast", Relation::Equal, Target::Version(1));
-    let ballast = Txn::new().when(never).then(Op::put("/ballast", vec![0; BALLAST_BYTES]));
+    // Only half of it can be compressed, so that it fills segments.
+    let mut value = vec![0; BALLAST_BYTES];
+    rand::rng().fill_bytes(&mut value[..BALLAST_BYTES / 2]);
+    let ballast = Txn::new().when(never).then(Op::put("/ballast", value));
 
     if storage.txn(ballast).await.is_err() {
         sleep(POLL_INTERVAL).await;

@@ -34,6 +34,8 @@ pub enum CrashPoint {
     DefragmentCopied,
     /// The defragmented database is in use. The old one still exists.
     DefragmentSwitched,
+    /// The data directory is marked as one that may have compressed data. This process has written none yet.
+    FormatRecorded,
     /// The leader has committed a new member. The client has no response.
     MemberAdded,
     /// The first of the two entries that change the voters is committed, and about to be applied.
@@ -55,7 +57,7 @@ pub fn set_handler(handler: fn(CrashPoint)) {
 
 impl CrashPoint {
     /// All crash points.
-    pub const ALL: [CrashPoint; 15] = [
+    pub const ALL: [CrashPoint; 16] = [
         CrashPoint::SnapshotWritten,
         CrashPoint::SnapshotRenamed,
         CrashPoint::SnapshotPartReceived,
@@ -68,6 +70,7 @@ impl CrashPoint {
         CrashPoint::CompactionRemoving,
         CrashPoint::DefragmentCopied,
         CrashPoint::DefragmentSwitched,
+        CrashPoint::FormatRecorded,
         CrashPoint::MemberAdded,
         CrashPoint::MembershipJoint,
         CrashPoint::MemberRemoved,
@@ -88,6 +91,7 @@ impl CrashPoint {
             CrashPoint::CompactionRemoving => "compaction-removing",
             CrashPoint::DefragmentCopied => "defragment-copied",
             CrashPoint::DefragmentSwitched => "defragment-switched",
+            CrashPoint::FormatRecorded => "format-recorded",
             CrashPoint::MemberAdded => "member-added",
             CrashPoint::MembershipJoint => "membership-joint",
             CrashPoint::MemberRemoved => "member-removed",

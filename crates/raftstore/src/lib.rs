@@ -15,6 +15,7 @@
 pub mod backup;
 mod call_memory;
 mod call_metrics;
+pub mod compression;
 mod counted_body;
 mod counters;
 pub mod crash_point;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_types, reason = "test helpers panic on errors")]
 
 use bytes::Bytes;
+use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
 use pintle_raftstore::files::{Files, MemoryFiles, SystemFiles};
 use pintle_raftstore::log::{Entry, Log, LogError, OpenError, Options, Purged};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -115,8 +116,13 @@ fn a_log_has_all_acknowledged_operations_after_power_loss() {
         let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
         let files = MemoryFiles::new();
         let mut model = Model::default();
-        for _life in 0..4 {
-            let mut log = Log::open(Arc::new(files.clone()), SMALL)
+        for life in 0..4 {
+            // Compression begins in one of the lives, or never.
+            let compression = Compression::default();
+            if life >= seed % 5 {
+                compression.follow(CLUSTER_VERSION);
+            }
+            let mut log = Log::open_with(Arc::new(files.clone()), SMALL, compression)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             assert_eq!(Model::of(&log), model, "seed {seed}");
             let acknowledged = Arc::new(AtomicUsize::new(0));
@@ -186,6 +192,56 @@ fn a_flipped_byte_in_an_acknowledged_record_is_detected() {
     assert!(matches!(open(&files), Err(OpenError::Damaged { .. })));
     files.flip(newest, 40);
     assert_eq!(Model::of(&open(&files).unwrap()), model);
+}
+
+/// A log without a cache that has compressed three records of 30 entries each, and those entries.
+fn compressed() -> (MemoryFiles, Log, Vec<Entry>) {
+    let files = MemoryFiles::new();
+    let compression = Compression::default();
+    compression.follow(CLUSTER_VERSION);
+    let options = Options { cached_bytes: 0, batch_bytes: 1 << 20, ..SMALL };
+    let mut log = Log::open_with(Arc::new(files.clone()), options, compression).unwrap();
+
+    // A record has several groups.
+    let entries: Vec<Entry> =
+        (0..90u8).map(|n| Entry { index: n.into(), payload: vec![n; 10_000].into() }).collect();
+    for part in entries.chunks(30) {
+        let (sender, receiver) = sync_channel(1);
+        log.append(part.to_vec(), Box::new(move |outcome| sender.send(outcome).unwrap()));
+        receiver.recv().unwrap().unwrap();
+    }
+    (files, log, entries)
+}
+
+#[test]
+fn compressed_entries_are_read_alone_and_together() {
+    let (files, log, entries) = compressed();
+    assert_eq!(log.size(), SMALL.segment_bytes, "all fit into one segment");
+    let reopened = Log::open(Arc::new(files.after_exit()), SMALL).unwrap();
+
+    for reader in [log.reader(), reopened.reader()] {
+        assert!(reader.needs_disk(89));
+        assert_eq!(reader.read(0..90, usize::MAX).unwrap(), entries);
+        for entry in &entries {
+            assert_eq!(reader.read(entry.index..90, 1).unwrap(), std::slice::from_ref(entry));
+        }
+    }
+}
+
+#[test]
+fn a_flipped_byte_in_a_compressed_record_is_detected() {
+    let (files, log, _) = compressed();
+    let name = files.list().unwrap().remove(0);
+    let lengths = record_lengths(&files);
+
+    // The operations of the first batch, which other compressed ones follow.
+    for offset in (lengths[0] + 9..lengths[0] + lengths[1]).step_by(7) {
+        files.flip(&name, offset);
+        assert!(log.reader().read(0..30, usize::MAX).is_err(), "byte {offset}");
+        let opened = Log::open(Arc::new(files.clone()), SMALL);
+        assert!(matches!(opened, Err(OpenError::Damaged { .. })), "byte {offset}");
+        files.flip(&name, offset);
+    }
 }
 
 /// Returns the lengths of all records.
@@ -281,7 +337,7 @@ fn misleading_values() -> Vec<Vec<u8>> {
     let nested = [0, 0, 4, 0, 2, 3, 0, 0, 2, 3, 0, 0];
     // Longer than the 256 KiB that the records in `nested` claim to have.
     let length = if pintle_skip::is_long_run() { 1_400_000 } else { 300_000 };
-    [vec![1], vec![2], vec![3], entry.to_vec(), nested.to_vec()]
+    [vec![1], vec![2], vec![3], vec![2, 6, 0, 0, 0, 1, 0, 0], entry.to_vec(), nested.to_vec()]
         .map(|pattern| pattern.into_iter().cycle().take(length).collect())
         .to_vec()
 }

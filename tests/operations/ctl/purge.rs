@@ -3,6 +3,7 @@
 use pintle_storage::Storage;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Directory, files_contain};
+use std::time::Duration;
 
 #[tokio::test]
 async fn compacted_value_is_removed_from_leader_and_followers() {
@@ -12,12 +13,22 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
     let members: Vec<Member> = (0..3).map(start).collect();
     plan.healthy().await;
 
-    good(plan.ctl("put key earlier-value").await);
+    // Long enough to be compressed, once all members have begun with that.
+    let has_new_format = |index| {
+        let identity = std::fs::read_to_string(directory.path().join(Plan::name(index)).join("member.json"));
+        identity.unwrap().contains(r#""format": 2"#)
+    };
+    while !(0..3).all(has_new_format) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let earlier = "earlier-value".repeat(100);
+
+    good(plan.ctl(&format!("put key {earlier}")).await);
     good(plan.ctl("put key current-value").await);
     let revision = plan.storage().revision().await.unwrap();
     good(plan.ctl(&format!("compaction --physical {}", revision.get())).await);
     good(plan.ctl("defrag").await);
-    assert!(files_contain(directory.path(), "earlier-value"));
+    assert!(files_contain(directory.path(), &earlier));
 
     good(plan.ctl("defrag --purge-log").await);
     assert!(!files_contain(directory.path(), "earlier-value"));

@@ -5,6 +5,7 @@ use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 async fn put(plan: &Plan, key: String) {
@@ -41,7 +42,7 @@ async fn members_are_upgraded_one_by_one() {
         assert_eq!(plan.storage().lease_keep_alive(lease.id).await.unwrap().ttl, lease.ttl);
     }
     // The first release has used version 1.
-    let newest = "this cluster version; it is in use now version=2";
+    let newest = "this cluster version; it is in use now version=3";
     while !members.iter().flatten().any(|member| member.log().contains(newest)) {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -49,8 +50,9 @@ async fn members_are_upgraded_one_by_one() {
     assert_eq!(found.kvs.len(), 10);
     // The old program rejects the data without changing it.
     members[0].take().unwrap().stop().await;
-    // The reason depends on whether the member had applied the new cluster version.
-    let reasons = ["this version understands up to", "a command that this version does not know"];
+    // The reason depends on how far the member had got with the new cluster version.
+    let reasons =
+        ["it has format 2", "this version understands up to", "a command that this version does not know"];
     let downgraded = start(&old, 0);
     while !reasons.iter().any(|reason| downgraded.log().contains(reason)) {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -87,9 +89,53 @@ async fn a_limit_of_the_cluster_version_permits_a_downgrade() {
     member.stop().await;
 
     let _member = plan.start_with(0, &data, &[]);
-    wait_for_versions(&plan, 2, 2).await;
+    wait_for_versions(&plan, 3, 3).await;
     let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
     assert_eq!(found.kvs.len(), 3);
+}
+
+/// Log, snapshots and state database stay readable for the last release until the cluster version rises.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn data_is_compressed_only_when_the_way_back_is_given_up() {
+    let directory = Directory::new();
+    let Some(old) = released("f0955a3", &directory) else { return };
+    let plan = Plan::new(1, "compressed");
+    let data = directory.path().join("data");
+    let keys = async || plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs.len();
+    let write_all_files = async |key: &str| {
+        put(&plan, format!("{key}-in-snapshot")).await;
+        good(plan.ctl("defrag --purge-log").await);
+        put(&plan, format!("{key}-in-log")).await;
+    };
+
+    let member = plan.start_with(0, &data, &["--max-cluster-version=2"]);
+    wait_for_versions(&plan, 2, 2).await;
+    write_all_files("limited").await;
+    member.stop().await;
+
+    let check = Command::new(&old).args(["ctl", "check"]).arg(&data).output().unwrap();
+    assert!(check.status.success(), "{check:?}");
+    let member = plan.start_program(&old, 0, &data, &[]);
+    plan.healthy().await;
+    write_all_files("downgraded").await;
+    assert_eq!(keys().await, 4);
+    member.stop().await;
+
+    let member = plan.start_with(0, &data, &[]);
+    wait_for_versions(&plan, 3, 3).await;
+    write_all_files("compressed").await;
+    member.stop().await;
+
+    let rejected = plan.start_program(&old, 0, &data, &[]);
+    while !rejected.log().contains("it has format 2, but this version supports only 1") {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    drop(rejected);
+
+    let member = plan.start_with(0, &data, &[]);
+    plan.healthy().await;
+    assert_eq!(keys().await, 6);
+    assert!(!member.log().contains("set aside"), "{}", member.log());
 }
 
 /// Waits until the only member reports this cluster version, and this limit.

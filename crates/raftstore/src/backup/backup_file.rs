@@ -100,6 +100,12 @@ impl BackupFile {
         self.etcd.as_ref().map(|etcd| etcd.auth).unwrap_or_default()
     }
 
+    /// Number of bytes of the file that a visit has passed after records of `record_bytes`.
+    pub(super) fn progress(&self, record_bytes: u64) -> u64 {
+        // The pages of etcd are not in order, and the records of a snapshot may be compressed.
+        if self.etcd.is_some() { record_bytes.min(self.size) } else { self.file.position() }
+    }
+
     /// Passes the header and all records to the caller and verifies their checksums.
     pub(super) fn visit<E: From<SnapshotError>>(
         &self,

@@ -42,7 +42,7 @@ pub fn export(
     let file = etcd_snapshot::write::<_, ExportError>(BufWriter::new(file), &header, |add| {
         let outcome = content.visit::<ExportError>(&mut |record| {
             written += record.encoded_len() as u64;
-            progress(Stage::Writing, written.min(content.size), content.size);
+            progress(Stage::Writing, content.progress(written), content.size);
             if kept.has(&record) { add(&record) } else { Ok(()) }
         });
         outcome.map(drop)

@@ -7,6 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A read-only directory.
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub(super) struct ReadOnlyFile {
     name: String,
     file: fs::File,
     size: u64,
+    /// End of the last read.
+    position: AtomicU64,
     skipped_changes: Arc<Mutex<Vec<String>>>,
 }
 
@@ -51,7 +54,12 @@ impl ReadOnlyFile {
         // It may be a snapshot of a running member, which removes its older ones.
         removal::protect(&file)?;
         let size = file.metadata()?.len();
-        Ok(ReadOnlyFile { name, file, size, skipped_changes })
+        Ok(ReadOnlyFile { name, file, size, position: AtomicU64::new(0), skipped_changes })
+    }
+
+    /// Offset of the end of the last read.
+    pub(super) fn position(&self) -> u64 {
+        self.position.load(Ordering::Relaxed)
     }
 
     /// Hides everything after the first `size` bytes.
@@ -105,6 +113,7 @@ impl File for ReadOnlyFile {
         if offset.checked_add(buffer.len() as u64).is_none_or(|end| end > self.size) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+        self.position.store(offset + buffer.len() as u64, Ordering::Relaxed);
         self.file.read_exact_at(buffer, offset)
     }
 

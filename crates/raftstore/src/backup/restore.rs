@@ -8,6 +8,7 @@
 use super::backup_file::BackupFile;
 use super::status::damaged;
 use super::{BackupError, Progress, Stage};
+use crate::compression;
 use crate::etcd_snapshot::EtcdAuth;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
@@ -142,6 +143,9 @@ impl NewMember {
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
         data_dir.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
+            data_dir.record_compression()?;
+        }
         self.write_snapshot(data_dir, progress)?;
         Ok(self.restored)
     }
@@ -183,7 +187,7 @@ impl NewMember {
             |add| {
                 let visited = self.content.visit::<SnapshotError>(&mut |record| {
                     written += record.encoded_len() as u64;
-                    progress(Stage::Writing, written.min(size), size);
+                    progress(Stage::Writing, self.content.progress(written), size);
                     if self.kept.has(&record) { add(&record) } else { Ok(()) }
                 });
                 visited.map(drop)
@@ -240,7 +244,7 @@ pub(super) fn select_records(
     let header = content.visit::<SnapshotError>(&mut |record| {
         count += 1;
         read += record.encoded_len() as u64;
-        progress(Stage::Reading, read.min(content.size), content.size);
+        progress(Stage::Reading, content.progress(read), content.size);
         if !only_last {
             return Ok(());
         }

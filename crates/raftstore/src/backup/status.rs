@@ -47,7 +47,7 @@ pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError
     let header = content.visit::<SnapshotError>(&mut |record| {
         records += 1;
         read += record.encoded_len() as u64;
-        progress(Stage::Reading, read.min(content.size), content.size);
+        progress(Stage::Reading, content.progress(read), content.size);
         if record.version.is_deletion() {
             live.remove(&record.key);
         } else if !live.contains(&record.key) {

@@ -63,7 +63,7 @@ fn stream_to(
     let runtime = Handle::current();
     tokio::task::spawn_blocking(move || {
         // An estimate: the exact size is known only after the last record.
-        let expected = store.size_in_use();
+        let expected = store.stored_size();
         let client = Client { sender, runtime, timeouts, started: Instant::now() };
         let mut sending = SnapshotStream {
             client,
@@ -178,6 +178,7 @@ impl SnapshotStream {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compression::Compression;
     use crate::disk::MemoryVolume;
     use crate::files::MemoryFiles;
     use crate::log::EntryId;
@@ -201,6 +202,7 @@ mod tests {
             volume: Arc::new(MemoryVolume::new()),
             snapshots: Arc::new(MemoryFiles::new()),
             bounds: MemoryLimits::default(),
+            compression: Compression::default(),
         };
         let store = Store::open(options, || Ok::<_, OpenError>(None)).unwrap();
         for index in 0..PUTS {

@@ -6,12 +6,15 @@
 //! batch    operations            seal   nothing
 //! operation  1 entry: index u64, crc32c u32, length u32, payload     2 vote, 3 committed: length u32, payload
 //!            4 truncate: from u64                                    5 purge: index u64, length u32, id
+//!            6 group: length u32, operations 1 in compressed form
 //! ```
 //!
 //! A record's checksum covers its segment number and offset, so that bytes left from an earlier file are never taken
 //! for a record. Each entry has a checksum of its own, because it is read alone.
 
+use super::index::Position;
 use super::{Entry, HardState, Purged};
+use crate::compression::{self, Compressor};
 use bytes::Bytes;
 
 /// Bytes before the body of a record: length and checksum.
@@ -19,6 +22,8 @@ pub(super) const FRAME: usize = 8;
 /// Bytes of a body's kind, and of an entry without its payload: tag, index, checksum, length.
 const KIND: usize = 1;
 const ENTRY: usize = 1 + 8 + 4 + 4;
+/// Bytes of a group before its compressed entries: tag and length.
+pub(super) const GROUP_HEAD: usize = 1 + 4;
 /// Upper bound for log indexes: a million entries a second reach it after nine years.
 const INDEX_MAX: u64 = 1 << 48;
 const MAGIC: &[u8; 8] = b"PNTLLOG1";
@@ -38,7 +43,7 @@ pub(super) enum RecordKind {
 /// One operation on the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
-    Entry { index: u64, payload: Bytes, offset: usize, crc: u32 },
+    Entry { index: u64, position: Position },
     Vote(Bytes),
     Committed(Bytes),
     Truncate(u64),
@@ -49,13 +54,15 @@ pub(super) enum Operation {
 #[derive(Debug, Default)]
 pub(super) struct RecordBuilder {
     bytes: Vec<u8>,
+    /// Bytes that compression has saved.
+    saved: usize,
 }
 
 impl RecordBuilder {
     pub(super) fn new(kind: RecordKind) -> RecordBuilder {
         let mut bytes = vec![0; FRAME];
         bytes.push(kind as u8);
-        RecordBuilder { bytes }
+        RecordBuilder { bytes, saved: 0 }
     }
 
     /// Builds the first record of a segment, which holds the hard state.
@@ -80,14 +87,27 @@ impl RecordBuilder {
         self.bytes.reserve(bytes);
     }
 
-    /// Adds an entry. Returns the offset of its payload in the record, and the payload's checksum.
-    pub(super) fn entry(&mut self, entry: &Entry) -> (usize, u32) {
+    /// Adds an entry. Returns its position in the record.
+    pub(super) fn entry(&mut self, entry: &Entry) -> Position {
         let crc = crc32c::crc32c(&entry.payload);
         self.bytes.push(1);
         self.bytes.extend_from_slice(&entry.index.to_le_bytes());
         self.bytes.extend_from_slice(&crc.to_le_bytes());
         self.blob(&entry.payload);
-        (self.bytes.len() - entry.payload.len(), crc)
+        Position::new((self.bytes.len() - entry.payload.len()) as u64, &entry.payload, crc)
+    }
+
+    /// Replaces the operations from offset `from` on, which must all be entries, by a compressed group. Returns its
+    /// offset in the record, or `None` if they stay as they are.
+    pub(super) fn compress(&mut self, from: usize, compressor: &mut Compressor) -> Option<u64> {
+        let compressed = compressor.compress(&self.bytes[from..])?;
+        let length_before = self.bytes.len();
+
+        self.bytes.truncate(from);
+        self.bytes.push(6);
+        self.blob(&compressed);
+        self.saved += length_before - self.bytes.len();
+        Some(from as u64)
     }
 
     pub(super) fn vote(&mut self, vote: &[u8]) {
@@ -124,6 +144,11 @@ impl RecordBuilder {
     /// Length of the record so far, in bytes.
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// The same without compression.
+    pub(super) fn plain_len(&self) -> usize {
+        self.bytes.len() + self.saved
     }
 
     /// Encodes the record for `offset` in `segment`.
@@ -168,7 +193,7 @@ pub(super) fn may_be_body(body: &[u8]) -> bool {
     match (kind(body), body.get(KIND)) {
         (Some(RecordKind::Seal), None) | (Some(RecordKind::Batch), None) => true,
         (Some(RecordKind::Batch), Some(1)) => is_index(KIND + 1) && fits(KIND + 13),
-        (Some(RecordKind::Batch), Some(2 | 3)) => fits(KIND + 1),
+        (Some(RecordKind::Batch), Some(2 | 3 | 6)) => fits(KIND + 1),
         (Some(RecordKind::Batch), Some(4)) => is_index(KIND + 1),
         (Some(RecordKind::Batch), Some(5)) => is_index(KIND + 1) && fits(KIND + 9),
         _ => false,
@@ -204,9 +229,50 @@ fn read_operations(body: &Bytes, from: usize) -> Option<Vec<Operation>> {
     let mut reader = Reader { body, at: from };
     let mut operations = Vec::new();
     while reader.at < body.len() {
-        operations.push(reader.operation()?);
+        if body[reader.at] == 6 {
+            operations.extend(reader.group()?);
+        } else {
+            operations.push(reader.operation()?);
+        }
     }
     Some(operations)
+}
+
+/// Length of the compressed bytes that follow the head of a group; `None` when the head is damaged.
+pub(super) fn read_group_head(head: [u8; GROUP_HEAD]) -> Option<usize> {
+    let [6, length @ ..] = head else { return None };
+    usize::try_from(u32::from_le_bytes(length)).ok().filter(|length| *length <= compression::PLAIN_MAX)
+}
+
+/// A group after decompression.
+pub(super) struct Group {
+    plain: Bytes,
+    /// Log indexes, and positions in `plain`.
+    entries: Vec<(u64, Position)>,
+}
+
+impl Group {
+    /// Decompresses and verifies a group; `None` when it is damaged.
+    pub(super) fn read(compressed: &[u8]) -> Option<Group> {
+        let plain = compression::decompress(compressed)?;
+        let mut reader = Reader { body: &plain, at: 0 };
+        let mut entries = Vec::new();
+        while reader.at < plain.len() {
+            let Operation::Entry { index, position } = reader.operation()? else { return None };
+            entries.push((index, position));
+        }
+        Some(Group { plain, entries })
+    }
+
+    /// Payload of the entry with this log index and checksum.
+    pub(super) fn payload(&self, index: u64, crc: u32) -> Option<Bytes> {
+        let (first, _) = self.entries.first()?;
+        let (found, position) = self.entries.get(usize::try_from(index.checked_sub(*first)?).ok()?)?;
+
+        let start = usize::try_from(position.offset).ok()?;
+        (*found == index && position.crc == crc)
+            .then(|| self.plain.slice(start..start + position.length as usize))
+    }
 }
 
 struct Reader<'a> {
@@ -215,6 +281,19 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// The entries of a group.
+    fn group(&mut self) -> Option<Vec<Operation>> {
+        let offset = self.at as u64;
+        self.take::<1>()?;
+        let group = Group::read(&self.blob()?)?;
+
+        let entry = |(index, position): (u64, Position)| Operation::Entry {
+            index,
+            position: position.in_group(offset),
+        };
+        Some(group.entries.into_iter().map(entry).collect())
+    }
+
     fn operation(&mut self) -> Option<Operation> {
         let tag = self.take::<1>()?[0];
         Some(match tag {
@@ -225,7 +304,10 @@ impl Reader<'_> {
                 if crc32c::crc32c(&payload) != crc {
                     return None;
                 }
-                Operation::Entry { index, offset: self.at - payload.len(), payload, crc }
+                Operation::Entry {
+                    index,
+                    position: Position::new((self.at - payload.len()) as u64, &payload, crc),
+                }
             }
             2 => Operation::Vote(self.blob()?),
             3 => Operation::Committed(self.blob()?),
@@ -265,7 +347,8 @@ mod tests {
         let entry = Entry { index: 7, payload: Bytes::from_static(b"seven") };
         let purged = Purged { index: 3, id: Bytes::from_static(b"t1-3") };
         let mut builder = RecordBuilder::new(RecordKind::Batch);
-        let (offset, crc) = builder.entry(&entry);
+        let position = builder.entry(&entry);
+        let offset = position.offset as usize;
         builder.vote(b"v");
         builder.committed(b"c");
         builder.truncate(9);
@@ -277,7 +360,7 @@ mod tests {
         assert_eq!(&record[offset..offset + 5], b"seven");
         let read = read_batch(&body).unwrap();
         let wanted = [
-            Operation::Entry { index: 7, payload: entry.payload, offset: offset - FRAME, crc },
+            Operation::Entry { index: 7, position: Position { offset: (offset - FRAME) as u64, ..position } },
             Operation::Vote(Bytes::from_static(b"v")),
             Operation::Committed(Bytes::from_static(b"c")),
             Operation::Truncate(9),

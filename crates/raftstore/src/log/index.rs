@@ -14,6 +14,9 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+/// Bit of an offset that marks a compressed entry.
+const IN_GROUP: u64 = 1 << 63;
+
 /// Index of all log entries.
 #[derive(Debug, Default)]
 pub(super) struct Index {
@@ -35,8 +38,9 @@ pub(super) struct Index {
 }
 
 /// Position of an entry's payload in its segment. A log has up to millions of them.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Position {
+    /// Of the payload or, with [`IN_GROUP`], of the compressed group that has it.
     pub(super) offset: u64,
     pub(super) length: u32,
     pub(super) crc: u32,
@@ -73,6 +77,21 @@ impl Position {
     pub(super) fn new(offset: u64, payload: &[u8], crc: u32) -> Position {
         let length = u32::try_from(payload.len()).expect("entries are bounded far below 4 GiB");
         Position { offset, length, crc }
+    }
+
+    /// The same payload in the compressed group at `offset`.
+    pub(super) fn in_group(self, offset: u64) -> Position {
+        Position { offset: offset | IN_GROUP, ..self }
+    }
+
+    /// Offset of its compressed group; `None` if the payload is not compressed.
+    pub(super) fn group(self) -> Option<u64> {
+        (self.offset & IN_GROUP != 0).then_some(self.offset & !IN_GROUP)
+    }
+
+    /// The position in the segment, if this one counts from `start`.
+    pub(super) fn after(self, start: u64) -> Position {
+        Position { offset: start + self.offset, ..self }
     }
 }
 

@@ -34,6 +34,7 @@ pub use backlog::Backlog;
 pub use reader::LogReader;
 pub use rotation::Rotation;
 
+use crate::compression::Compression;
 use crate::files::Files;
 use bytes::Bytes;
 use index::Index;
@@ -50,7 +51,7 @@ pub struct Options {
     pub segment_bytes: u64,
     /// Bytes of payloads cached in memory, in addition to those that are not durable yet.
     pub cached_bytes: usize,
-    /// Maximum bytes of a record, unless a single entry is larger.
+    /// Maximum bytes of a record before compression, unless a single entry is larger.
     pub batch_bytes: usize,
     /// Maximum number of queued commands.
     pub queue: usize,
@@ -160,16 +161,28 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log in `files`, or creates it, and starts the writer.
+    /// Opens the log in `files`, or creates it, and starts the writer. New entries are not compressed.
     ///
     /// # Errors
     /// [`OpenError`]; no intact record was changed.
     pub fn open(files: Arc<dyn Files>, options: Options) -> Result<Log, OpenError> {
+        Log::open_with(files, options, Compression::default())
+    }
+
+    /// As [`Log::open`], but new entries are compressed while `compression` is on.
+    ///
+    /// # Errors
+    /// [`OpenError`]; no intact record was changed.
+    pub fn open_with(
+        files: Arc<dyn Files>,
+        options: Options,
+        compression: Compression,
+    ) -> Result<Log, OpenError> {
         let recovered = recover::recover(&*files, &options)?;
         let index = Arc::new(RwLock::new(recovered.index));
         let reader = LogReader::new(Arc::clone(&index));
         let rotation = Arc::clone(&recovered.segments.rotation);
-        let writer = Writer::start(files, options, Arc::clone(&index), recovered.segments);
+        let writer = Writer::start(files, options, Arc::clone(&index), recovered.segments, compression);
         Ok(Log { index, reader, rotation, writer })
     }
 

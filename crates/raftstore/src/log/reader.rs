@@ -1,6 +1,7 @@
 //! Reads entries from memory or disk, concurrently with the writer.
 
-use super::index::{FoundEntry, Index};
+use super::format::{self, GROUP_HEAD, Group};
+use super::index::{FoundEntry, Index, SegmentFile};
 use super::{Entry, HardState};
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -32,7 +33,7 @@ impl LogReader {
         self.index.read().state().clone()
     }
 
-    /// Approximate bytes that the existing entries of `range` take on disk. Reads nothing.
+    /// Approximate bytes that the existing entries of `range` take without compression. Reads nothing.
     pub fn size_of(&self, range: Range<u64>) -> u64 {
         let index = self.index.read();
         let Some((first, _)) = index.range() else { return 0 };
@@ -80,21 +81,63 @@ impl LogReader {
                 found.push((at, entry));
             }
         }
-        found.into_iter().map(|(index, found)| Ok(Entry { index, payload: fetch(index, found)? })).collect()
+
+        let mut fetcher = Fetcher::default();
+        found
+            .into_iter()
+            .map(|(index, found)| Ok(Entry { index, payload: fetcher.fetch(index, found)? }))
+            .collect()
     }
 }
 
-fn fetch(index: u64, found: FoundEntry) -> io::Result<Bytes> {
-    let (segment, position) = match found {
-        FoundEntry::Cached(bytes) => return Ok(bytes),
-        FoundEntry::OnDisk(segment, position) => (segment, position),
-    };
-    let mut payload = vec![0; position.length as usize];
-    segment.file.read_at(&mut payload, position.offset)?;
-    if crc32c::crc32c(&payload) != position.crc {
-        let text =
-            format!("entry {index} is damaged in segment {} at byte {}", segment.number, position.offset);
-        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+/// Reads the payloads of consecutive entries.
+#[derive(Default)]
+struct Fetcher {
+    /// The group that was read last, with its segment and offset.
+    group: Option<((u64, u64), Group)>,
+}
+
+impl Fetcher {
+    fn fetch(&mut self, index: u64, found: FoundEntry) -> io::Result<Bytes> {
+        let (segment, position) = match found {
+            FoundEntry::Cached(bytes) => return Ok(bytes),
+            FoundEntry::OnDisk(segment, position) => (segment, position),
+        };
+
+        let payload = match position.group() {
+            Some(offset) => {
+                self.group(&segment, offset)?.and_then(|group| group.payload(index, position.crc))
+            }
+            None => {
+                let payload = read(&segment, position.offset, position.length as usize)?;
+                (crc32c::crc32c(&payload) == position.crc).then(|| payload.into())
+            }
+        };
+
+        payload.ok_or_else(|| {
+            let offset = position.group().unwrap_or(position.offset);
+            let text = format!("entry {index} is damaged in segment {} at byte {offset}", segment.number);
+            io::Error::new(io::ErrorKind::InvalidData, text)
+        })
     }
-    Ok(Bytes::from(payload))
+
+    /// The group at `offset`; `None` when it is damaged.
+    fn group(&mut self, segment: &SegmentFile, offset: u64) -> io::Result<Option<&Group>> {
+        let place = (segment.number, offset);
+        if self.group.as_ref().is_none_or(|(last, _)| *last != place) {
+            let mut head = [0; GROUP_HEAD];
+            segment.file.read_at(&mut head, offset)?;
+            let Some(length) = format::read_group_head(head) else { return Ok(None) };
+
+            let compressed = read(segment, offset + GROUP_HEAD as u64, length)?;
+            self.group = Group::read(&compressed).map(|group| (place, group));
+        }
+        Ok(self.group.as_ref().map(|(_, group)| group))
+    }
+}
+
+fn read(segment: &SegmentFile, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; length];
+    segment.file.read_at(&mut bytes, offset)?;
+    Ok(bytes)
 }

@@ -10,7 +10,7 @@
 //! written, so only the last one is written and synced again.
 
 use super::format::{self, FRAME, Operation, RecordKind};
-use super::index::{Index, Position, SegmentFile};
+use super::index::{Index, SegmentFile};
 use super::progress::Progress;
 use super::search::find_record;
 use super::segment::{self, OpenSegment, SealedSegment, Segments};
@@ -195,11 +195,11 @@ fn replay(index: &mut Index, found: &FoundSegment) -> Result<u64, OpenError> {
     for (at, operations) in &found.records {
         for operation in operations {
             match operation {
-                Operation::Entry { index: entry, payload, offset, crc } => {
+                Operation::Entry { index: entry, position } => {
                     if index.range().is_some_and(|(_, last)| *entry != last + 1) {
                         return Err(damaged(found.number, *at, "an entry does not follow the one before it"));
                     }
-                    index.add_written(*entry, &segment, Position::new(at + *offset as u64, payload, *crc));
+                    index.add_written(*entry, &segment, position.after(*at));
                     last = *entry;
                 }
                 Operation::Vote(vote) => index.state_mut().vote = Some(copied(vote)),

@@ -5,6 +5,7 @@ use super::format::{RecordBuilder, RecordKind};
 use super::index::{Index, Position};
 use super::segment::Segments;
 use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged};
+use crate::compression::{Compression, Compressor};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
 use crate::files::Files;
@@ -20,6 +21,8 @@ use tokio::task::JoinSet;
 
 /// Bytes of a record that are allocated for the committed entry id.
 const COMMITTED_BYTES: usize = 32;
+/// Entries are compressed together until they have this many bytes. To read one of them, all are decompressed.
+const GROUP_BYTES: usize = 128 << 10;
 
 /// A command that changes the log.
 #[derive(Debug)]
@@ -68,6 +71,7 @@ impl Writer {
         options: Options,
         index: Arc<RwLock<Index>>,
         segments: Segments,
+        compression: Compression,
     ) -> Writer {
         let (commands, waiting) = sync_channel(options.queue);
         let size = Arc::clone(&segments.size);
@@ -81,6 +85,8 @@ impl Writer {
             durable,
             committed: None,
             failed: None,
+            compression,
+            compressor: Compressor::default(),
             backlog: Arc::clone(&backlog),
         };
         let driver = if executor::is_simulated() {
@@ -187,6 +193,8 @@ struct WriterState {
     /// Committed entry id that is written with the next record.
     committed: Option<Bytes>,
     failed: Option<Arc<io::Error>>,
+    compression: Compression,
+    compressor: Compressor,
     backlog: Arc<Backlog>,
 }
 
@@ -194,10 +202,19 @@ struct WriterState {
 struct Batch {
     record: RecordBuilder,
     entries: Vec<BatchEntry>,
+    /// Begin of the entries at the end of the record that may still be compressed together.
+    group: Option<GroupStart>,
     /// The hard state after this record.
     after: HardState,
     /// Callbacks of the commands that end in this record.
     callbacks: Vec<Callback>,
+}
+
+struct GroupStart {
+    /// Offset in the record.
+    offset: usize,
+    /// Number of the batch's entries before it.
+    entries: usize,
 }
 
 struct BatchEntry {
@@ -227,7 +244,7 @@ impl WriterState {
             batch = self.add(batch, command);
             batch.callbacks.push(callback);
 
-            if batch.record.len() >= self.options.batch_bytes {
+            if batch.record.plain_len() >= self.options.batch_bytes {
                 break;
             }
             next = waiting.try_recv().ok();
@@ -239,6 +256,10 @@ impl WriterState {
 
     /// Adds a command to `batch`. Returns the batch that the command ends in.
     fn add(&mut self, mut batch: Batch, command: Command) -> Batch {
+        if !matches!(command, Command::Append { .. }) {
+            self.end_group(&mut batch);
+        }
+
         match command {
             Command::Append { entries, numbered } => return self.append(batch, &entries, numbered),
             Command::Vote(vote) => {
@@ -268,14 +289,34 @@ impl WriterState {
                 self.finish(batch);
                 batch = Batch::new(&self.durable);
             }
-            let (offset, crc) = batch.record.entry(entry);
-            let position = Position::new(offset as u64, &entry.payload, crc);
+
+            let start = GroupStart { offset: batch.record.len(), entries: batch.entries.len() };
+            let group_offset = batch.group.get_or_insert(start).offset;
+            let position = batch.record.entry(entry);
             batch.entries.push(BatchEntry { index: entry.index, number, position });
+
+            if batch.record.len() - group_offset >= GROUP_BYTES {
+                self.end_group(&mut batch);
+            }
         }
         batch
     }
 
+    /// Compresses the entries at the end of the record.
+    fn end_group(&mut self, batch: &mut Batch) {
+        if let Some(start) = batch.group.take()
+            && self.compression.is_on()
+            && let Some(offset) = batch.record.compress(start.offset, &mut self.compressor)
+        {
+            for entry in &mut batch.entries[start.entries..] {
+                entry.position = entry.position.in_group(offset);
+            }
+        }
+    }
+
     fn finish(&mut self, mut batch: Batch) {
+        self.end_group(&mut batch);
+
         let callbacks = std::mem::take(&mut batch.callbacks);
         let first = batch.entries.first().map(|entry| entry.index);
         let outcome = match &self.failed {
@@ -308,7 +349,7 @@ impl WriterState {
         )?;
         let mut index = self.index.write();
         for entry in batch.entries {
-            let position = Position { offset: written.offset + entry.position.offset, ..entry.position };
+            let position = entry.position.after(written.offset);
             index.set_position(entry.index, entry.number, &written.segment, position);
         }
         index.trim();
@@ -330,6 +371,7 @@ impl Batch {
         Batch {
             record: RecordBuilder::new(RecordKind::Batch),
             entries: Vec::new(),
+            group: None,
             after: durable.clone(),
             callbacks: Vec::new(),
         }
@@ -337,6 +379,6 @@ impl Batch {
 
     /// Whether the record stays within `bytes_max` bytes with this entry. An empty record takes any entry.
     fn has_space(&self, entry: &Entry, bytes_max: usize) -> bool {
-        self.record.is_empty() || self.record.len() + RecordBuilder::entry_len(entry) <= bytes_max
+        self.record.is_empty() || self.record.plain_len() + RecordBuilder::entry_len(entry) <= bytes_max
     }
 }

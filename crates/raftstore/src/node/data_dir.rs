@@ -48,6 +48,14 @@ pub trait DataDir: Debug + Send + Sync {
     /// [`DataDirError`].
     fn record_log(&self) -> Result<(), DataDirError>;
 
+    /// Records durably that the directory may have compressed data, so that earlier releases reject it.
+    ///
+    /// # Errors
+    /// [`DataDirError`].
+    fn record_compression(&self) -> Result<(), DataDirError> {
+        Ok(())
+    }
+
     /// Returns the directory of the log and creates it if necessary.
     ///
     /// # Errors
@@ -121,6 +129,10 @@ impl DataDir for LocalDataDir {
 
     fn record_log(&self) -> Result<(), DataDirError> {
         LocalDataDir::record_log(self)
+    }
+
+    fn record_compression(&self) -> Result<(), DataDirError> {
+        LocalDataDir::record_compression(self)
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

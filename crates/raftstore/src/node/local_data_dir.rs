@@ -13,6 +13,7 @@
 use super::etcd_guard;
 use super::identity::Identity;
 use crate::files::permissions;
+use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::ffi::CStr;
@@ -20,8 +21,10 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Directory format that this version writes.
-const FORMAT: u32 = 1;
+/// Format of a directory that all releases can open.
+const FORMAT_PLAIN: u32 = 1;
+/// Format of a directory that may have compressed data.
+const FORMAT_COMPRESSED: u32 = 2;
 /// Names of all files and directories in the data directory.
 const NAMES: [&CStr; 7] =
     [c"lock", c"member.json", c"member.json.new", c"log", c"snapshots", c"state", c"reserve"];
@@ -32,6 +35,8 @@ pub(crate) struct LocalDataDir {
     path: PathBuf,
     /// Lock on the directory. `None` if the directory was never used and is only read.
     _lock: Option<File>,
+    /// Locked while `member.json` is read, changed and written.
+    changing: Mutex<()>,
 }
 
 /// Error of a data directory.
@@ -91,7 +96,7 @@ pub enum BootstrapState {
 }
 
 /// Content of `member.json`.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Written {
     format: u32,
     cluster: String,
@@ -149,7 +154,7 @@ impl LocalDataDir {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(LocalDataDir { path: path.to_owned(), _lock: None })
+                Ok(LocalDataDir { path: path.to_owned(), _lock: None, changing: Mutex::default() })
             }
             Err(source) => Err(DataDirError::Io { path: path.join("lock"), source }),
         }
@@ -157,7 +162,9 @@ impl LocalDataDir {
 
     fn with_lock(path: &Path, lock: File) -> Result<LocalDataDir, DataDirError> {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(LocalDataDir { path: path.to_owned(), _lock: Some(lock) }),
+            Ok(()) => {
+                Ok(LocalDataDir { path: path.to_owned(), _lock: Some(lock), changing: Mutex::default() })
+            }
             Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::InUse(path.to_owned())),
             Err(error) => Err(DataDirError::Io { path: path.join("lock"), source: error.into() }),
         }
@@ -208,15 +215,17 @@ impl LocalDataDir {
         identity: &Identity,
         bootstrap_state: BootstrapState,
     ) -> Result<(), DataDirError> {
+        let _changing = self.changing.lock();
+        let before = self.read()?;
         let written = Written {
-            format: FORMAT,
+            format: before.as_ref().map_or(FORMAT_PLAIN, |before| before.format),
             cluster: format!("{:x}", identity.cluster),
             member: format!("{:x}", identity.member),
             token: identity.token.clone(),
             bootstrap_pending: matches!(bootstrap_state, BootstrapState::Pending | BootstrapState::Lost),
             alone: matches!(bootstrap_state, BootstrapState::Alone | BootstrapState::Contested),
             lost: matches!(bootstrap_state, BootstrapState::Lost | BootstrapState::Contested),
-            log: self.read()?.is_some_and(|written| written.log),
+            log: before.is_some_and(|before| before.log),
         };
         self.write(&written)?;
         self.guard_against_etcd();
@@ -230,8 +239,28 @@ impl LocalDataDir {
 
     /// Records durably that a log was created.
     pub(crate) fn record_log(&self) -> Result<(), DataDirError> {
-        let written = self.written()?.ok_or_else(|| self.unreadable("it is missing"))?;
-        self.write(&Written { log: true, ..written })
+        self.change(|written| written.log = true)
+    }
+
+    /// Records durably that the directory may have compressed data. Earlier releases then reject it.
+    pub(crate) fn record_compression(&self) -> Result<(), DataDirError> {
+        self.change(|written| written.format = FORMAT_COMPRESSED)
+    }
+
+    /// Changes `member.json`. Needs no disk space if that has no effect.
+    fn change(&self, change: impl FnOnce(&mut Written)) -> Result<(), DataDirError> {
+        let _changing = self.changing.lock();
+        let before = self.written()?.ok_or_else(|| self.unreadable("it is missing"))?;
+
+        let mut after = before.clone();
+        change(&mut after);
+        if after == before { self.sync() } else { self.write(&after) }
+    }
+
+    /// Makes the name `member.json` durable, even if an earlier attempt has failed after its renaming.
+    fn sync(&self) -> Result<(), DataDirError> {
+        let synced = File::open(&self.path).and_then(|directory| directory.sync_all());
+        synced.map_err(|source| DataDirError::Io { path: self.member_file(), source })
     }
 
     fn write(&self, written: &Written) -> Result<(), DataDirError> {
@@ -242,10 +271,10 @@ impl LocalDataDir {
                 permissions::file_options().write(true).create(true).truncate(true).open(&temporary)?;
             file.write_all(&serde_json::to_vec_pretty(written)?)?;
             file.sync_all()?;
-            fs::rename(&temporary, &path)?;
-            File::open(&self.path)?.sync_all()
+            fs::rename(&temporary, &path)
         };
-        write().map_err(|source| DataDirError::Io { path: path.clone(), source })
+        write().map_err(|source| DataDirError::Io { path: path.clone(), source })?;
+        self.sync()
     }
 
     /// Reads `member.json`. It can only be missing in a new directory.
@@ -265,10 +294,10 @@ impl LocalDataDir {
             Err(source) => return Err(DataDirError::Io { path, source }),
         };
         let written: Written = serde_json::from_slice(&text).map_err(|error| self.unreadable(error))?;
-        if written.format != FORMAT {
+        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&written.format) {
             let format = written.format;
             return Err(self.unreadable(format_args!(
-                "it has format {format}, but this version supports only {FORMAT}"
+                "it has format {format}, but this version supports formats up to {FORMAT_COMPRESSED}"
             )));
         }
         Ok(Some(written))
@@ -377,14 +406,17 @@ mod tests {
     }
 
     #[test]
-    fn remembers_that_a_log_was_created() {
+    fn remembers_its_format_and_that_a_log_was_created() {
         let path = std::env::temp_dir().join(format!("pintle-directory-log-{}", std::process::id()));
         let directory = LocalDataDir::lock(&path).unwrap();
         let identity = Identity { cluster: 1, member: 2, token: String::new() };
         directory.write_identity(&identity, BootstrapState::Pending).unwrap();
         assert!(!directory.has_log().unwrap());
         directory.record_log().unwrap();
+        assert_eq!(directory.read().unwrap().unwrap().format, FORMAT_PLAIN);
+        directory.record_compression().unwrap();
         directory.write_identity(&identity, BootstrapState::Complete).unwrap();
+        assert_eq!(directory.read().unwrap().unwrap().format, FORMAT_COMPRESSED);
         assert!(
             directory.has_log().unwrap() && directory.bootstrap_state().unwrap() == BootstrapState::Complete
         );

@@ -24,7 +24,7 @@ impl Node {
     pub async fn purge_log(&self) -> Result<()> {
         let inner = &self.inner;
         // A new segment takes space until the snapshots let the old one go.
-        if !inner.disk_quota.has(inner.bounds.log.segment_bytes + 2 * inner.store.size_in_use()) {
+        if !inner.disk_quota.has(inner.bounds.log.segment_bytes + 2 * inner.store.stored_size()) {
             return Err(Error::NoSpace.into());
         }
 
@@ -58,7 +58,7 @@ impl Node {
     /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.
     async fn write_later_snapshot(&self) -> Result<u64> {
         self.apply_new_entry().await?;
-        self.inner.write_snapshot_in_space(self.inner.store.size_in_use()).await
+        self.inner.write_snapshot_in_space(self.inner.store.stored_size()).await
     }
 
     /// Proposes an entry that changes nothing, and waits until this member has applied it.

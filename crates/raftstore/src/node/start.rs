@@ -13,6 +13,7 @@ use super::{
     Inner, Node, alarms, data_loss, disk_stall, integrity, join, maintenance, members, removed_member,
     round_trips, versions,
 };
+use crate::compression::Compression;
 use crate::disk::Volume;
 use crate::executor::{self, BlockingTask};
 use crate::files::Files;
@@ -391,15 +392,20 @@ impl Storage {
             .sync()
             .map_err(|source| DataDirError::Io { path: self.data_dir.path().join("snapshots"), source })?;
 
+        let data_dir = Arc::clone(&self.data_dir);
+        let compression = Compression::new(move || data_dir.record_compression().map_err(io::Error::other));
+
         // Log and state database are read in parallel.
         let logs = Arc::clone(&self.logs);
         let log_options = self.bounds.log;
-        let mut opening = Some(BlockingTask::begin(move || open_log(logs, log_options)));
+        let log_compression = compression.clone();
+        let mut opening = Some(BlockingTask::begin(move || open_log(logs, log_options, log_compression)));
         let mut opened = None;
         let options = store::Options {
             volume: Arc::clone(&self.volume),
             snapshots: Arc::clone(&self.snapshots),
             bounds: self.bounds.store,
+            compression,
         };
         let store = Store::open(options, || {
             opened = opening.take().map(BlockingTask::finish).transpose()?;
@@ -457,8 +463,12 @@ async fn record_log(data_dir: &dyn DataDir, log: &mut Log) -> Result<(), StartEr
 }
 
 /// Opens the log and returns the entry that the state has to reach.
-fn open_log(files: Arc<dyn Files>, options: log::Options) -> Result<(Log, Option<u64>), StartError> {
-    let log = Log::open(files, options)?;
+fn open_log(
+    files: Arc<dyn Files>,
+    options: log::Options,
+    compression: Compression,
+) -> Result<(Log, Option<u64>), StartError> {
+    let log = Log::open_with(files, options, compression)?;
     let needed =
         raft::required_index(&log).map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
     Ok((log, needed))

@@ -57,10 +57,13 @@ pub fn describe() {
     describe_counter!("grpc_server_started_total", "gRPC calls of clients that were started.");
     describe_counter!("grpc_server_handled_total", "gRPC calls of clients that have ended, by status code.");
     describe_histogram!(GRPC_CALL, "Duration of gRPC calls of clients in seconds.");
-    describe_gauge!("etcd_mvcc_db_total_size_in_bytes", "Size of the state database in bytes.");
+    describe_gauge!(
+        "etcd_mvcc_db_total_size_in_bytes",
+        "Size of the state database in bytes, before compression."
+    );
     describe_gauge!(
         "etcd_mvcc_db_total_size_in_use_in_bytes",
-        "Size of the state database in use, in bytes."
+        "Size of the state database in use, in bytes, before compression."
     );
     describe_gauge!("etcd_debugging_mvcc_current_revision", "Current revision.");
     describe_gauge!("etcd_debugging_mvcc_compact_revision", "Compact revision.");

@@ -377,6 +377,7 @@ fn connection_lost(why: &str) -> RPCError<Config> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compression::Compression;
     use crate::disk::MemoryVolume;
     use crate::files::MemoryFiles;
     use crate::peers::InProcessTransport;
@@ -391,6 +392,7 @@ mod tests {
             volume: Arc::new(MemoryVolume::new()),
             snapshots: Arc::new(MemoryFiles::new()),
             bounds: MemoryLimits::default(),
+            compression: Compression::default(),
         };
         let store = Store::open(options, || Ok::<_, crate::store::OpenError>(None)).unwrap();
         let mut network = Network::new(

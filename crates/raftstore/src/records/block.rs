@@ -3,14 +3,16 @@
 //! little-endian.
 //!
 //! ```text
-//! "b" | ChangeId of the first record | piece u16   block: length u32 (in the first piece), frames; long ones in pieces
+//! "b" | ChangeId of the first record | piece u16   block: length u32 (in the first piece), content; long ones in pieces
 //! "d" | ChangeId of the first record               removed records of the block: ChangeIds | crc32c u32
 //! "l", "c"                                         leases, see lease_set.rs
 //! "m"                                              metadata, with counts and checksums of everything else
 //! "u"                                              marks an incomplete disk, which has no "m" yet
-//! frame  revision u64 | sub u32 | length u32 | record, with its own checksum
+//! content  frames; compressed if the highest bit of the length is set
+//! frame    revision u64 | sub u32 | length u32 | record, with its own checksum
 //! ```
 
+use crate::compression::{self, Compressor};
 use crate::disk::VALUE_MAX;
 use crate::key_index::{ChangeId, Record};
 use bytes::{Buf, BufMut, Bytes};
@@ -22,6 +24,8 @@ pub(super) const BLOCK_BYTES: usize = 15 << 10;
 const _: () = assert!(4 + 2 * BLOCK_BYTES <= VALUE_MAX, "a block of several records is one piece");
 
 const FRAME: usize = 8 + 4 + 4;
+/// Bit of a block's length that marks compressed content.
+const COMPRESSED: u32 = 1 << 31;
 
 /// Key of the metadata.
 pub(super) const META_KEY: &[u8] = b"m";
@@ -138,16 +142,24 @@ impl Block {
         (self.frames.len() - 4) as u64
     }
 
-    /// The values of the block, by number of the piece.
-    pub(super) fn finish(mut self) -> impl Iterator<Item = (u16, Vec<u8>)> {
-        let length = u32::try_from(self.frames.len() - 4).expect("a block is a few records, or one");
-        self.frames[..4].copy_from_slice(&length.to_le_bytes());
-        let pieces = if self.frames.len() <= VALUE_MAX {
-            vec![self.frames]
-        } else {
-            self.frames.chunks(VALUE_MAX).map(<[u8]>::to_vec).collect()
+    /// Returns the length of the content, and the values of the block in the order of their pieces.
+    pub(super) fn finish(self, compressor: Option<&mut Compressor>) -> (u64, Vec<Vec<u8>>) {
+        let compressed = compressor.and_then(|compressor| compressor.compress(&self.frames[4..]));
+        let (mut value, flag) = match compressed {
+            Some(content) => ([&[0; 4], content.as_slice()].concat(), COMPRESSED),
+            None => (self.frames, 0),
         };
-        (0..).zip(pieces)
+
+        let length = u32::try_from(value.len() - 4).ok().filter(|length| length & COMPRESSED == 0);
+        let length = length.expect("a block is a few records, or one");
+        value[..4].copy_from_slice(&(length | flag).to_le_bytes());
+
+        let pieces = if value.len() <= VALUE_MAX {
+            vec![value]
+        } else {
+            value.chunks(VALUE_MAX).map(<[u8]>::to_vec).collect()
+        };
+        (length.into(), pieces)
     }
 }
 
@@ -156,15 +168,37 @@ pub(super) fn frame_len(record_bytes: u32) -> u64 {
     FRAME as u64 + u64::from(record_bytes)
 }
 
-/// Number of pieces of a block with `bytes` of frames.
+/// Number of pieces of a block with `bytes` of content.
 pub(super) fn pieces(bytes: u64) -> u16 {
     u16::try_from((bytes + 4).div_ceil(VALUE_MAX as u64)).unwrap_or(u16::MAX)
 }
 
-/// Frames in the first piece of a block, and the length of the frames of all pieces; `None` when the piece is damaged.
-pub(super) fn read_first_piece(mut piece: Bytes) -> Option<(Bytes, usize)> {
-    let length = usize::try_from(piece.try_get_u32_le().ok()?).ok()?;
-    (piece.len() == length.min(VALUE_MAX - 4)).then_some((piece, length))
+/// Description of a block's content.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BlockHead {
+    /// Length of the content of all pieces.
+    pub(super) length: usize,
+    is_compressed: bool,
+}
+
+impl BlockHead {
+    /// The frames in the content of all pieces; `None` when it is damaged.
+    pub(super) fn frames(&self, content: Bytes) -> Option<Frames> {
+        if content.len() != self.length {
+            return None;
+        }
+        if self.is_compressed { compression::decompress(&content).map(Frames) } else { Some(Frames(content)) }
+    }
+}
+
+/// Head of a block, and the content in its first piece; `None` when the piece is damaged.
+pub(super) fn read_first_piece(mut piece: Bytes) -> Option<(BlockHead, Bytes)> {
+    let head = piece.try_get_u32_le().ok()?;
+    let head = BlockHead {
+        length: usize::try_from(head & !COMPRESSED).ok()?,
+        is_compressed: head & COMPRESSED != 0,
+    };
+    (piece.len() == head.length.min(VALUE_MAX - 4)).then_some((head, piece))
 }
 
 /// The encoded records of a block.

@@ -10,6 +10,7 @@ use std::ops::Bound;
 pub(super) struct BlockIndex {
     blocks: BTreeMap<ChangeId, BlockEntry>,
     in_use: u64,
+    stored: u64,
 }
 
 /// Description of a block.
@@ -23,6 +24,8 @@ pub(super) struct BlockEntry {
     pub(super) bytes: u64,
     /// Length of the frames that are not removed.
     pub(super) live_bytes: u64,
+    /// Length of its content on disk, which may be compressed.
+    pub(super) stored_bytes: u64,
     /// Its removed records, in order.
     pub(super) dead: Vec<ChangeId>,
 }
@@ -30,7 +33,12 @@ pub(super) struct BlockEntry {
 impl BlockEntry {
     /// Keys of its pieces.
     pub(super) fn keys(&self, first: ChangeId) -> impl Iterator<Item = Vec<u8>> + use<> {
-        (0..block::pieces(self.bytes)).map(move |piece| block::block_key(first, piece))
+        (0..block::pieces(self.stored_bytes)).map(move |piece| block::block_key(first, piece))
+    }
+
+    /// The share of its content on disk that frames of this length have.
+    pub(super) fn stored_share(&self, bytes: u64) -> u64 {
+        self.stored_bytes * bytes / self.bytes.max(1)
     }
 }
 
@@ -54,16 +62,30 @@ impl BlockIndex {
     /// Adds a block or replaces its description.
     pub(super) fn set(&mut self, first: ChangeId, entry: BlockEntry) {
         self.in_use += entry.live_bytes;
-        let before = self.blocks.insert(first, entry);
-        self.in_use -= before.map_or(0, |before| before.live_bytes);
+        self.stored += entry.stored_share(entry.live_bytes);
+        if let Some(before) = self.blocks.insert(first, entry) {
+            self.subtract(&before);
+        }
     }
 
     pub(super) fn remove(&mut self, first: ChangeId) {
-        self.in_use -= self.blocks.remove(&first).map_or(0, |before| before.live_bytes);
+        if let Some(before) = self.blocks.remove(&first) {
+            self.subtract(&before);
+        }
     }
 
-    /// Number of bytes of all records that are not removed.
+    fn subtract(&mut self, entry: &BlockEntry) {
+        self.in_use -= entry.live_bytes;
+        self.stored -= entry.stored_share(entry.live_bytes);
+    }
+
+    /// Number of bytes of all records that are not removed, before compression.
     pub(super) fn in_use(&self) -> u64 {
         self.in_use
+    }
+
+    /// Number of bytes that they take on disk.
+    pub(super) fn stored(&self) -> u64 {
+        self.stored
     }
 }

@@ -3,22 +3,30 @@
 use super::block::{Block, block_key};
 use super::block_index::BlockEntry;
 use super::set_checksum::{self, SetChecksum};
+use crate::compression::Compressor;
 use crate::disk::Batch;
 use crate::key_index::{ChangeId, Record};
 
 /// Packs records, given in order, into the blocks of one batch.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct BlockPacker {
     pub(super) batch: Batch,
     /// Blocks in the batch.
     pub(super) blocks: Vec<(ChangeId, BlockEntry)>,
-    /// Length of the blocks in bytes.
+    /// Length of the blocks in bytes, before compression.
     pub(super) bytes: usize,
     /// The block that is being filled.
     pub(super) open: Option<Block>,
+    compressor: Option<Compressor>,
 }
 
 impl BlockPacker {
+    /// Begins an empty batch.
+    pub(super) fn new(compresses: bool) -> BlockPacker {
+        let compressor = compresses.then(Compressor::default);
+        BlockPacker { batch: Batch::default(), blocks: Vec::new(), bytes: 0, open: None, compressor }
+    }
+
     /// Adds a record, also to the checksum.
     pub(super) fn add(&mut self, record: &Record, set_checksum: &mut SetChecksum) {
         let at = record.version.at;
@@ -38,13 +46,16 @@ impl BlockPacker {
 
     /// Adds a block.
     pub(super) fn put(&mut self, block: Block) {
-        let first = block.first;
-        self.bytes += usize::try_from(block.bytes()).expect("it is in memory");
+        let Block { first, last, count, .. } = block;
         let bytes = block.bytes();
-        let entry =
-            BlockEntry { last: block.last, count: block.count, bytes, live_bytes: bytes, dead: Vec::new() };
-        self.blocks.push((first, entry));
-        for (piece, value) in block.finish() {
+        let (stored_bytes, pieces) = block.finish(self.compressor.as_mut());
+
+        self.bytes += usize::try_from(bytes).expect("it is in memory");
+        self.blocks.push((
+            first,
+            BlockEntry { last, count, bytes, live_bytes: bytes, stored_bytes, dead: Vec::new() },
+        ));
+        for (piece, value) in (0..).zip(pieces) {
             self.batch.put(block_key(first, piece), value);
         }
     }

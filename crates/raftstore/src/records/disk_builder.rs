@@ -8,6 +8,7 @@ use super::lease_set::LeaseChecksums;
 use super::metadata::{DiskMetadata, StateMetadata};
 use super::set_checksum::SetChecksum;
 use super::{RecordLimits, Records};
+use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{Batch, Disk, DiskError};
 use crate::key_index::{LeaseRecord, Record};
@@ -23,21 +24,23 @@ pub(crate) struct DiskBuilder {
     packing: BlockPacker,
     block_index: BlockIndex,
     records: SetChecksum,
+    compression: Compression,
     /// Whether each batch is flushed, so that a sync of the log never waits behind more than one.
     flushes_batches: bool,
 }
 
 impl DiskBuilder {
     /// Starts with an empty disk.
-    pub(crate) fn new(disk: Arc<dyn Disk>) -> Result<DiskBuilder, DiskError> {
+    pub(crate) fn new(disk: Arc<dyn Disk>, compression: Compression) -> Result<DiskBuilder, DiskError> {
         let mut batch = Batch::default();
         batch.put(UNFINISHED_KEY.to_vec(), vec![1]);
         disk.write(batch)?;
         Ok(DiskBuilder {
             disk,
-            packing: BlockPacker::default(),
+            packing: BlockPacker::new(compression.is_on()),
             block_index: BlockIndex::default(),
             records: SetChecksum::default(),
+            compression,
             flushes_batches: true,
         })
     }
@@ -62,9 +65,9 @@ impl DiskBuilder {
         if self.flushes_batches { self.flush() } else { self.write() }
     }
 
-    /// Number of bytes of the records in the batches that were written.
+    /// Number of bytes on disk of the records in the batches that were written.
     pub(crate) fn written_bytes(&self) -> u64 {
-        self.block_index.in_use()
+        self.block_index.stored()
     }
 
     /// Completes and flushes the database.
@@ -97,11 +100,11 @@ impl DiskBuilder {
         self.packing.batch.put(META_KEY.to_vec(), meta.encode());
         self.packing.batch.remove(UNFINISHED_KEY.to_vec());
         self.write()?;
-        Ok(Records::start(self.disk, self.block_index, meta, limits, counters))
+        Ok(Records::start(self.disk, self.block_index, meta, limits, counters, self.compression))
     }
 
     fn write(&mut self) -> Result<(), DiskError> {
-        let packing = std::mem::take(&mut self.packing);
+        let packing = std::mem::replace(&mut self.packing, BlockPacker::new(self.compression.is_on()));
         self.disk.write(packing.batch)?;
         packing.blocks.into_iter().for_each(|(first, entry)| self.block_index.set(first, entry));
         self.packing.open = packing.open;
@@ -119,7 +122,7 @@ mod tests {
     /// Number of keys that are durable after a few batches were added.
     fn flushed_keys(stops_flushing: bool) -> usize {
         let disk = MemoryDisk::default();
-        let mut builder = DiskBuilder::new(Arc::new(disk.clone())).unwrap();
+        let mut builder = DiskBuilder::new(Arc::new(disk.clone()), Compression::default()).unwrap();
         if stops_flushing {
             builder.stop_flushing_batches();
         }

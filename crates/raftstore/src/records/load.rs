@@ -1,7 +1,7 @@
 //! Loads and verifies an existing state database. sled may lose data silently, so everything is read: each record's
 //! checksum must be right, and records and leases must match the checksums in the metadata, which is written last.
 
-use super::block::{self, BLOCK_KEYS, DEAD_KEYS, Frames, META_KEY, UNFINISHED_KEY};
+use super::block::{self, BLOCK_KEYS, BlockHead, DEAD_KEYS, META_KEY, UNFINISHED_KEY};
 use super::block_index::{BlockEntry, BlockIndex};
 use super::lease_set::{CHECKPOINT_KEYS, LEASE_KEYS, LeaseChecksums, LeaseReader};
 use super::metadata::{DiskMetadata, StateMetadata};
@@ -79,8 +79,8 @@ struct DiskReader<'a> {
 struct Open {
     first: ChangeId,
     next: u16,
-    frames: Vec<u8>,
-    length: usize,
+    head: BlockHead,
+    content: Vec<u8>,
 }
 
 impl DiskReader<'_> {
@@ -97,33 +97,41 @@ impl DiskReader<'_> {
         let open = match self.open.take() {
             None if piece == 0 => {
                 let first_piece = block::read_first_piece(value);
-                let (frames, length) = first_piece.ok_or_else(|| format!("block {first:?} is damaged"))?;
-                if frames.len() == length {
-                    return self.block(first, frames);
+                let (head, content) = first_piece.ok_or_else(|| format!("block {first:?} is damaged"))?;
+                if content.len() == head.length {
+                    return self.block(first, head, content);
                 }
-                Open { first, next: 1, frames: frames.into(), length }
+                Open { first, next: 1, head, content: content.into() }
             }
             Some(mut open) if open.first == first && open.next == piece => {
-                if value.len() != VALUE_MAX.min(open.length - open.frames.len()) {
+                if value.len() != VALUE_MAX.min(open.head.length - open.content.len()) {
                     return Err(format!("block {first:?} is damaged"));
                 }
                 open.next += 1;
-                open.frames.extend_from_slice(&value);
+                open.content.extend_from_slice(&value);
                 open
             }
             _ => return Err(format!("a piece of block {first:?} or of the previous one is missing")),
         };
-        if open.frames.len() < open.length {
+        if open.content.len() < open.head.length {
             self.open = Some(open);
             return Ok(());
         }
-        self.block(first, Bytes::from(open.frames))
+        self.block(first, open.head, Bytes::from(open.content))
     }
 
-    fn block(&mut self, first: ChangeId, frames: Bytes) -> Result<(), String> {
-        let dead = self.dead.remove(&first).unwrap_or_default();
-        let mut entry = BlockEntry { last: first, count: 0, bytes: frames.len() as u64, live_bytes: 0, dead };
-        for frame in Frames(frames) {
+    fn block(&mut self, first: ChangeId, head: BlockHead, content: Bytes) -> Result<(), String> {
+        let frames = head.frames(content).ok_or_else(|| format!("block {first:?} is damaged"))?;
+        let mut entry = BlockEntry {
+            last: first,
+            count: 0,
+            bytes: frames.0.len() as u64,
+            live_bytes: 0,
+            stored_bytes: head.length as u64,
+            dead: self.dead.remove(&first).unwrap_or_default(),
+        };
+
+        for frame in frames {
             let (at, bytes) = frame.ok_or_else(|| format!("block {first:?} is damaged"))?;
             if at < first || self.last.is_some_and(|last| at <= last) {
                 return Err(format!("record {at:?} is out of order"));

@@ -36,6 +36,7 @@ pub(crate) use metadata::StateMetadata;
 pub(crate) use queue::LeaseChange;
 pub(crate) use set_checksum::{SetChecksum, mix, of_record};
 
+use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{Disk, DiskError};
 use crate::executor::{self, Device};
@@ -90,6 +91,7 @@ impl Records {
         disk: Arc<dyn Disk>,
         limits: RecordLimits,
         counters: Arc<Counters>,
+        compression: Compression,
         visit: VisitRecord<'_>,
     ) -> Result<Option<(Records, RemainingState)>, LoadError> {
         let Some(loaded) = load::load(&*disk, visit)? else { return Ok(None) };
@@ -99,7 +101,7 @@ impl Records {
             records: loaded.records,
             leases: loaded.lease_checksums,
         };
-        Ok(Some((Records::start(disk, loaded.block_index, meta, limits, counters), rest)))
+        Ok(Some((Records::start(disk, loaded.block_index, meta, limits, counters, compression), rest)))
     }
 
     fn start(
@@ -108,6 +110,7 @@ impl Records {
         meta: DiskMetadata,
         limits: RecordLimits,
         counters: Arc<Counters>,
+        compression: Compression,
     ) -> Records {
         let RecordLimits { recent_bytes, unwritten_bytes, cached_bytes, write_after, write_bytes } = limits;
         let shared = Arc::new(Shared {
@@ -120,7 +123,15 @@ impl Records {
         });
         let DiskMetadata { metadata, records, leases } = meta;
         let seconds = metrics::histogram!(STATE_WRITE);
-        let writer = Writer { shared: Arc::clone(&shared), metadata, records, leases, unflushed: 0, seconds };
+        let writer = Writer {
+            shared: Arc::clone(&shared),
+            metadata,
+            records,
+            leases,
+            unflushed: 0,
+            compression,
+            seconds,
+        };
         let driver = Driver::start(writer, write_after);
         Records { shared, driver }
     }
@@ -192,16 +203,30 @@ impl Records {
         self.shared.disk.is_temporary()
     }
 
-    /// Number of bytes of the written records that are not removed.
+    /// Number of bytes of the written records that are not removed, before compression.
     pub(crate) fn size_in_use(&self) -> u64 {
         self.shared.block_index.read().in_use()
+    }
+
+    /// Number of bytes that those records take on disk.
+    pub(crate) fn stored_size(&self) -> u64 {
+        self.shared.block_index.read().stored()
+    }
+
+    /// Number of bytes that compression saves on them.
+    pub(crate) fn saved_size(&self) -> u64 {
+        let block_index = self.shared.block_index.read();
+        block_index.in_use().saturating_sub(block_index.stored())
     }
 
     /// Number of bytes that these records take on disk. Those that are not written yet take none.
     pub(crate) fn stored_size_of(&self, changes: &[SizedChange]) -> u64 {
         let block_index = self.shared.block_index.read();
-        let written = changes.iter().filter(|change| block_index.holding(change.at).is_some());
-        written.map(|change| block::frame_len(change.bytes)).sum()
+        let stored = |change: &SizedChange| {
+            let (_, entry) = block_index.holding(change.at)?;
+            Some(entry.stored_share(block::frame_len(change.bytes)))
+        };
+        changes.iter().filter_map(stored).sum()
     }
 }
 

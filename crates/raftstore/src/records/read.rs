@@ -141,20 +141,18 @@ impl Shared {
             // The index is updated after the disk, so the block was removed.
             return Ok(None);
         };
-        let first_piece = read_first_piece(Bytes::from(piece));
-        let (frames, length) = first_piece.ok_or_else(|| damaged(first, "its block is damaged"))?;
-        if frames.len() == length {
-            return Ok(Some(Frames(frames)));
+        let is_damaged = || damaged(first, "its block is damaged");
+        let (head, mut content) = read_first_piece(Bytes::from(piece)).ok_or_else(is_damaged)?;
+
+        if content.len() < head.length {
+            let mut whole = Vec::from(content);
+            for piece in 1..pieces(entry.stored_bytes) {
+                let Some(value) = read(piece)? else { return Ok(None) };
+                whole.extend_from_slice(&value);
+            }
+            content = whole.into();
         }
-        let mut frames = Vec::from(frames);
-        for piece in 1..pieces(entry.bytes) {
-            let Some(value) = read(piece)? else { return Ok(None) };
-            frames.extend_from_slice(&value);
-        }
-        if frames.len() != length {
-            return Err(damaged(first, "its block is damaged"));
-        }
-        Ok(Some(Frames(Bytes::from(frames))))
+        head.frames(content).map(Some).ok_or_else(is_damaged)
     }
 }
 

@@ -17,7 +17,7 @@ impl Shared {
         blocks: &[(ChangeId, BlockEntry)],
     ) -> Result<Vec<Option<Frames>>, Damaged> {
         // A scan would also read the many pieces of a large record.
-        let short = blocks.iter().all(|(_, entry)| pieces(entry.bytes) == 1);
+        let short = blocks.iter().all(|(_, entry)| pieces(entry.stored_bytes) == 1);
         match blocks {
             [(first, _), .., (last, _)] if short => self.scan_blocks(*first, *last, blocks),
             _ => blocks.iter().map(|(first, entry)| self.read_block_if_there(*first, entry)).collect(),
@@ -42,12 +42,12 @@ impl Shared {
             if blocks.get(index).is_none_or(|(first, _)| *first != at) {
                 return ControlFlow::Continue(());
             }
-            match read_first_piece(Bytes::copy_from_slice(value)) {
-                Some((frames, length)) if frames.len() == length => found[index] = Some(Frames(frames)),
-                _ => {
-                    damaged_at = Some(at);
-                    return ControlFlow::Break(());
-                }
+
+            let piece = read_first_piece(Bytes::copy_from_slice(value));
+            found[index] = piece.and_then(|(head, content)| head.frames(content));
+            if found[index].is_none() {
+                damaged_at = Some(at);
+                return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
         };

@@ -8,6 +8,7 @@ use super::lease_set::LeaseChecksums;
 use super::metadata::{DiskMetadata, StateMetadata};
 use super::queue::{Item, LeaseChange, QueuedWork};
 use super::set_checksum::{self, SetChecksum};
+use crate::compression::Compression;
 use crate::disk::DiskError;
 use crate::histograms::timed;
 use crate::key_index::{ChangeId, SizedChange};
@@ -28,6 +29,7 @@ pub(super) struct Writer {
     pub(super) records: SetChecksum,
     pub(super) leases: LeaseChecksums,
     pub(super) unflushed: usize,
+    pub(super) compression: Compression,
     /// Durations of writes with their flushes.
     pub(super) seconds: Histogram,
 }
@@ -92,7 +94,7 @@ impl Writer {
         let cleared = items.iter().flat_map(Item::cleared);
         let mut removed: RecordSizes = cleared.map(|change| (change.at, change.bytes)).collect();
         let all_cleared: Vec<ChangeId> = removed.keys().copied().collect();
-        let mut packing = BlockPacker::default();
+        let mut packing = BlockPacker::new(self.compression.is_on());
         for item in items {
             let Item::Applied { metadata, changes, leases } = item else { continue };
             self.metadata = metadata;
@@ -109,6 +111,8 @@ impl Writer {
             }
         }
         packing.close();
+        // Before the state database has the new cluster version, and for the following batches.
+        self.compression.follow(self.metadata.cluster_version);
         let outcome = self.clear(&removed, &mut packing)?;
         let meta =
             DiskMetadata { metadata: self.metadata.clone(), records: self.records, leases: self.leases };

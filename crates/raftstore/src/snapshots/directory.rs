@@ -187,8 +187,17 @@ fn snapshot(name: &str, file: Arc<dyn File>, header: &SnapshotHeader) -> Result<
         offset: 0,
         reason: "it contains no applied entry".to_owned(),
     })?;
-    let (membership, revision) = (metadata.membership.clone(), metadata.revision);
-    Ok(SnapshotFile { name: name.to_owned(), entry_id, membership, revision, size, file, temporary: None })
+
+    Ok(SnapshotFile {
+        name: name.to_owned(),
+        entry_id,
+        membership: metadata.membership.clone(),
+        revision: metadata.revision,
+        cluster_version: metadata.cluster_version,
+        size,
+        file,
+        temporary: None,
+    })
 }
 
 fn name(entry_id: EntryId) -> String {

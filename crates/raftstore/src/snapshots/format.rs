@@ -6,19 +6,23 @@
 //! metadata  as in the state database | leases: count u64, then id i64, TTL i64 each
 //!           | from cluster version 2 on, checkpoint of each lease: number u64 (0 for none), remaining milliseconds u64
 //! records   frames: revision u64 | sub u32 | length u32 | record
+//! compressed records  only in format 2: the body of a chunk of records, compressed
 //! trailer   records: count u64, sum u128 | length of the file u64
 //! ```
 //!
 //! A chunk's checksum covers its offset, so a missing, duplicated or moved chunk is detected.
 
+use crate::compression;
 use crate::key_index::{Checkpoint, LeaseRecord};
 use crate::records::{SetChecksum, StateMetadata};
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 
 /// First bytes of a snapshot file.
 pub(crate) const MAGIC: &[u8; 8] = b"PNTLSNAP";
-/// The only format that this version writes and reads.
-pub(super) const FORMAT: u32 = 1;
+/// Format of all releases.
+pub(super) const FORMAT_PLAIN: u32 = 1;
+/// Format that may have compressed chunks.
+pub(super) const FORMAT_COMPRESSED: u32 = 2;
 /// Length of magic and format in bytes.
 pub(super) const PREAMBLE: usize = 12;
 /// Length of a chunk's header in bytes.
@@ -35,6 +39,7 @@ pub(super) enum Kind {
     StateMetadata = 1,
     Records = 2,
     Trailer = 3,
+    CompressedRecords = 4,
 }
 
 /// Encodes the header of the chunk at `offset`.
@@ -53,6 +58,7 @@ pub(super) fn read_chunk_head(header: [u8; CHUNK_HEAD]) -> Option<(Kind, usize, 
         1 => Kind::StateMetadata,
         2 => Kind::Records,
         3 => Kind::Trailer,
+        4 => Kind::CompressedRecords,
         _ => return None,
     };
     let mut numbers = &header[1..];
@@ -75,6 +81,15 @@ pub(crate) struct SnapshotHeader {
 }
 
 impl SnapshotHeader {
+    /// Format of its snapshot. All members of the cluster can read it.
+    pub(super) fn format(&self) -> u32 {
+        if self.metadata.cluster_version >= compression::CLUSTER_VERSION {
+            FORMAT_COMPRESSED
+        } else {
+            FORMAT_PLAIN
+        }
+    }
+
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.metadata.encode(&mut bytes);

@@ -40,6 +40,8 @@ pub struct SnapshotFile {
     pub membership: Option<(EntryId, Bytes)>,
     /// Revision of the last write in the snapshot.
     pub revision: u64,
+    /// Cluster version at that entry.
+    pub cluster_version: u32,
     /// Size in bytes.
     pub size: u64,
     file: Arc<dyn File>,

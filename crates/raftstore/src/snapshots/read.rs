@@ -2,8 +2,10 @@
 
 use super::SnapshotError;
 use super::format::{
-    CHUNK_HEAD, FORMAT, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum, read_chunk_head,
+    CHUNK_HEAD, FORMAT_COMPRESSED, FORMAT_PLAIN, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, checksum,
+    read_chunk_head,
 };
+use crate::compression;
 use crate::files::File;
 use crate::key_index::{ChangeId, Record};
 use crate::records::{SetChecksum, of_record};
@@ -28,6 +30,11 @@ pub(crate) fn read<E: From<SnapshotError>>(
         let (kind, start, body) = reading.chunk()?;
         match kind {
             Kind::Records => reading.records(start, body, header.metadata.revision, visit)?,
+            Kind::CompressedRecords => {
+                let plain = compression::decompress(&body);
+                let plain = plain.ok_or_else(|| reading.damaged(start, "a chunk can't be decompressed"))?;
+                reading.records(start, plain, header.metadata.revision, visit)?;
+            }
             Kind::Trailer => {
                 reading.trailer(start, body)?;
                 return Ok(header);
@@ -78,14 +85,20 @@ impl SnapshotReader<'_> {
             return Err(self.damaged(0, "it is not a snapshot"));
         }
         let format = format.get_u32_le();
-        if format != FORMAT {
+        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&format) {
             return Err(SnapshotError::UnknownFormat { file: self.name.to_owned(), format });
         }
         let (kind, start, body) = self.chunk()?;
         if kind != Kind::StateMetadata {
             return Err(self.damaged(start, "it does not begin with a header"));
         }
-        SnapshotHeader::decode(body).map_err(|error| self.damaged(start, &error.to_string()))
+
+        let header = SnapshotHeader::decode(body).map_err(|error| self.damaged(start, &error.to_string()))?;
+        // No checksum covers the format.
+        if format != header.format() {
+            return Err(self.damaged(0, "its format is not that of its cluster version"));
+        }
+        Ok(header)
     }
 
     /// Kind, offset, body length and checksum of the next chunk.

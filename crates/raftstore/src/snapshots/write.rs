@@ -2,8 +2,9 @@
 
 use super::SnapshotError;
 use super::format::{
-    CHUNK_BYTES, CHUNK_HEAD, FORMAT, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, chunk_head,
+    CHUNK_BYTES, CHUNK_HEAD, FORMAT_COMPRESSED, Kind, MAGIC, PREAMBLE, SnapshotHeader, Trailer, chunk_head,
 };
+use crate::compression::Compressor;
 use crate::key_index::Record;
 use crate::records::{SetChecksum, of_record};
 use bytes::BufMut;
@@ -17,6 +18,7 @@ pub(crate) struct SnapshotWriter<'a> {
     offset: u64,
     records: SetChecksum,
     chunk: Vec<u8>,
+    compressor: Option<Compressor>,
 }
 
 impl<'a> SnapshotWriter<'a> {
@@ -25,11 +27,18 @@ impl<'a> SnapshotWriter<'a> {
         sink: Sink<'a>,
         header: &SnapshotHeader,
     ) -> Result<SnapshotWriter<'a>, SnapshotError> {
-        let mut writing =
-            SnapshotWriter { sink, offset: 0, records: SetChecksum::default(), chunk: Vec::new() };
+        let compressor = (header.format() == FORMAT_COMPRESSED).then(Compressor::default);
+        let mut writing = SnapshotWriter {
+            sink,
+            offset: 0,
+            records: SetChecksum::default(),
+            chunk: Vec::new(),
+            compressor,
+        };
+
         let mut preamble = Vec::with_capacity(PREAMBLE);
         preamble.put_slice(MAGIC);
-        preamble.put_u32_le(FORMAT);
+        preamble.put_u32_le(header.format());
         writing.append(&preamble)?;
         writing.chunk(Kind::StateMetadata, &header.encode())?;
         Ok(writing)
@@ -60,7 +69,11 @@ impl<'a> SnapshotWriter<'a> {
 
     fn write_records(&mut self) -> Result<(), SnapshotError> {
         let mut chunk = std::mem::take(&mut self.chunk);
-        self.chunk(Kind::Records, &chunk)?;
+        match self.compressor.as_mut().and_then(|compressor| compressor.compress(&chunk)) {
+            Some(compressed) => self.chunk(Kind::CompressedRecords, &compressed)?,
+            None => self.chunk(Kind::Records, &chunk)?,
+        }
+
         chunk.clear();
         self.chunk = chunk;
         Ok(())

@@ -33,7 +33,8 @@ use pintle_wire::pintle::command::command::Command as Body;
 /// |---|---|
 /// | 1 | members announce the version that they support |
 /// | 2 | checkpoints of leases |
-pub const CLUSTER_VERSION_MAX: u32 = 2;
+/// | 3 | compressed logs, state databases, snapshots and backups |
+pub const CLUSTER_VERSION_MAX: u32 = 3;
 
 /// Revision of an empty store.
 const FIRST: u64 = 1;

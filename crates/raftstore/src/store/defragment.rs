@@ -116,7 +116,7 @@ fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
 
         compacted_bytes += records.stored_size_of(&changes);
     }
-    records.size_in_use().saturating_sub(compacted_bytes)
+    records.stored_size().saturating_sub(compacted_bytes)
 }
 
 /// Defragments the state database while `is_running` returns true.
@@ -168,7 +168,7 @@ fn copy(
         let inner = shared.state.read();
         (inner.state.compacted, inner.state.revision, Arc::clone(&inner.records))
     };
-    let fill = DiskBuilder::new(Arc::clone(disk))?;
+    let fill = DiskBuilder::new(Arc::clone(disk), shared.options.compression.clone())?;
     let mut copy = Copy { shared, fill, records: Arc::clone(&records), through: revision, written: 0 };
     for_each_visible(shared, &records, compacted, revision, &mut |record| {
         check()?;

@@ -2,7 +2,9 @@
 //! writes a copy of the data. The node keeps that much space free.
 
 use super::Store;
+use crate::disk::DiskError;
 use crate::files::removal;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// Size of a new state database with this many bytes of records. A snapshot of them is smaller.
@@ -11,10 +13,24 @@ pub(super) fn copy_size(bytes: u64) -> u64 {
 }
 
 impl Store {
+    /// Size of the state database's files in bytes.
+    ///
+    /// # Errors
+    /// [`DiskError`].
+    pub fn file_size(&self) -> Result<u64, DiskError> {
+        let records = Arc::clone(&self.shared.state.read().records);
+        records.size()
+    }
+
+    /// Number of bytes that the records in use take on disk, after compression.
+    pub fn stored_size(&self) -> u64 {
+        self.shared.state.read().records.stored_size()
+    }
+
     /// Free disk space in bytes that a copy of the state needs, or the rest of the one in progress.
     pub fn space_for_copy(&self) -> u64 {
         let copied = self.shared.copied_bytes.load(Ordering::Relaxed);
-        copy_size(self.size_in_use()).saturating_sub(copied + removal::pending_bytes())
+        copy_size(self.stored_size()).saturating_sub(copied + removal::pending_bytes())
     }
 
     /// Reports that the files which the last copy replaces are removed, so that the next one needs all its space again.

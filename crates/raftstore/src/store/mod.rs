@@ -31,6 +31,7 @@ pub use batch::{CommittedEntry, EntryBatch};
 pub use defragment::DefragmentError;
 pub use scan::Scan;
 
+use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{DiskError, Volume};
 use crate::files::Files;
@@ -81,6 +82,8 @@ pub struct Options {
     pub snapshots: Arc<dyn Files>,
     /// Memory limits.
     pub bounds: MemoryLimits,
+    /// Turned on when the store has reached the cluster version for it.
+    pub compression: Compression,
 }
 
 /// Memory limits of a [`Store`].
@@ -197,6 +200,8 @@ impl Store {
     ) -> Result<Store, E> {
         let counters = Arc::new(Counters::default());
         let (inner, newest) = open::open(&options, &counters, needed)?;
+        options.compression.follow(inner.state.cluster_version);
+
         let shared = Arc::new(Shared::new(inner, counters, options));
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
         // Compacted revisions of the last run may not be removed yet.
@@ -255,16 +260,17 @@ impl Store {
         self.shared.watcher_groups.watchers()
     }
 
-    /// Size of the state database in bytes.
+    /// Size in bytes that the state database would have without compression. As in etcd, it exceeds the size in use by
+    /// what is garbage or overhead.
     ///
     /// # Errors
     /// [`DiskError`].
     pub fn size(&self) -> Result<u64, DiskError> {
         let records = Arc::clone(&self.shared.state.read().records);
-        records.size()
+        Ok(records.size()? + records.saved_size())
     }
 
-    /// Size in bytes of all written records that are not removed.
+    /// Size in bytes of all written records that are not removed, before compression.
     pub fn size_in_use(&self) -> u64 {
         self.shared.state.read().records.size_in_use()
     }

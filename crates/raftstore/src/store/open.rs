@@ -113,7 +113,9 @@ fn load(
 ) -> Result<Option<StoreState>, LoadError> {
     let mut building = StateBuilder::new(&options.bounds);
     let limits = options.bounds.limits();
-    let loaded = Records::load(disk, limits, Arc::clone(counters), &mut |record| building.add(&record))?;
+    let compression = options.compression.clone();
+    let loaded =
+        Records::load(disk, limits, Arc::clone(counters), compression, &mut |record| building.add(&record))?;
     Ok(loaded.map(|(records, (metadata, leases))| building.finish(&metadata, &leases, Arc::new(records))))
 }
 
@@ -149,8 +151,10 @@ pub(super) fn from_snapshot(
     counters: &Arc<Counters>,
     snapshot: &SnapshotFile,
 ) -> Result<StoreState, InstallError> {
+    options.compression.follow(snapshot.cluster_version);
+
     on_new_disk(options, |disk| {
-        let mut fill = DiskBuilder::new(disk)?;
+        let mut fill = DiskBuilder::new(disk, options.compression.clone())?;
         let mut building = StateBuilder::new(&options.bounds);
         let header = snapshot.visit::<InstallError>(|_| Ok(()), &mut |record| {
             building.add(&record).map_err(|reason| {
@@ -170,7 +174,12 @@ fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, Inst
     let metadata = StateMetadata { applied: None, revision, compacted, cluster_version, membership: None };
     on_new_disk(options, |disk| {
         let limits = options.bounds.limits();
-        let records = DiskBuilder::new(disk)?.finish(metadata.clone(), &[], limits, Arc::clone(counters))?;
+        let records = DiskBuilder::new(disk, options.compression.clone())?.finish(
+            metadata.clone(),
+            &[],
+            limits,
+            Arc::clone(counters),
+        )?;
         Ok(StateBuilder::new(&options.bounds).finish(&metadata, &[], Arc::new(records)))
     })
 }

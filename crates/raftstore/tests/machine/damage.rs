@@ -2,6 +2,7 @@
 
 use super::rng::Rng;
 use super::world::{SMALL, World};
+use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
 use pintle_raftstore::store::{OpenError, Options, Store};
@@ -84,6 +85,7 @@ impl Directory {
             volume: Arc::new(SledVolume::open_in(&self.0.join("state"), 1 << 20).unwrap()),
             snapshots: Arc::new(SystemFiles::open(&self.0.join("snapshots")).unwrap()),
             bounds: SMALL,
+            compression: Compression::default(),
         }
     }
 

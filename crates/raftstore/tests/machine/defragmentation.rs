@@ -4,6 +4,7 @@ use super::model::{Model, key};
 use super::rng::Rng;
 use super::world::{World, everything};
 use bytes::Bytes;
+use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::{Disk, SledVolume};
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
@@ -35,6 +36,7 @@ fn open(directory: &Path) -> Store {
         volume: Arc::new(SledVolume::open_in(directory, 16 * MEBIBYTE).unwrap()),
         snapshots: Arc::new(MemoryFiles::new()),
         bounds: MemoryLimits::default(),
+        compression: Compression::default(),
     };
     Store::open(options, || Ok::<_, OpenError>(None)).unwrap()
 }

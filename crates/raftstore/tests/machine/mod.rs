@@ -1,6 +1,7 @@
 //! Tests of the store against a model that keeps every revision: reads, watches, snapshots and restarts.
 #![allow(clippy::unwrap_used, reason = "test helpers panic on errors")]
 
+mod compression;
 mod damage;
 mod defragmentation;
 mod model;

@@ -2,6 +2,7 @@
 
 use super::rng::Rng;
 use bytes::Bytes;
+use pintle_raftstore::compression;
 use pintle_raftstore::key_index::{Checkpoint, LeaseRecord, Span};
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{
@@ -115,6 +116,11 @@ impl Model {
             let version = Checkpoint::CLUSTER_VERSION;
             return encode(Body::ClusterVersion(ClusterVersion { version }));
         }
+        if self.checkpoints == 3 {
+            // From here on, plain and compressed data are mixed.
+            let version = compression::CLUSTER_VERSION;
+            return encode(Body::ClusterVersion(ClusterVersion { version }));
+        }
         let (number, mut leases) = (self.checkpoints, Vec::new());
         for (id, lease) in &mut self.leases {
             let previous = lease.checkpoint.map_or(0, |last| last.number);
@@ -161,8 +167,7 @@ impl Model {
             } else {
                 let lease = self.leases.keys().nth(rng.below(8) as usize).copied().unwrap_or_default();
                 let length = if rng.one_in(60) { 120_000 } else { rng.below(900) };
-                let value = Bytes::from(vec![(rng.next() % 251) as u8; length as usize]);
-                steps.push(Step::Put(name, value, lease));
+                steps.push(Step::Put(name, value(rng.next(), length as usize), lease));
             }
         }
         self.carry_out(steps)
@@ -234,4 +239,12 @@ pub(crate) fn key(number: u64) -> Bytes {
 
 fn encode(body: Body) -> Bytes {
     Command { command: Some(body) }.encode_to_vec().into()
+}
+
+/// A value of which nothing, half or all can be compressed.
+fn value(seed: u64, length: usize) -> Bytes {
+    let random = length * (seed % 3) as usize / 2;
+    let mut value = Vec::from(Rng::new(seed).bytes(random));
+    value.resize(length, (seed % 251) as u8);
+    value.into()
 }

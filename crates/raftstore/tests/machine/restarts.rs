@@ -79,6 +79,7 @@ fn removal_of_compacted_revisions_continues_after_a_restart() {
     store.wait_for_compaction_gc();
     store.flush().unwrap();
     let in_use = store.size_in_use();
+    let stored = store.stored_size();
     world.check(&store, "after a restart");
     let live: usize = world.model().now().values().map(|kv| kv.key.len() + kv.value.len() + 60).sum();
     assert!(in_use <= 2 * live as u64 + 200, "{in_use} bytes are in use for {live}");
@@ -86,7 +87,7 @@ fn removal_of_compacted_revisions_continues_after_a_restart() {
     // Neither a start nor a copy without the removed records counts other bytes.
     drop(store);
     let store = world.open().unwrap();
-    assert_eq!(store.size_in_use(), in_use);
+    assert_eq!((store.size_in_use(), store.stored_size()), (in_use, stored));
     store.defragment().unwrap();
     assert_eq!(store.size_in_use(), in_use);
 }

@@ -139,9 +139,9 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
         assert!(receive(&other).is_err(), "it has extra bytes");
     }
     let mut newer = bytes.to_vec();
-    newer[8] = 2;
+    newer[8] = 3;
     let error = receive(&newer).unwrap_err();
-    assert!(matches!(error, SnapshotError::UnknownFormat { format: 2, .. }), "{error}");
+    assert!(matches!(error, SnapshotError::UnknownFormat { format: 3, .. }), "{error}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::model::{Keys, Model};
 use super::rng::Rng;
 use bytes::Bytes;
+use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
@@ -51,6 +52,7 @@ impl World {
             volume: Arc::new(self.volume.clone()),
             snapshots: Arc::new(self.files.clone()),
             bounds: self.bounds,
+            compression: Compression::default(),
         }
     }
 

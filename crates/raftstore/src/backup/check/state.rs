@@ -1,6 +1,7 @@
 //! Reads a state database without changing it, using a copy.
 
 use crate::backup::{BackupError, Progress, Stage};
+use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{SledVolume, Volume};
 use crate::files::permissions::file_options;
@@ -67,15 +68,16 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
         write_bytes: 1 << 20,
     };
     let mut index = KeyIndex::default();
-    let loaded = Records::load(disk, limits, Arc::new(Counters::default()), &mut |record| {
-        let at = record.version.at;
-        let is_newer = index.push(&record).is_some();
-        if is_newer {
-            Ok(())
-        } else {
-            Err(format!("there are two records of revision {}.{}", at.revision, at.sub))
-        }
-    })?;
+    let loaded =
+        Records::load(disk, limits, Arc::new(Counters::default()), Compression::default(), &mut |record| {
+            let at = record.version.at;
+            let is_newer = index.push(&record).is_some();
+            if is_newer {
+                Ok(())
+            } else {
+                Err(format!("there are two records of revision {}.{}", at.revision, at.sub))
+            }
+        })?;
     Ok(loaded.map(|(_, (metadata, _))| metadata))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::node::Inner;
 
-/// Disk space for each byte of data: up to 2 in the state database before it is defragmented, 1 in the snapshot, 1.5
+/// Disk space for each byte of compressed data: up to 2 in the state database before it is defragmented, 1 in the snapshot, 1.5
 /// for a copy of either, and the rest for the log.
 const PER_BYTE: u64 = 5;
 
@@ -14,18 +14,23 @@ pub(in crate::node) struct DiskSize {
     /// Space that does not depend on the data: the reserve, as much again for writes during a snapshot, and the ends
     /// of the log.
     fixed: u64,
+    /// Size of the data before and after compression.
     data: u64,
+    stored: u64,
 }
 
 impl DiskSize {
     /// Space that the current data needs.
     pub(in crate::node) fn needed(&self) -> u64 {
-        self.fixed.saturating_add(PER_BYTE * self.data)
+        self.fixed.saturating_add(PER_BYTE * self.stored)
     }
 
-    /// Size of the data that the disk has space for. Never 0, which clients take for no limit.
+    /// Size of the data that the disk has space for, if it compresses as the current data does. Never 0, which clients
+    /// take for no limit.
     pub(in crate::node) fn data_limit(&self) -> u64 {
-        (self.available.saturating_sub(self.fixed) / PER_BYTE).max(1)
+        let stored_limit = self.available.saturating_sub(self.fixed) / PER_BYTE;
+        let limit = u128::from(stored_limit) * u128::from(self.data.max(1)) / u128::from(self.stored.max(1));
+        u64::try_from(limit).unwrap_or(u64::MAX).max(1)
     }
 }
 
@@ -34,13 +39,14 @@ impl Inner {
     pub(in crate::node) fn disk_size(&self) -> DiskSize {
         // An error is logged by the task that watches the disk space.
         let free = self.data_dir.free().unwrap_or_default();
-        let state = self.store.size().unwrap_or_default();
+        let state = self.store.file_size().unwrap_or_default();
         let snapshot = self.store.newest_snapshot().map_or(0, |snapshot| snapshot.size);
 
         DiskSize {
             available: free.saturating_add(state + snapshot + self.log.bytes()),
             fixed: self.bounds.reserve_bytes.saturating_add(self.bounds.log.segment_bytes).saturating_mul(2),
             data: self.store.size_in_use(),
+            stored: self.store.stored_size(),
         }
     }
 }
@@ -51,7 +57,7 @@ mod tests {
 
     #[test]
     fn the_data_reaches_its_limit_when_it_needs_the_whole_disk() {
-        let disk = DiskSize { available: 5400, fixed: 400, data: 1000 };
+        let disk = DiskSize { available: 5400, fixed: 400, data: 3000, stored: 1000 };
         assert_eq!((disk.needed(), disk.data_limit()), (disk.available, disk.data));
 
         assert_eq!(DiskSize { available: 0, ..disk }.data_limit(), 1);

@@ -95,6 +95,7 @@ impl Retention {
 
         Sizes {
             data: inner.store.size_in_use(),
+            stored: inner.store.stored_size(),
             snapshot: self.growth.snapshot_bytes,
             grown: self.growth.bytes,
             log: inner.log.bytes(),
@@ -105,7 +106,7 @@ impl Retention {
         let sizes = self.sizes();
         let Inner { bounds, disk_quota, .. } = &*self.inner;
         let is_possible =
-            sizes.grown > 0 && disk_quota.has(sizes.data) && Instant::now() >= self.snapshot_after;
+            sizes.grown > 0 && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
         let frees_space = disk_quota.is_short() && sizes.is_worth_freeing(bounds, disk_quota.is_low());
 
         is_possible && (sizes.is_log_long(bounds) || frees_space)
@@ -113,7 +114,7 @@ impl Retention {
 
     /// Returns the index of the snapshot's last entry.
     async fn write_snapshot(&mut self) -> Option<u64> {
-        let data = self.sizes().data;
+        let stored = self.sizes().stored;
         let written = match self.inner.write_snapshot().await {
             Ok(index) => index,
             Err(error) => {
@@ -124,7 +125,7 @@ impl Retention {
         };
 
         // Its header and the records that were unwritten are not space that another snapshot would free.
-        self.growth.snapshot_bytes = self.sizes().snapshot.min(data);
+        self.growth.snapshot_bytes = self.sizes().snapshot.min(stored);
 
         let known = async {
             while self.inner.consensus.progress().snapshot < written {
@@ -252,11 +253,13 @@ impl LogGrowth {
 /// Sizes in bytes that decide whether a snapshot is due.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sizes {
-    /// Current data and history.
+    /// Current data and history, before compression...
     data: u64,
+    /// ...and after it. A snapshot of them is not larger.
+    stored: u64,
     /// The newest snapshot.
     snapshot: u64,
-    /// The entries after it.
+    /// The entries after it, before compression.
     grown: u64,
     /// All files of the log.
     log: u64,
@@ -275,7 +278,7 @@ impl Sizes {
         let segment = bounds.log.segment_bytes;
         let freed = self.grown.min(self.log.saturating_sub(segment)) + self.shrunk();
 
-        let share = if is_low { self.data / 16 } else { self.data / 4 };
+        let share = if is_low { self.stored / 16 } else { self.stored / 4 };
         freed >= share.max(segment)
     }
 
@@ -287,7 +290,7 @@ impl Sizes {
 
     /// Bytes by which the next snapshot is smaller than the newest.
     fn shrunk(&self) -> u64 {
-        self.snapshot.saturating_sub(self.data)
+        self.snapshot.saturating_sub(self.stored)
     }
 }
 
@@ -302,7 +305,7 @@ mod tests {
     }
 
     fn sizes(data: u64, snapshot: u64, grown: u64) -> Sizes {
-        Sizes { data, snapshot, grown, log: grown + 16 }
+        Sizes { data, stored: data, snapshot, grown, log: grown + 16 }
     }
 
     #[test]

@@ -1,0 +1,237 @@
+//! Compression with zstd of log entries, blocks of records and snapshots. All numbers are little-endian.
+//!
+//! ```text
+//! plain length u32 | crc32c u32 (of the frame) | zstd frame
+//! ```
+//!
+//! Compressed and plain data are always both readable, and may be mixed in a file, so nothing is ever converted in
+//! place. Checksums of entries and records, and hashes of the state, cover the plain bytes.
+
+use crate::crash_point::CrashPoint;
+use bytes::{Buf, Bytes};
+use parking_lot::Mutex;
+use std::cell::RefCell;
+use std::fmt;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use zstd::zstd_safe::{CCtx, DCtx};
+
+/// Cluster version from which on data is compressed. Earlier releases can read everything that is written before.
+pub const CLUSTER_VERSION: u32 = 3;
+
+/// Maximum length of plain data. Longer data is not compressed, and a frame that claims more is damaged.
+pub(crate) const PLAIN_MAX: usize = 16 << 20;
+/// Shorter data is not worth an attempt.
+const PLAIN_MIN: usize = 256;
+/// Bytes before the frame.
+const HEAD: usize = 8;
+/// zstd's level. It is no part of the format.
+const LEVEL: i32 = 1;
+/// Maximum number of inputs that are skipped after those that did not shrink.
+const SKIPPED_MAX: u32 = 15;
+
+thread_local! {
+    // A new context costs more than a block does.
+    static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
+    static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+}
+
+/// Whether the log and the state database of a member are compressed. It begins off, and is never turned off again.
+#[derive(Clone)]
+pub struct Compression(Arc<Switch>);
+
+struct Switch {
+    is_on: AtomicBool,
+    /// Makes earlier releases reject the data directory. They would take compressed data for damage.
+    record_format: Box<dyn Fn() -> io::Result<()> + Send + Sync>,
+    /// Whether that has failed before. Locked while it runs.
+    has_failed: Mutex<bool>,
+}
+
+impl Compression {
+    /// Creates the switch of a data directory. It turns on only after `record_format` has succeeded.
+    pub fn new(record_format: impl Fn() -> io::Result<()> + Send + Sync + 'static) -> Compression {
+        let record_format = Box::new(record_format);
+        Compression(Arc::new(Switch {
+            is_on: AtomicBool::new(false),
+            record_format,
+            has_failed: Mutex::new(false),
+        }))
+    }
+
+    /// Turns compression on if the cluster version permits it. Returns whether it is on. May block on the disk.
+    pub fn follow(&self, cluster_version: u32) -> bool {
+        if cluster_version < CLUSTER_VERSION || self.is_on() {
+            return self.is_on();
+        }
+
+        let mut has_failed = self.0.has_failed.lock();
+        if let Err(error) = (self.0.record_format)() {
+            if !std::mem::replace(&mut *has_failed, true) {
+                tracing::warn!(%error, "can't record the new format of the data directory; data is not compressed until then");
+            }
+            return false;
+        }
+        CrashPoint::FormatRecorded.reach();
+
+        self.0.is_on.store(true, Ordering::Release);
+        true
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        self.0.is_on.load(Ordering::Acquire)
+    }
+}
+
+/// For data that no earlier release can open.
+impl Default for Compression {
+    fn default() -> Compression {
+        Compression::new(|| Ok(()))
+    }
+}
+
+impl fmt::Debug for Compression {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Compression").field(&self.is_on()).finish()
+    }
+}
+
+/// Compresses a sequence of inputs. While they don't shrink, as encrypted values don't, it tries ever fewer of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Compressor {
+    /// Number of consecutive attempts that failed.
+    misses: u32,
+    /// Number of inputs to skip before the next attempt.
+    skip: u32,
+}
+
+impl Compressor {
+    /// Returns the compressed form, if it saves at least an eighth.
+    pub(crate) fn compress(&mut self, plain: &[u8]) -> Option<Vec<u8>> {
+        if !(PLAIN_MIN..=PLAIN_MAX).contains(&plain.len()) {
+            return None;
+        }
+        if self.skip > 0 {
+            self.skip -= 1;
+            return None;
+        }
+
+        let compressed = compress(plain);
+        if compressed.is_some() {
+            self.misses = 0;
+        } else {
+            self.skip = self.misses;
+            self.misses = SKIPPED_MAX.min(self.misses + 1);
+        }
+        compressed
+    }
+}
+
+fn compress(plain: &[u8]) -> Option<Vec<u8>> {
+    // zstd fails if its frame does not fit.
+    let mut bytes = vec![0; plain.len() - plain.len() / 8];
+    let (head, frame) = bytes.split_at_mut(HEAD);
+    let length = COMPRESSOR.with_borrow_mut(|context| context.compress(frame, plain, LEVEL)).ok()?;
+
+    head[..4].copy_from_slice(&u32::try_from(plain.len()).ok()?.to_le_bytes());
+    head[4..].copy_from_slice(&crc32c::crc32c(&frame[..length]).to_le_bytes());
+    bytes.truncate(HEAD + length);
+    Some(bytes)
+}
+
+/// Returns the plain bytes; `None` when the data is damaged.
+pub(crate) fn decompress(mut compressed: &[u8]) -> Option<Bytes> {
+    let length = usize::try_from(compressed.try_get_u32_le().ok()?).ok()?;
+    let crc = compressed.try_get_u32_le().ok()?;
+    if length > PLAIN_MAX || crc32c::crc32c(compressed) != crc {
+        return None;
+    }
+
+    // zstd writes no more than the capacity.
+    let mut plain = Vec::with_capacity(length);
+    DECOMPRESSOR.with_borrow_mut(|context| context.decompress(&mut plain, compressed)).ok()?;
+    (plain.len() == length).then(|| plain.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::mix;
+
+    fn text() -> Vec<u8> {
+        b"pintle ".repeat(100)
+    }
+
+    fn noise() -> Vec<u8> {
+        (0..100).flat_map(|number| mix(number, 0).to_le_bytes()).collect()
+    }
+
+    /// Compressed data with a valid checksum that claims to have `length` plain bytes.
+    fn claiming(length: usize, plain: &[u8]) -> Vec<u8> {
+        let frame = zstd::bulk::compress(plain, LEVEL).unwrap();
+        [&(length as u32).to_le_bytes(), &crc32c::crc32c(&frame).to_le_bytes(), frame.as_slice()].concat()
+    }
+
+    #[test]
+    fn reads_what_cluster_version_3_has_stored() {
+        let stored = b"\xbc\x02\x00\x00\x6c\xb5\xa5\x8a\
+            \x28\xb5\x2f\xfd\x60\xbc\x01\x75\x00\x00\x38\x70\x69\x6e\x74\x6c\x65\x20\x01\x00\xb2\x54\x15\x23";
+        assert_eq!(decompress(stored).unwrap(), text());
+    }
+
+    #[test]
+    fn every_changed_or_missing_byte_is_detected() {
+        let compressed = Compressor::default().compress(&text()).unwrap();
+        assert_eq!(decompress(&compressed).unwrap(), text());
+
+        for at in 0..compressed.len() {
+            assert_eq!(decompress(&compressed[..at]), None, "cut at {at}");
+            for bit in 0..8 {
+                let mut other = compressed.clone();
+                other[at] ^= 1 << bit;
+                assert_eq!(decompress(&other), None, "bit {bit} of byte {at}");
+            }
+        }
+    }
+
+    #[test]
+    fn nothing_expands_beyond_its_claim_or_the_limit() {
+        let huge = vec![0; PLAIN_MAX + 1];
+        assert_eq!(Compressor::default().compress(&huge), None);
+        assert_eq!(decompress(&claiming(huge.len(), &huge)), None);
+        assert_eq!(decompress(&claiming(1000, &huge)), None);
+
+        let largest = Compressor::default().compress(&huge[1..]).unwrap();
+        assert_eq!(decompress(&largest).unwrap().len(), PLAIN_MAX);
+    }
+
+    #[test]
+    fn one_input_that_does_not_shrink_skips_nothing_and_many_skip_a_few() {
+        let mut compressor = Compressor::default();
+        assert_eq!(compressor.compress(&noise()), None);
+        assert!(compressor.compress(&text()).is_some());
+
+        for _ in 0..1000 {
+            assert_eq!(compressor.compress(&noise()), None);
+        }
+        assert_eq!(compressor.misses, SKIPPED_MAX);
+        assert!((0..=SKIPPED_MAX).any(|_| compressor.compress(&text()).is_some()));
+    }
+
+    #[test]
+    fn turns_on_only_at_its_version_and_after_the_format_is_recorded() {
+        let can_record = Arc::new(AtomicBool::new(true));
+        let record = Arc::clone(&can_record);
+        let compression = Compression::new(move || {
+            if record.load(Ordering::Relaxed) { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
+        });
+        assert!(!compression.follow(CLUSTER_VERSION - 1));
+
+        can_record.store(false, Ordering::Relaxed);
+        assert!(!compression.follow(CLUSTER_VERSION) && !compression.is_on());
+
+        can_record.store(true, Ordering::Relaxed);
+        assert!(compression.follow(CLUSTER_VERSION) && compression.is_on());
+    }
+}

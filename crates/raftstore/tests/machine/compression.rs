@@ -1,0 +1,103 @@
+//! Compression of the state database and of snapshots, which begins with its cluster version.
+
+use super::model::{Model, key};
+use super::rng::Rng;
+use super::world::World;
+use bytes::Bytes;
+use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
+use pintle_raftstore::disk::MemoryVolume;
+use pintle_raftstore::store::{OpenError, Options, Store};
+use pintle_wire::pintle::command::command::Command as Body;
+use pintle_wire::pintle::command::{ClusterVersion, Command};
+use prost::Message;
+use std::io;
+
+const VALUES: u64 = 10;
+const VALUE_BYTES: u64 = 50_000;
+
+/// A log that raises the cluster version, and then writes `value` to several keys.
+fn world(version: u32, value: &Bytes) -> World {
+    let mut world = World::new();
+    let raise = Command { command: Some(Body::ClusterVersion(ClusterVersion { version })) };
+    world.log(Model::new(), raise.encode_to_vec().into());
+
+    for number in 0..VALUES {
+        let mut model = world.model();
+        let put = model.put(key(number), value.clone());
+        world.log(model, put);
+    }
+    world
+}
+
+fn text() -> Bytes {
+    vec![b't'; VALUE_BYTES as usize].into()
+}
+
+/// Applies the log, and writes each entry alone.
+fn apply(world: &World, store: &Store) {
+    for entry in &world.log {
+        store.apply(vec![entry.clone()]).unwrap();
+        store.flush().unwrap();
+    }
+}
+
+#[test]
+fn only_the_new_cluster_version_compresses_and_the_state_is_the_same() {
+    let outcome = |version| {
+        let world = world(version, &text());
+        let store = world.open().unwrap();
+        apply(&world, &store);
+        world.check(&store, "applied");
+        assert!(store.size().unwrap() >= store.size_in_use());
+
+        let snapshot = store.snapshot().unwrap();
+        let format = snapshot.read(8, 1).unwrap()[0];
+        let state = (store.hash_kv(0).unwrap(), store.size_in_use());
+        (state, format, [store.file_size().unwrap(), snapshot.size])
+    };
+
+    let (plain_state, format, sizes) = outcome(CLUSTER_VERSION - 1);
+    assert!(format == 1 && sizes.iter().all(|size| *size > VALUES * VALUE_BYTES), "{format}, {sizes:?}");
+
+    let (state, format, sizes) = outcome(CLUSTER_VERSION);
+    assert!(format == 2 && sizes.iter().all(|size| *size < VALUE_BYTES), "{format}, {sizes:?}");
+    assert_eq!(state, plain_state);
+}
+
+#[test]
+fn values_that_do_not_shrink_are_stored_as_they_are() {
+    let world = world(CLUSTER_VERSION, &Rng::new(1).bytes(VALUE_BYTES as usize));
+    let store = world.open().unwrap();
+    apply(&world, &store);
+
+    assert_eq!(store.stored_size(), store.size_in_use());
+}
+
+#[test]
+fn a_database_that_is_built_from_a_snapshot_is_compressed() {
+    let world = world(CLUSTER_VERSION, &text());
+    let store = world.open().unwrap();
+    apply(&world, &store);
+    store.snapshot().unwrap();
+    drop(store);
+
+    let world = World { volume: MemoryVolume::new(), ..world };
+    let store = world.open().unwrap();
+    world.check(&store, "from the snapshot");
+    assert!(store.file_size().unwrap() < VALUE_BYTES);
+}
+
+#[test]
+fn the_database_is_plain_until_the_format_is_recorded_and_a_defragmentation_converts_it() {
+    let world = world(CLUSTER_VERSION, &text());
+    let compression = Compression::new(|| Err(io::ErrorKind::StorageFull.into()));
+    let store = Store::open(Options { compression, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    apply(&world, &store);
+    assert_eq!(store.stored_size(), store.size_in_use());
+    drop(store);
+
+    let store = world.open().unwrap();
+    store.defragment().unwrap();
+    world.check(&store, "converted");
+    assert!(store.file_size().unwrap() < VALUE_BYTES);
+}
