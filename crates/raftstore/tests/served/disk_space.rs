@@ -434,10 +434,33 @@ async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
     let newest = node.store().newest_snapshot().unwrap();
     disk.snapshots.flip(&newest.name, 200);
 
-    disk.set_free(RESERVE / 2);
+    // Short of space, but with enough for a snapshot.
+    disk.set_free(5 * RESERVE);
     until("the log is purged", async || node.progress().purged >= newest.entry_id.index).await;
 
     node.store().newest_snapshot().unwrap().verify().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    for key in ["a", "b"] {
+        node.put(put(key, 1000)).await.unwrap();
+        node.snapshot_now().await.unwrap();
+    }
+    until("the log is purged up to the older snapshot", async || node.progress().purged > 0).await;
+
+    let newest = node.store().newest_snapshot().unwrap();
+    disk.snapshots.flip(&newest.name, 200);
+    disk.snapshots.set_full(true);
+    assert!(node.store().replace_if_damaged(&newest).is_err());
+
+    disk.set_free(RESERVE / 2);
+    cluster.until_known_full(&[0]).await;
+    // Longer than the interval between checks.
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    assert!(node.progress().purged < newest.entry_id.index);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -185,8 +185,13 @@ impl Retention {
             return Ok(Some(fallback.index.min(progress.snapshot)));
         }
 
+        if older.is_none() && progress.purged >= progress.snapshot {
+            return Ok(Some(progress.purged));
+        }
+
+        // Also if there seems to be no older one: the newest may have been set aside, and not replaced yet.
         let is_verified = verified == Some(self.growth.snapshot);
-        if (has_fallback || older.is_some()) && !is_verified && !self.verify_newest().await? {
+        if !is_verified && !self.verify_newest().await? {
             return Ok(None);
         }
         if older.is_some() {
@@ -201,9 +206,14 @@ impl Retention {
         older.size + log <= self.inner.bounds.log_bytes.saturating_mul(2)
     }
 
-    /// Returns whether the newest snapshot is intact. If it is not, it is replaced.
+    /// Returns whether the newest snapshot is intact. If it is not, it is replaced, or an error without space for that.
     async fn verify_newest(&self) -> Result<bool, SnapshotError> {
         let Some(newest) = self.inner.store.newest_snapshot() else { return Ok(false) };
+        if !self.inner.disk_quota.has(self.inner.store.stored_size()) {
+            self.on_disk(move |_| newest.verify()).await?;
+            return Ok(true);
+        }
+
         let is_replaced = self.on_disk(move |store| store.replace_if_damaged(&newest)).await?;
 
         if is_replaced && let Err(error) = self.inner.consensus.snapshot().await {
