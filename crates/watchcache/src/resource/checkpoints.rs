@@ -9,6 +9,7 @@ use pintle_storage::Revision;
 use tokio::time::Instant;
 
 use super::entry_map::EntryMap;
+use super::spare_capacity;
 
 /// A checkpoint is made after this number of changes...
 const EVERY_CHANGES: usize = 256;
@@ -106,6 +107,7 @@ impl Checkpoints {
 
     fn drop_oldest(&mut self) {
         self.bytes -= self.checkpoints.pop_front().map_or(self.bytes, |checkpoint| checkpoint.bytes);
+        spare_capacity::release(&mut self.checkpoints);
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -120,4 +122,21 @@ impl Checkpoints {
 /// Bytes of nodes that `changes` copy in a tree with this number of entries, estimated.
 fn copied_bytes(changes: usize, entries: usize) -> usize {
     (changes * NODES_OF_A_CHANGE).min(entries * NODES_OF_AN_ENTRY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_checkpoints_release_their_slots() {
+        let mut all = Checkpoints::new();
+        for revision in 1..=1000 {
+            all.keep(Revision::new(revision), &EntryMap::default(), Instant::now());
+        }
+
+        all.drop_below(Revision::new(901));
+        assert_eq!(all.len(), 100);
+        assert!(all.checkpoints.capacity() <= 400, "{}", all.checkpoints.capacity());
+    }
 }

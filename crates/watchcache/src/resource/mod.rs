@@ -28,6 +28,7 @@ mod revocable_snapshot;
 mod ring;
 mod shared_filter;
 mod snapshot;
+mod spare_capacity;
 mod undecryptable;
 mod usage;
 mod watcher_index;

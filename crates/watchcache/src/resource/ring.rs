@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::change::Change;
 use super::large_events::LargeEvents;
+use super::spare_capacity;
 use crate::event::{EventFormat, EventKind};
 
 /// Most bytes of encoded events. The newest one is kept whatever its size.
@@ -107,7 +108,7 @@ impl Ring {
         let target = self.change_bytes.saturating_sub(bytes);
         while let Some(Slot { change, events }) = self.slots.front() {
             if self.change_bytes <= target && change.revision > self.floor {
-                return;
+                break;
             }
             self.floor = change.revision;
             self.change_bytes -= change.size(self.cached);
@@ -116,6 +117,9 @@ impl Ring {
             self.large_events.remove(self.first);
             self.first += 1;
         }
+
+        spare_capacity::release(&mut self.slots);
+        spare_capacity::release(&mut self.encoded_order);
     }
 
     /// Removes and returns all changes, oldest first.
@@ -238,5 +242,34 @@ impl Ring {
 
     pub(crate) fn encoded_bytes(&self) -> usize {
         self.encoded_bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pintle_storage::{KeyValue, Payload};
+
+    use super::*;
+    use crate::entry::Entry;
+
+    #[test]
+    fn trimmed_ring_buffer_releases_its_slots() {
+        let mut ring = Ring::new(true);
+        for revision in (1..=1000).map(Revision::new) {
+            let kv = KeyValue {
+                key: Bytes::from_static(b"pods/a"),
+                payload: Payload::Bytes(Bytes::new()),
+                stale: false,
+                create_revision: revision,
+                mod_revision: revision,
+                version: 1,
+                lease: None,
+            };
+            ring.push(Arc::new(Change::new(revision, Some(Entry::transient(kv, 5)), None)));
+        }
+
+        ring.shrink(ring.change_bytes() / 10 * 9);
+        assert_eq!(ring.len(), 100);
+        assert!(ring.slots.capacity() <= 400, "{}", ring.slots.capacity());
     }
 }
