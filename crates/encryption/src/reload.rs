@@ -88,7 +88,7 @@ impl Encryption {
         let new = self.keyring_of(file).await?;
         new.health().map_err(ReloadError::Unhealthy)?;
 
-        let begun = Instant::now();
+        let begun = self.plain_writes.begin_scan();
         let dropped = dropped(&old, &new);
         let prefixes = dropped.iter().flat_map(|dropped| old.key_prefixes(&dropped.resource)).collect();
         let mut scan = Scan::new(self, prefixes);
@@ -99,7 +99,7 @@ impl Encryption {
             }
         }
 
-        self.replace_keyring(new, &dropped, begun)?;
+        self.replace_keyring(new, &dropped, *begun)?;
         self.retries.request();
         self.counts_outdated.notify_one();
         Ok(())
