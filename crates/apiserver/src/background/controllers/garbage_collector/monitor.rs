@@ -13,13 +13,16 @@ use pintle_watchcache::{Delivery, Entry, EventKind, WatchEvent};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+/// Number of resources without a watch from which those are forgotten that are not served any more.
+const UNWATCHED_MAX: usize = 256;
+
 /// Progress of the watches.
 #[derive(Debug, Default)]
 pub(super) struct Monitors {
     /// Revision up to which the graph has the changes of each stored resource, by its prefix.
     seen: HashMap<Str, Revision>,
-    /// Prefixes of the resources whose watches have ended.
-    interrupted: HashSet<Str>,
+    /// Stored resources whose watches have ended.
+    interrupted: HashSet<GroupResource>,
     /// Resources of extension servers whose first list has succeeded or failed.
     tried: HashSet<GroupResource>,
     /// Resources of extension servers whose objects the graph has forgotten, and not got again.
@@ -41,14 +44,18 @@ impl Collector<'_> {
                 monitors.seen.insert(lister.prefix.clone(), *revision);
 
                 // Owners may have been deleted since the last watch ended.
-                let was_interrupted = monitors.interrupted.remove(&lister.prefix);
+                let was_interrupted = monitors.interrupted.remove(&lister.endpoint.group_resource());
                 if was_interrupted { self.graph.lock().all() } else { Vec::new() }
             }
             Delivery::Ended(_) => {
+                let resource = lister.endpoint.group_resource();
+                let served = self.client.server.served();
+                let is_served = |other: &GroupResource| served.is_served(&other.group, &other.resource);
+
                 let mut monitors = self.monitors.lock();
                 monitors.seen.remove(&lister.prefix);
-                monitors.interrupted.insert(lister.prefix.clone());
-                self.graph.lock().forget(&lister.endpoint.group_resource())
+                add_unwatched(&mut monitors.interrupted, resource.clone(), is_served);
+                self.graph.lock().forget(&resource)
             }
         };
 
@@ -107,9 +114,13 @@ impl Collector<'_> {
                 Vec::new()
             }
             None => {
+                let extensions = self.client.server.aggregation.extensions();
+                let is_served =
+                    |other: &GroupResource| extensions.iter().any(|extension| extension.group == other.group);
+
                 let mut monitors = self.monitors.lock();
                 monitors.tried.remove(&resource);
-                monitors.forgotten.insert(resource.clone());
+                add_unwatched(&mut monitors.forgotten, resource.clone(), is_served);
                 self.graph.lock().forget(&resource)
             }
         };
@@ -210,11 +221,42 @@ impl Collector<'_> {
     }
 }
 
+/// A resource that is not served may return soon, but most never do: CRDs and APIServices get ever new names.
+fn add_unwatched(
+    unwatched: &mut HashSet<GroupResource>,
+    resource: GroupResource,
+    is_served: impl Fn(&GroupResource) -> bool,
+) {
+    if unwatched.len() >= UNWATCHED_MAX {
+        unwatched.retain(is_served);
+    }
+    unwatched.insert(resource);
+}
+
 fn extension_key(resource: &GroupResource, object: &Value) -> Key {
     Key {
         group: resource.group.clone(),
         plural: resource.resource.clone(),
         namespace: object.namespace().into(),
         name: object.name().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_served_resources_stay_unwatched_for_ever() {
+        let pods = GroupResource::new("", "pods");
+        let mut unwatched = HashSet::from([pods.clone()]);
+
+        for number in 0..3 * UNWATCHED_MAX {
+            let deleted = GroupResource::new("example.com", format!("tabs{number}"));
+            add_unwatched(&mut unwatched, deleted.clone(), |resource| *resource == pods);
+
+            assert!(unwatched.contains(&pods) && unwatched.contains(&deleted));
+            assert!(unwatched.len() <= UNWATCHED_MAX);
+        }
     }
 }
