@@ -40,7 +40,7 @@ impl TokenAuthenticator for Signed {
 #[divan::bench]
 fn cached_token(bencher: Bencher<'_, '_>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
-    let tokens = Tokens::new(vec![Box::new(Signed::new())], vec!["api".to_owned()]);
+    let tokens = Tokens::new(vec![Box::new(Signed::new())], vec!["api".to_owned()], &Default::default());
     let _runtime = runtime.enter();
     bencher.bench_local(|| {
         tokens

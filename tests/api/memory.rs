@@ -265,3 +265,29 @@ async fn paused_watch_over_http1_is_closed() {
     until(async || server.log().contains("connections closed to free memory")).await;
     assert!(timeout(TIMEOUT, paused.collect()).await.unwrap().is_err());
 }
+
+#[tokio::test]
+async fn caches_shrink_to_the_budget() {
+    const MIB: f64 = 1024.0 * 1024.0;
+    let server = start().await;
+
+    // Admission decodes the namespace of each write. These count as 1.4 MB each.
+    let annotations = json!({"text": "x".repeat(240_000)});
+    for number in 0..20 {
+        let namespace = json!({"metadata": {"name": format!("n{number}"), "annotations": annotations}});
+        let headers = [("authorization", TOKEN), ("content-type", "application/json")];
+        let is_created = async || {
+            let post = request("POST", "/api/v1/namespaces", &headers, namespace.to_string());
+            let reply = server.connect(Protocol::H2).await.send(post).await;
+            reply.is_ok_and(|reply| matches!(reply.status, 201 | 409))
+        };
+        until(is_created).await;
+
+        let path = format!("/api/v1/namespaces/n{number}/configmaps");
+        assert_eq!(server.post(&path, config_map("a", 1)).await.status, 201);
+    }
+
+    let decoded = r#"pintle_cache_size_bytes{cache="decoded_objects"}"#;
+    until_metric(&server, decoded, |bytes| (8.0 * MIB..=16.0 * MIB).contains(&bytes)).await;
+    until_metric(&server, r#"pintle_cache_size_bytes{cache="objects"}"#, |bytes| bytes > 4.5 * MIB).await;
+}

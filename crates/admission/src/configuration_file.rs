@@ -9,6 +9,7 @@ use pintle_config::{AdmissionConfig, ConfigurationKind, check_single_document, w
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Value};
 use pintle_schema::yaml::{self, Parsed};
+use pintle_watchcache::Caches;
 use std::path::{Path, PathBuf};
 
 const KINDS: [ConfigurationKind; 2] = [
@@ -43,6 +44,7 @@ const VERSIONED: [&str; 8] = [
 #[derive(Debug)]
 pub(super) struct ConfigurationFile<'a> {
     flags: &'a AdmissionConfig,
+    caches: Caches,
     entries: Vec<Value>,
 }
 
@@ -50,6 +52,8 @@ pub(super) struct ConfigurationFile<'a> {
 #[derive(Debug)]
 pub(super) struct PluginSettings<'a> {
     pub(super) flags: &'a AdmissionConfig,
+    /// Caches of the server, for a plugin that has one.
+    pub(super) caches: Caches,
     /// Its configuration in YAML or JSON, if the file has one.
     pub(super) text: Option<Vec<u8>>,
     /// File that has the configuration.
@@ -57,8 +61,11 @@ pub(super) struct PluginSettings<'a> {
 }
 
 impl<'a> ConfigurationFile<'a> {
-    pub(super) fn read(flags: &'a AdmissionConfig) -> Result<ConfigurationFile<'a>, AdmissionConfigError> {
-        let mut file = ConfigurationFile { flags, entries: Vec::new() };
+    pub(super) fn read(
+        flags: &'a AdmissionConfig,
+        caches: Caches,
+    ) -> Result<ConfigurationFile<'a>, AdmissionConfigError> {
+        let mut file = ConfigurationFile { flags, caches, entries: Vec::new() };
         if let Some(path) = &flags.file {
             file.entries = file.read_entries(path).map_err(AdmissionConfigError::of_file)?;
             for warning in file.ignored_entries() {
@@ -93,6 +100,7 @@ impl<'a> ConfigurationFile<'a> {
     fn settings_of(&self, plugin: &str) -> Result<PluginSettings<'a>, SettingsError> {
         let mut settings = PluginSettings {
             flags: self.flags,
+            caches: self.caches.clone(),
             text: None,
             path: self.flags.file.clone().unwrap_or_default(),
         };

@@ -88,7 +88,7 @@ impl Admission {
         authorization: &Arc<Authorization>,
         services: &Arc<ClusterServices>,
     ) -> Result<Admission, AdmissionConfigError> {
-        let file = ConfigurationFile::read(config)?;
+        let file = ConfigurationFile::read(config, cache.caches().clone())?;
         let dynamic = |phase| DynamicAdmission::new(phase, &file, gates, cache, authorization, services);
 
         Ok(Admission {

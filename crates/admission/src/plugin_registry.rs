@@ -239,8 +239,9 @@ mod tests {
             disabled: disabled.iter().map(|name| (*name).to_owned()).collect(),
             ..AdmissionConfig::default()
         };
-        let is_on =
-            |name: &str, config: &AdmissionConfig| ConfigurationFile::read(config).unwrap().is_enabled(name);
+        let is_on = |name: &str, config: &AdmissionConfig| {
+            ConfigurationFile::read(config, Default::default()).unwrap().is_enabled(name)
+        };
 
         assert!(is_on("Priority", &flags(&[], &[])));
         assert!(is_on("Priority", &flags(&["Priority"], &[])));

@@ -72,6 +72,7 @@ pub(super) fn started<T>(
     start: fn(&PluginSettings<'_>) -> Result<T, SettingsError>,
 ) -> Result<T, SettingsError> {
     start(&PluginSettings {
+        caches: Default::default(),
         flags: &AdmissionConfig::default(),
         text: Some(text.into()),
         path: "settings.yaml".into(),

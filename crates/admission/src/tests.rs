@@ -35,7 +35,8 @@ impl Cluster {
         let admission = Arc::new(admission.unwrap());
         let aggregation =
             Arc::new(pintle_resources::Aggregation::new(&Default::default(), &services).unwrap());
-        Cluster { storage, admission, aggregation, conversions: Arc::new(Conversions::new(&services)) }
+        let conversions = Arc::new(Conversions::new(&services, cache.caches()));
+        Cluster { storage, admission, aggregation, conversions }
     }
 
     /// Writes directly to storage, as another API server would.

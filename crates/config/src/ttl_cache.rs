@@ -2,16 +2,23 @@
 
 use lru::LruCache;
 use parking_lot::RwLock;
+use pintle_watchcache::{Cache, CacheSize};
 use std::fmt;
 use std::hash::Hash;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Estimated memory of an entry, such as the user of a token.
+const ENTRY_BYTES: usize = 1024;
+
 /// Values with their expiry times. When it is full, the least recently used one is removed.
 ///
 /// Upstream: cache.LRUExpireCache
-pub struct TtlCache<K, V>(RwLock<LruCache<K, Entry<V>>>);
+pub struct TtlCache<K, V> {
+    entries: RwLock<LruCache<K, Entry<V>>>,
+    capacity: usize,
+}
 
 struct Entry<V> {
     value: V,
@@ -22,18 +29,18 @@ impl<K: Hash + Eq, V: Clone> TtlCache<K, V> {
     /// Cache of at most `capacity` values, and at least one. It takes memory only as it fills.
     pub fn new(capacity: usize) -> TtlCache<K, V> {
         let mut entries = LruCache::unbounded();
-        entries.resize(NonZeroUsize::new(capacity).unwrap_or(NonZeroUsize::MIN));
-        TtlCache(RwLock::new(entries))
+        entries.resize(at_least_one(capacity));
+        TtlCache { entries: RwLock::new(entries), capacity }
     }
 
     /// Value that has not expired. It becomes the most recently used one.
     pub fn get(&self, key: &K) -> Option<V> {
-        self.0.write().get(key)?.unexpired()
+        self.entries.write().get(key)?.unexpired()
     }
 
     /// Like [`get`](Self::get), but does not count as a use, so that readers don't wait for each other.
     pub fn peek(&self, key: &K) -> Option<V> {
-        self.0.read().peek(key)?.unexpired()
+        self.entries.read().peek(key)?.unexpired()
     }
 
     /// Keeps a value for `ttl`; not at all if that is zero, or longer than the clock can tell.
@@ -45,12 +52,40 @@ impl<K: Hash + Eq, V: Clone> TtlCache<K, V> {
         let now = Instant::now();
         let Some(expires) = now.checked_add(ttl) else { return };
 
-        let mut entries = self.0.write();
+        let mut entries = self.entries.write();
         while entries.peek_lru().is_some_and(|(_, entry)| entry.expires <= now) {
             entries.pop_lru();
         }
         entries.put(key, Entry { value, expires });
     }
+}
+
+impl<K: Hash + Eq + Clone + Send + Sync, V: Send + Sync> Cache for TtlCache<K, V> {
+    fn size(&self) -> CacheSize {
+        let entries = self.entries.read().len();
+        CacheSize { entries, bytes: entries * ENTRY_BYTES }
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        let capacity = self.capacity.min(bytes / ENTRY_BYTES);
+        self.entries.write().resize(at_least_one(capacity));
+    }
+
+    /// An insertion only removes the expired values that were used least recently.
+    fn drop_unused(&self) {
+        let now = Instant::now();
+        let mut entries = self.entries.write();
+
+        let expired = entries.iter().filter(|(_, entry)| entry.expires <= now);
+        let keys: Vec<K> = expired.map(|(key, _)| key.clone()).collect();
+        for key in keys {
+            entries.pop(&key);
+        }
+    }
+}
+
+fn at_least_one(capacity: usize) -> NonZeroUsize {
+    NonZeroUsize::new(capacity).unwrap_or(NonZeroUsize::MIN)
 }
 
 impl<V: Clone> Entry<V> {
@@ -62,7 +97,7 @@ impl<V: Clone> Entry<V> {
 /// Prints the number of entries, which may hold secrets.
 impl<K: Hash + Eq, V> fmt::Debug for TtlCache<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "TtlCache({} entries)", self.0.read().len())
+        write!(f, "TtlCache({} entries)", self.entries.read().len())
     }
 }
 
@@ -100,5 +135,29 @@ mod tests {
 
         cache.insert("new", 4, TTL);
         assert_eq!(["used", "peeked", "new"].map(|key| cache.get(&key)), [Some(1), None, Some(4)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn expired_values_leave_without_an_insertion() {
+        let cache = TtlCache::new(3);
+        cache.insert("long", 1, 2 * TTL);
+        cache.insert("short", 2, TTL);
+
+        tokio::time::advance(TTL).await;
+        cache.drop_unused();
+        assert_eq!(cache.size().entries, 1);
+        assert_eq!(cache.get(&"long"), Some(1));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn limit_applies_below_the_capacity() {
+        let cache = TtlCache::new(3);
+        for (limit, wanted) in [(2, 2), (0, 1), (10, 3)] {
+            cache.set_limit(limit * ENTRY_BYTES);
+            for key in 0..10 {
+                cache.insert(key, (), TTL);
+            }
+            assert_eq!(cache.size().entries, wanted, "{limit}");
+        }
     }
 }

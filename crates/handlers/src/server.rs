@@ -217,7 +217,7 @@ impl Server {
             shared_leases: SharedLeases::new(parts.config.expiry),
             crds: Crds::new(&parts.cache),
             flow_control: FlowControl::new(flow_control_mode(&parts.config)),
-            conversions: Conversions::new(&parts.services),
+            conversions: Conversions::new(&parts.services, parts.cache.caches()),
             config: parts.config,
             sources: Sources,
             cpu: CpuScheduler::for_current_runtime(),

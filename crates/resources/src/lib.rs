@@ -16,7 +16,9 @@ pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
     ExtensionClient, ExtensionError, ExtensionEvent, ExtensionList, ExtensionResource, ExtensionTlsError,
 };
-pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry, indexed_field};
+pub use cached_resource::{
+    CachedResource, EntryMemo, ObjectInUse, decode_entry, decoded_size, indexed_field,
+};
 pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, ServicePort};
 pub use context::{
     AuditAnnotations, AuditContent, AuditContext, MeasuredRequest, Query, Received, RecentRequests,

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::budget::Budget;
+use crate::caches::{Cache, CacheSize, Caches};
 use crate::config::{Config, ResourceConfig};
 use crate::context::CacheContext;
 use crate::encodings::Encodings;
@@ -32,7 +33,8 @@ pub struct WatchCache {
     reloaded: Notify,
     budget: Arc<Budget>,
     config: Config,
-    encodings: Encodings,
+    encodings: Arc<Encodings>,
+    caches: Caches,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
@@ -77,6 +79,10 @@ impl WatchCache {
         assert!(config.storage_prefix.ends_with('/'), "keys are split at the slash after the storage prefix");
         assert!(config.page_size > 0 && config.pages_in_flight > 0, "loading needs pages");
 
+        let encodings = Arc::new(Encodings::new(config.encodings_bytes));
+        let caches = Caches::default();
+        caches.add("encodings", &encodings);
+
         let budget = Arc::new(Budget::new(config.ring_bytes, config.checkpoint_bytes));
         let contexts =
             storage.indexes().map(|cluster| CacheContext::new(&storage, cluster, &budget, &config));
@@ -88,7 +94,8 @@ impl WatchCache {
             clusters,
             budget,
             reloaded: Notify::new(),
-            encodings: Encodings::new(config.encodings_bytes),
+            encodings,
+            caches,
             config,
             tasks: tasks.clone(),
             stop,
@@ -231,13 +238,35 @@ impl WatchCache {
         &self.encodings
     }
 
-    /// Sizes and counts for metrics. Visits every resource.
+    /// The caches of the server whose values can be made again. The encodings are one of them.
+    pub fn caches(&self) -> &Caches {
+        &self.caches
+    }
+
+    /// Sizes of the parts that are not among the [`caches`](Self::caches), by their labels in metrics. Visits every
+    /// resource, but no watcher.
+    pub fn sizes(&self) -> [(&'static str, CacheSize); 3] {
+        let mut objects = CacheSize::default();
+        let mut history = CacheSize::default();
+        let mut checkpoints = CacheSize::default();
+
+        self.budget.each(|resource| {
+            resource.read(|state| {
+                let history_bytes = state.ring.change_bytes() + state.ring.encoded_bytes();
+                objects += CacheSize { entries: state.map.len(), bytes: state.map.bytes() };
+                history += CacheSize { entries: state.ring.len(), bytes: history_bytes };
+                checkpoints +=
+                    CacheSize { entries: state.checkpoints.len(), bytes: state.checkpoints.bytes() };
+            });
+        });
+        [("objects", objects), ("watch_history", history), ("checkpoints", checkpoints)]
+    }
+
+    /// Sizes and counts. Visits every resource and its watchers.
     pub fn stats(&self) -> Stats {
-        let mut stats = Stats {
-            encodings: self.encodings.len(),
-            encodings_bytes: self.encodings.bytes(),
-            ..Stats::default()
-        };
+        let encodings = self.encodings.size();
+        let mut stats =
+            Stats { encodings: encodings.entries, encodings_bytes: encodings.bytes, ..Stats::default() };
         self.budget.each(|resource| resource.count(&mut stats));
         stats
     }

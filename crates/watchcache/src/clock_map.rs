@@ -1,13 +1,17 @@
 //! Map with a size limit, for values that can be computed again.
 //!
 //! Eviction is CLOCK with several chances: the hand takes one from each value that it passes, and evicts a value that
-//! has none left. A read restores them.
+//! has none left. A read restores them. Time takes chances too, so that a map does not fill up with values that nobody
+//! can ask for any more.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use foldhash::fast::RandomState;
+use parking_lot::RwLock;
+
+use crate::caches::{Cache, CacheSize};
 
 /// Chances of a value that has been read. A new one has one less.
 const CHANCES: u8 = 4;
@@ -15,7 +19,7 @@ const CHANCES: u8 = 4;
 /// Most values that an insertion passes before it evicts one that has chances left.
 const PASSED_MAX: usize = 64;
 
-/// Values whose sizes add up to no more than a maximum. Any unit will do.
+/// Values whose sizes add up to no more than a maximum, in bytes.
 #[derive(Debug)]
 pub struct ClockMap<K, V> {
     slots: HashMap<K, Slot<V>, RandomState>,
@@ -23,6 +27,8 @@ pub struct ClockMap<K, V> {
     clock: VecDeque<K>,
     size: usize,
     size_max: usize,
+    /// `size_max`, or less while memory is short.
+    limit: usize,
 }
 
 #[derive(Debug)]
@@ -36,7 +42,7 @@ struct Slot<V> {
 impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
     /// Creates an empty map.
     pub fn new(size_max: usize) -> ClockMap<K, V> {
-        ClockMap { slots: HashMap::default(), clock: VecDeque::new(), size: 0, size_max }
+        ClockMap { slots: HashMap::default(), clock: VecDeque::new(), size: 0, size_max, limit: size_max }
     }
 
     /// The value of a key, unless it has been evicted.
@@ -55,14 +61,7 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
             return;
         }
 
-        while !self.has_room(size) {
-            for _ in 0..PASSED_MAX {
-                if !self.take_chance() {
-                    break;
-                }
-            }
-            self.evict();
-        }
+        self.make_room(size);
         self.push(key, size, value);
     }
 
@@ -94,32 +93,70 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
         self.push(key, size, make());
     }
 
-    /// Sum of the sizes of all values.
-    pub(crate) fn size(&self) -> usize {
-        self.size
+    /// Number of values, and the sum of their sizes.
+    pub fn size(&self) -> CacheSize {
+        CacheSize { entries: self.slots.len(), bytes: self.size }
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.slots.len()
+    /// See [`Cache::set_limit`].
+    pub fn set_limit(&mut self, bytes: usize) {
+        self.limit = bytes.min(self.size_max);
+        self.make_room(0);
+    }
+
+    /// Removes the values for which `keep` is false.
+    pub fn retain(&mut self, keep: impl Fn(&K, &V) -> bool) {
+        self.retain_slots(|key, slot| keep(key, &slot.value));
+    }
+
+    /// Takes a chance from each value, and removes those that had none left. So a value that is not read is gone
+    /// after five calls.
+    pub(crate) fn age(&mut self) {
+        self.retain_slots(|_, slot| slot.take_chance());
+    }
+
+    fn retain_slots(&mut self, mut keep: impl FnMut(&K, &mut Slot<V>) -> bool) {
+        self.slots.retain(|key, slot| {
+            let is_kept = keep(key, slot);
+            if !is_kept {
+                self.size -= slot.size;
+            }
+            is_kept
+        });
+
+        if self.clock.len() > self.slots.len() {
+            self.clock.retain(|key| self.slots.contains_key(key));
+            self.clock.shrink_to(2 * self.slots.len());
+            self.slots.shrink_to(2 * self.slots.len());
+        }
+    }
+
+    fn make_room(&mut self, size: usize) {
+        while !self.has_room(size) {
+            for _ in 0..PASSED_MAX {
+                if !self.take_chance() {
+                    break;
+                }
+            }
+            self.evict();
+        }
     }
 
     fn accepts(&self, key: &K, size: usize) -> bool {
-        size <= self.size_max && !self.slots.contains_key(key)
+        size <= self.limit && !self.slots.contains_key(key)
     }
 
     fn has_room(&self, size: usize) -> bool {
-        self.size + size <= self.size_max
+        self.size + size <= self.limit
     }
 
     /// Takes a chance from the value at the hand, and moves the hand on. Returns false if the value has none.
     fn take_chance(&mut self) -> bool {
         let Some(slot) = self.clock.front().and_then(|key| self.slots.get_mut(key)) else { return false };
-        let chances = slot.chances.get_mut();
-        if *chances == 0 {
+        if !slot.take_chance() {
             return false;
         }
 
-        *chances -= 1;
         self.clock.rotate_left(1);
         true
     }
@@ -138,11 +175,40 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
     }
 }
 
+impl<V> Slot<V> {
+    /// Returns false if the value has no chance left.
+    fn take_chance(&mut self) -> bool {
+        let chances = self.chances.get_mut();
+        if *chances == 0 {
+            return false;
+        }
+
+        *chances -= 1;
+        true
+    }
+}
+
+impl<K: Clone + Eq + Hash + Send + Sync, V: Send + Sync> Cache for RwLock<ClockMap<K, V>> {
+    fn size(&self) -> CacheSize {
+        self.read().size()
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        self.write().set_limit(bytes);
+    }
+
+    fn drop_unused(&self) {
+        self.write().age();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::ops::Range;
+    use std::sync::Arc;
 
     use super::*;
+    use crate::caches::Caches;
 
     /// Reads the keys, and offers the missing ones. Returns how many were found.
     fn scan(map: &mut ClockMap<u32, ()>, keys: Range<u32>) -> usize {
@@ -152,7 +218,7 @@ mod tests {
                 Some(()) => found += 1,
                 None => map.offer(key, 1, || ()),
             }
-            assert!(map.size() <= map.size_max);
+            assert!(map.size <= map.size_max);
         }
         found
     }
@@ -164,7 +230,7 @@ mod tests {
         for key in 1..1000 {
             assert!(map.get(&0).is_some(), "asked for before key {key}");
             map.insert(key, 100, ());
-            assert!(map.size() <= map.size_max);
+            assert!(map.size <= map.size_max);
         }
         assert!(map.get(&1).is_none());
     }
@@ -175,7 +241,7 @@ mod tests {
         map.insert(1, 100, ());
         map.insert(2, 5000, ());
         map.offer(3, 5000, || ());
-        assert_eq!((map.len(), map.get(&1)), (1, Some(&())));
+        assert_eq!((map.slots.len(), map.get(&1)), (1, Some(&())));
     }
 
     #[test]
@@ -184,7 +250,7 @@ mod tests {
         map.insert(1, 100, "first");
         map.insert(1, 100, "second");
         map.offer(1, 100, || "third");
-        assert_eq!((map.size(), map.get(&1)), (100, Some(&"first")));
+        assert_eq!((map.size, map.get(&1)), (100, Some(&"first")));
     }
 
     #[test]
@@ -192,7 +258,7 @@ mod tests {
         let mut map = ClockMap::new(1000);
         scan(&mut map, 0..1000);
         map.insert(1000, 3, ());
-        assert_eq!((map.len(), map.get(&1000)), (998, Some(&())));
+        assert_eq!((map.slots.len(), map.get(&1000)), (998, Some(&())));
     }
 
     #[test]
@@ -212,5 +278,51 @@ mod tests {
             scan(&mut map, 100..200);
         }
         assert_eq!(scan(&mut map, 100..200), 100);
+    }
+
+    #[test]
+    fn values_that_are_not_read_leave_with_time() {
+        let mut map = ClockMap::new(1000);
+        scan(&mut map, 0..1000);
+        assert_eq!(scan(&mut map, 0..1000), 1000);
+
+        for _ in 0..CHANCES {
+            map.age();
+            assert_eq!(scan(&mut map, 0..10), 10);
+        }
+        assert_eq!(map.size, 1000);
+
+        map.age();
+        assert_eq!(map.size(), CacheSize { entries: 10, bytes: 10 });
+        assert!(map.slots.capacity() < 100 && map.clock.capacity() < 100);
+
+        scan(&mut map, 0..2000);
+        assert_eq!(map.size, 1000);
+    }
+
+    #[test]
+    fn maps_share_a_budget_and_grow_again_up_to_their_maximum() {
+        let caches = Caches::default();
+        let maps = [10, 1000, 1000].map(|size_max| Arc::new(RwLock::new(ClockMap::new(size_max))));
+        for map in &maps {
+            caches.add("numbers", map);
+        }
+        let fill = || {
+            for map in &maps {
+                scan(&mut map.write(), 0..2000);
+            }
+            maps.each_ref().map(|map| map.size().bytes)
+        };
+        assert_eq!(fill(), [10, 1000, 1000]);
+
+        caches.share(410);
+        assert_eq!(caches.sizes(), [("numbers", CacheSize { entries: 410, bytes: 410 })]);
+        assert_eq!(fill(), [10, 200, 200]);
+
+        caches.share(100_000);
+        assert_eq!(fill(), [10, 1000, 1000]);
+
+        drop(maps);
+        assert_eq!(caches.sizes(), [("numbers", CacheSize::default())]);
     }
 }

@@ -37,6 +37,7 @@
 
 mod budget;
 mod cache;
+mod caches;
 mod clock_map;
 mod config;
 mod context;
@@ -58,6 +59,7 @@ mod stats;
 mod watch;
 
 pub use cache::{ClusterCache, WatchCache};
+pub use caches::{Cache, CacheSize, Caches};
 pub use clock_map::ClockMap;
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};

@@ -334,16 +334,8 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["budget"],
             &["resource"],
             &["config", "encodings", "event", "filter"],
-            &[
-                "clock_map",
-                "current_revision",
-                "entry",
-                "error",
-                "freshness",
-                "label_hint",
-                "outage",
-                "stats",
-            ],
+            &["clock_map"],
+            &["caches", "current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
         ],
     },
     ModuleOrder {

@@ -1,8 +1,8 @@
 //! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health
 //! checks and metrics, compaction, endpoints and identity of the server, the index of roles, custom
-//! resources, configuration files, encryption at rest, labels of used legacy tokens, and controllers for
-//! clusters without a controller manager. All loops end on shutdown. They write objects only through the
-//! pipeline that requests use.
+//! resources, configuration files, encryption at rest, labels of used legacy tokens, cleanup of caches, and
+//! controllers for clusters without a controller manager. All loops end on shutdown. They write objects only
+//! through the pipeline that requests use.
 
 mod accounts;
 mod admission_manifests;
@@ -11,6 +11,7 @@ pub(crate) mod authentication_config;
 mod authentication_trust;
 pub(crate) mod authorization_config;
 mod bootstrap;
+mod cleanup;
 mod compaction;
 mod controllers;
 mod crds;
@@ -53,6 +54,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(storage_metrics::sizes(shared()).boxed());
     spawn(storage_metrics::counts(shared()).boxed());
     spawn(accounts::run(shared()).boxed());
+    spawn(cleanup::drop_unused_values(shared()).boxed());
     spawn(crds::run(shared()).boxed());
     spawn(api_services::run(shared()).boxed());
     spawn(legacy_tokens::run(shared()).boxed());

@@ -10,6 +10,7 @@ use pintle_config::{
     AuthenticationConfig, EgressSelector, FrontProxyConfig, MASTERS, OidcConfig, Sources, User,
 };
 use pintle_tls::ServerTls;
+use pintle_watchcache::Caches;
 use std::path::PathBuf;
 
 /// OpenID Connect issuer that can't be used.
@@ -46,6 +47,7 @@ pub(super) fn authentication(
     egress: &EgressSelector,
     tls: ServerTls,
     service_accounts: ServiceAccounts,
+    caches: &Caches,
 ) -> Result<Authenticators, StartError> {
     check_front_proxy(&config.front_proxy, &tls)?;
 
@@ -72,15 +74,15 @@ pub(super) fn authentication(
     authenticators.push(Box::new(AudienceAgnostic::new(issuers.clone(), audiences.to_vec())));
 
     if let Some(webhook) = &config.webhook {
-        let webhook =
-            TokenWebhook::new(webhook, audiences, egress, Sources).map_err(StartError::TokenWebhook)?;
+        let webhook = TokenWebhook::new(webhook, audiences, egress, Sources, caches)
+            .map_err(StartError::TokenWebhook)?;
         authenticators.push(Box::new(webhook));
     }
 
     let authentication = Authentication {
         front_proxy: FrontProxy::new(&config.front_proxy),
         tls: Some(tls),
-        tokens: Tokens::new(authenticators, audiences.to_vec()),
+        tokens: Tokens::new(authenticators, audiences.to_vec(), caches),
         anonymous: anonymous(config, file.as_ref())?,
         token_issuer: service_accounts.token_issuer,
         issuer_discovery: service_accounts.issuer_discovery,

@@ -71,7 +71,7 @@ impl ConfiguredAuthorizers {
             }
         }
 
-        let factory = AuthorizerFactory::new(built_in, egress.clone(), Sources);
+        let factory = AuthorizerFactory::new(built_in, egress.clone(), Sources, cache.caches().clone());
         let authorizers = factory.authorizers(&configured)?;
         let authorization = Authorization::new(ControllerAuthorizer::before(authorizers));
         Ok(Authorizers { authorization, factory, file })

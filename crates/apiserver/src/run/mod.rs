@@ -2,6 +2,7 @@
 
 mod authentication;
 mod authorization;
+mod cache_budget;
 mod frontend;
 mod left_behind;
 mod overrides;
@@ -186,6 +187,7 @@ async fn start_and_serve(
         &config.egress,
         tls.clone(),
         service_accounts,
+        cache.caches(),
     )?;
     let authorization = Arc::new(authorizers.authorization);
 
@@ -239,6 +241,7 @@ async fn start_and_serve(
     if matches!(frontend, BoundFrontend::Port { .. }) {
         let monitor = MemoryMonitor::new(Arc::clone(&server.memory), server.config.memory_limit);
         spawn(monitor.run().boxed());
+        spawn(cache_budget::run(Arc::clone(&server)).boxed());
     }
 
     // Last: no error can follow.

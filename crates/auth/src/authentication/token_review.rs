@@ -117,7 +117,11 @@ mod tests {
 
     async fn status(spec: &str) -> Result<String, Status> {
         let audiences = vec!["api".to_owned()];
-        let tokens = Tokens::new(vec![Box::new(AudienceAgnostic::new(Abc, audiences.clone()))], audiences);
+        let tokens = Tokens::new(
+            vec![Box::new(AudienceAgnostic::new(Abc, audiences.clone()))],
+            audiences,
+            &Default::default(),
+        );
         let document = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
 
         let reviewed = review_token(&tokens, document).await?;
@@ -136,7 +140,7 @@ mod tests {
     async fn status_of_the_client_is_overwritten() {
         let given = r#""status":{"authenticated":true,"user":{"username":"eve"},"error":"x"}"#;
         let reviewed = async |token: &str| {
-            let tokens = Tokens::new(vec![Box::new(Abc)], Vec::new());
+            let tokens = Tokens::new(vec![Box::new(Abc)], Vec::new(), &Default::default());
             let document = parse(format!(r#"{{"spec":{{"token":"{token}"}},{given}}}"#).as_bytes()).unwrap();
             review_token(&tokens, document).await.unwrap()
         };

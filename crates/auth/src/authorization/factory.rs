@@ -3,6 +3,7 @@
 use super::{AlwaysAllow, AlwaysDeny, Authorizer, ConfiguredAuthorizer, Webhook};
 use pintle_config::{AuthorizationMode, EgressSelector, Sources};
 use pintle_transport::KubeconfigError;
+use pintle_watchcache::Caches;
 use std::sync::Arc;
 
 /// Creates authorizers, again after each change of the configuration. Those with a state, such as RBAC, are
@@ -12,6 +13,7 @@ pub struct AuthorizerFactory {
     stateful: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
     egress: EgressSelector,
     sources: Sources,
+    caches: Caches,
 }
 
 /// Authorizer that can't be created.
@@ -26,13 +28,14 @@ pub enum AuthorizerError {
 }
 
 impl AuthorizerFactory {
-    /// The `stateful` authorizers last as long as the server.
+    /// The `stateful` authorizers last as long as the server. Webhooks add their responses to `caches`.
     pub fn new(
         stateful: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
         egress: EgressSelector,
         sources: Sources,
+        caches: Caches,
     ) -> AuthorizerFactory {
-        AuthorizerFactory { stateful, egress, sources }
+        AuthorizerFactory { stateful, egress, sources, caches }
     }
 
     /// Authorizers of a configuration, in order.
@@ -51,7 +54,7 @@ impl AuthorizerFactory {
     fn authorizer(&self, configured: &ConfiguredAuthorizer) -> Result<Arc<dyn Authorizer>, AuthorizerError> {
         match configured {
             ConfiguredAuthorizer::Webhook(config) => {
-                Ok(Arc::new(Webhook::new(config.clone(), &self.egress, self.sources)?))
+                Ok(Arc::new(Webhook::new(config.clone(), &self.egress, self.sources, &self.caches)?))
             }
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysAllow) => Ok(Arc::new(AlwaysAllow)),
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysDeny) => Ok(Arc::new(AlwaysDeny)),

@@ -1,20 +1,22 @@
 //! Cache of what was computed from the entries of the watch cache.
 
 use parking_lot::RwLock;
-use pintle_watchcache::ClockMap;
+use pintle_watchcache::{Caches, ClockMap};
 use std::hash::Hash;
 use std::sync::Arc;
 
 /// Values by the ID of their watch cache entry, which stands for one object at one resource version. When
-/// their total size reaches the maximum, those that are not read make room. If values depend on more than the
-/// entry, the key `K` has that, too.
+/// their total size reaches the maximum, those that are not read make room. They also leave after some
+/// minutes. If values depend on more than the entry, the key `K` has that, too.
 #[derive(Debug)]
-pub struct EntryMemo<T, K = u64>(RwLock<ClockMap<K, Arc<T>>>);
+pub struct EntryMemo<T, K = u64>(Arc<RwLock<ClockMap<K, Arc<T>>>>);
 
-impl<T, K: Clone + Eq + Hash> EntryMemo<T, K> {
-    /// Empty cache with this maximum size, in the unit of [`keep`](Self::keep).
-    pub fn new(size_max: usize) -> EntryMemo<T, K> {
-        EntryMemo(RwLock::new(ClockMap::new(size_max)))
+impl<T: Send + Sync + 'static, K: Clone + Eq + Hash + Send + Sync + 'static> EntryMemo<T, K> {
+    /// Empty cache with this maximum size, in bytes. It becomes one of `caches`.
+    pub fn new(caches: &Caches, name: &'static str, size_max: usize) -> EntryMemo<T, K> {
+        let values = Arc::new(RwLock::new(ClockMap::new(size_max)));
+        caches.add(name, &values);
+        EntryMemo(values)
     }
 
     /// The value that was kept for an entry, unless it has been evicted since.
@@ -22,7 +24,7 @@ impl<T, K: Clone + Eq + Hash> EntryMemo<T, K> {
         self.0.read().get(&entry).cloned()
     }
 
-    /// Keeps the value of an entry. `size` counts against the maximum; any unit will do.
+    /// Keeps the value of an entry. `size` is its memory, in bytes.
     pub fn keep(&self, entry: K, size: usize, value: Arc<T>) {
         self.0.write().insert(entry, size, value);
     }
@@ -34,7 +36,7 @@ mod tests {
 
     #[test]
     fn full_cache_evicts_one_value_that_is_not_read() {
-        let memo: EntryMemo<u64> = EntryMemo::new(10);
+        let memo: EntryMemo<u64> = EntryMemo::new(&Caches::default(), "numbers", 10);
         for entry in 0..5 {
             memo.keep(entry, 2, Arc::new(entry));
             memo.keep(entry, 2, Arc::new(entry));

@@ -16,8 +16,15 @@ use pintle_schema::{Resource, form};
 use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache};
 use std::sync::Arc;
 
-/// Maximum size of the decoded objects of a resource, in bytes as they are stored.
-const DECODED_MAX: usize = 8 * 1024 * 1024;
+/// Maximum [size](decoded_size) of the decoded objects of a resource.
+const DECODED_MAX: usize = 48 * 1024 * 1024;
+/// Factor by which a decoded object is taken to be larger than its entry.
+const DECODED_GROWTH: usize = 6;
+
+/// Estimated memory of the decoded object of an entry, in bytes.
+pub fn decoded_size(entry: &Entry) -> usize {
+    entry.size() * DECODED_GROWTH
+}
 
 /// The object of an entry of any stored resource, in `version`.
 ///
@@ -57,7 +64,7 @@ impl CachedResource {
         CachedResource {
             view: cache.resource(&storage.prefix),
             resource: Arc::clone(resource),
-            decoded: EntryMemo::new(DECODED_MAX),
+            decoded: EntryMemo::new(cache.caches(), "decoded_objects", DECODED_MAX),
         }
     }
 
@@ -132,7 +139,7 @@ impl CachedResource {
 
         let object = Arc::new(self.decode(entry)?);
         if let Some(id) = entry.id() {
-            self.decoded.keep(id, entry.size(), Arc::clone(&object));
+            self.decoded.keep(id, decoded_size(entry), Arc::clone(&object));
         }
         Ok(object)
     }

@@ -2,14 +2,15 @@
 //!
 //! A result depends on the stored object, the CRD and the version, which are in its key, and on the code of the
 //! webhook. That changes without notice, so results expire, and consistent gets and writes don't use them.
+//! An expired result stays as long as its object does, because lists need it while the webhook is down.
 
 use parking_lot::Mutex;
 use pintle_meta::Str;
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
-use pintle_watchcache::{ClockMap, Entry};
+use pintle_watchcache::{Cache, CacheSize, ClockMap, Entry};
 use std::cell::Cell;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -33,11 +34,13 @@ impl Key {
 }
 
 #[derive(Debug)]
-pub(super) struct ConversionCache<T = Arc<Entry>>(Mutex<ClockMap<Key, Cached<T>>>);
+pub(super) struct ConversionCache<T = Entry>(Mutex<ClockMap<Key, Cached<T>>>);
 
 #[derive(Debug)]
 struct Cached<T> {
-    result: T,
+    /// What was converted. It is dropped when it leaves the history of the watch cache.
+    stored: Weak<T>,
+    result: Arc<T>,
     expires: Cell<Instant>,
 }
 
@@ -47,15 +50,15 @@ impl<T> Default for ConversionCache<T> {
     }
 }
 
-impl<T: Clone> ConversionCache<T> {
+impl<T> ConversionCache<T> {
     /// The result, even if it has expired.
-    pub(super) fn get(&self, key: &Key) -> Option<T> {
-        self.0.lock().get(key).map(|cached| cached.result.clone())
+    pub(super) fn get(&self, key: &Key) -> Option<Arc<T>> {
+        self.0.lock().get(key).map(|cached| Arc::clone(&cached.result))
     }
 
-    pub(super) fn put(&self, key: Key, size: usize, result: T) {
+    pub(super) fn put(&self, key: Key, stored: &Arc<T>, size: usize, result: Arc<T>) {
         let expires = Cell::new(Instant::now() + TTL);
-        self.0.lock().replace(key, size, Cached { result, expires });
+        self.0.lock().replace(key, size, Cached { stored: Arc::downgrade(stored), result, expires });
     }
 
     /// Whether the result has expired. Only one caller learns that, and has to refresh it.
@@ -71,6 +74,20 @@ impl<T: Clone> ConversionCache<T> {
     }
 }
 
+impl<T: Send + Sync> Cache for ConversionCache<T> {
+    fn size(&self) -> CacheSize {
+        self.0.lock().size()
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        self.0.lock().set_limit(bytes);
+    }
+
+    fn drop_unused(&self) {
+        self.0.lock().retain(|_, cached| cached.stored.strong_count() > 0);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,17 +96,35 @@ mod tests {
     async fn one_caller_refreshes_an_expired_result_while_others_use_it() {
         let cache = ConversionCache::default();
         let key = Key { entry: 1, generation: 1, version: "v2".into() };
-        cache.put(key.clone(), 1, "old");
+        let stored = Arc::new("stored");
+        cache.put(key.clone(), &stored, 1, Arc::new("old"));
         assert!(!cache.claim_refresh(&key));
 
         tokio::time::advance(TTL).await;
         assert!(cache.claim_refresh(&key));
         assert!(!cache.claim_refresh(&key));
-        assert_eq!(cache.get(&key), Some("old"));
+        assert_eq!(cache.get(&key), Some(Arc::new("old")));
 
-        cache.put(key.clone(), SIZE_MAX, "new");
-        assert_eq!(cache.get(&key), Some("new"));
-        cache.put(key.clone(), SIZE_MAX + 1, "too large");
+        cache.put(key.clone(), &stored, SIZE_MAX, Arc::new("new"));
+        assert_eq!(cache.get(&key), Some(Arc::new("new")));
+        cache.put(key.clone(), &stored, SIZE_MAX + 1, Arc::new("too large"));
         assert_eq!(cache.get(&key), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn result_stays_as_long_as_its_object() {
+        let cache = ConversionCache::default();
+        let stored = Arc::new("stored");
+        cache.put(Key { entry: 1, generation: 1, version: "v2".into() }, &stored, 1, Arc::new("result"));
+
+        for _ in 0..10 {
+            tokio::time::advance(TTL).await;
+            cache.drop_unused();
+        }
+        assert_eq!(cache.size().entries, 1);
+
+        drop(stored);
+        cache.drop_unused();
+        assert_eq!(cache.size(), CacheSize::default());
     }
 }

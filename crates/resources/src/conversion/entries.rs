@@ -120,7 +120,7 @@ impl Conversions {
             if let Ok(value) = new.value()
                 && self.cache.get(&key).is_none_or(|old| old.value() != Ok(value))
             {
-                self.cache.put(key, new.size(), stored.with_value(value.clone()));
+                self.cache.put(key, stored, new.size(), stored.with_value(value.clone()));
             }
         }
     }
@@ -225,7 +225,7 @@ impl Conversions {
             for (entry, object) in entries.into_iter().zip(&converted) {
                 let result = entry.stored.with_value(form::converted_bytes(object));
                 if let Some(key) = entry.key {
-                    conversions.cache.put(key, result.size(), Arc::clone(&result));
+                    conversions.cache.put(key, &entry.stored, result.size(), Arc::clone(&result));
                 }
                 results.push(result);
             }

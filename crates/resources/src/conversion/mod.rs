@@ -29,6 +29,7 @@ use pintle_meta::{GroupResource, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
 use pintle_schema::{Resource, form};
+use pintle_watchcache::Caches;
 use std::sync::Arc;
 
 /// Number of resources whose failed webhooks are remembered.
@@ -47,11 +48,14 @@ pub struct Conversions {
 }
 
 impl Conversions {
-    /// Calls webhooks through `services`.
-    pub fn new(services: &Arc<ClusterServices>) -> Conversions {
+    /// Calls webhooks through `services`. Their results become one of `caches`.
+    pub fn new(services: &Arc<ClusterServices>, caches: &Caches) -> Conversions {
+        let cache: Arc<ConversionCache> = Arc::default();
+        caches.add("conversions", &cache);
+
         let clients = Arc::new(WebhookClients::new(services));
         Conversions {
-            cache: Arc::default(),
+            cache,
             failed_refreshes: Arc::new(TtlCache::new(FAILURES_MAX)),
             paused: Arc::new(TtlCache::new(FAILURES_MAX)),
             clients,

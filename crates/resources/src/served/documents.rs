@@ -11,6 +11,7 @@ use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_schema::Resource;
 use pintle_schema::openapi::{Api, proto, v2_document, v3_document, v3_index, v3_names};
+use pintle_watchcache::CacheSize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
@@ -123,6 +124,19 @@ impl Documents {
 
     fn of_extension(&self, name: &str) -> Option<&Document> {
         self.extensions.get(name)?.v3.as_deref()
+    }
+
+    /// Size of the documents that are generated or fetched already.
+    pub fn size(&self) -> CacheSize {
+        let own = [&self.v2, &self.index].into_iter().chain(self.built_in.values());
+        let custom = self.custom.values().map(|version| &version.document.document);
+        let of_extensions = self.extensions.values().filter_map(|documents| documents.v3.as_deref());
+
+        let mut size = CacheSize::default();
+        for document in own.chain(custom).filter_map(OnceLock::get).chain(of_extensions) {
+            size += CacheSize { entries: 1, bytes: document.json.len() + document.protobuf.len() };
+        }
+        size
     }
 
     /// Time of the last change.

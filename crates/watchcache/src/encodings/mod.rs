@@ -8,6 +8,7 @@ use bytes::Bytes;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
+use crate::caches::{Cache, CacheSize};
 use crate::clock_map::ClockMap;
 pub use key::EncodingKey;
 
@@ -21,8 +22,8 @@ type Shard = ClockMap<EncodingKey, Bytes>;
 
 /// Cache of encoded objects with a memory limit. An encoding that is larger than its shard is not cached.
 ///
-/// Nothing expires, so an encoding may depend only on its [`EncodingKey`] and on the server's flags. Tables have ages,
-/// and are not cached.
+/// An encoding that is in use never expires, so it may depend only on its [`EncodingKey`] and on the server's
+/// flags. Tables have ages, and are not cached.
 #[derive(Debug)]
 pub struct Encodings {
     shards: Box<[Mutex<Shard>]>,
@@ -52,19 +53,31 @@ impl Encodings {
         self.shard(&key).lock().offer(key, OVERHEAD + length, || Bytes::from(parts.concat()));
     }
 
-    /// Size of all encodings in bytes.
-    pub(crate) fn bytes(&self) -> usize {
-        self.shards.iter().map(|shard| shard.lock().size()).sum()
-    }
-
-    /// Number of encodings.
-    pub(crate) fn len(&self) -> usize {
-        self.shards.iter().map(|shard| shard.lock().len()).sum()
-    }
-
     fn shard(&self, key: &EncodingKey) -> &Mutex<Shard> {
         // Upper bits, as the maps in the shards use the lower ones.
         let hash = self.hasher.hash_one(key) >> 32;
         &self.shards[hash as usize % SHARDS]
+    }
+}
+
+impl Cache for Encodings {
+    fn size(&self) -> CacheSize {
+        let mut size = CacheSize::default();
+        for shard in &self.shards {
+            size += shard.lock().size();
+        }
+        size
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        for shard in &self.shards {
+            shard.lock().set_limit(bytes / SHARDS);
+        }
+    }
+
+    fn drop_unused(&self) {
+        for shard in &self.shards {
+            shard.lock().age();
+        }
     }
 }

@@ -36,7 +36,7 @@ struct Backend {
     allow_ttl: Duration,
     deny_ttl: Duration,
     /// Responses by the digest of their request. Their expiry covers changes of the backend's policy.
-    responses: TtlCache<Vec<u8>, Value>,
+    responses: Arc<TtlCache<Vec<u8>, Value>>,
 }
 
 impl ImagePolicyWebhook {
@@ -68,8 +68,10 @@ impl ImagePolicyWebhook {
             backoff: WebhookRetry { initial, ..WebhookRetry::default() },
             allow_ttl,
             deny_ttl,
-            responses: TtlCache::new(CACHE_SIZE),
+            responses: Arc::new(TtlCache::new(CACHE_SIZE)),
         };
+        settings.caches.add("image_policy_webhook", &backend.responses);
+
         let default_allow = policy["defaultAllow"] == Value::Bool(true);
         Ok(ImagePolicyWebhook { backend: Arc::new(backend), default_allow })
     }

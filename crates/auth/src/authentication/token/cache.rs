@@ -9,6 +9,7 @@ use futures_util::future::{BoxFuture, Shared, WeakShared};
 use parking_lot::Mutex;
 use pintle_config::TtlCache;
 use pintle_resources::ObjectInUse;
+use pintle_watchcache::Caches;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ type Lookup = BoxFuture<'static, Outcome>;
 #[derive(Debug)]
 pub(super) struct TokenCache {
     secret: CacheSecret,
-    users: TtlCache<CacheKey, Arc<TokenUser>>,
+    users: Arc<TtlCache<CacheKey, Arc<TokenUser>>>,
     /// Weak, so that a lookup ends when all requests that wait for it have ended.
     lookups: Mutex<HashMap<CacheKey, WeakShared<Lookup>>>,
 }
@@ -39,13 +40,19 @@ impl Default for TokenCache {
     fn default() -> TokenCache {
         TokenCache {
             secret: CacheSecret::default(),
-            users: TtlCache::new(TOKENS_MAX),
+            users: Arc::new(TtlCache::new(TOKENS_MAX)),
             lookups: Mutex::default(),
         }
     }
 }
 
 impl TokenCache {
+    pub(super) fn new(caches: &Caches) -> TokenCache {
+        let cache = TokenCache::default();
+        caches.add("tokens", &cache.users);
+        cache
+    }
+
     pub(super) fn key(&self, token: &str, audiences: &[String]) -> CacheKey {
         self.secret.key(token, audiences)
     }

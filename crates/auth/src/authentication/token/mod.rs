@@ -16,6 +16,7 @@ use http::header::AUTHORIZATION;
 use pintle_config::User;
 use pintle_meta::field::go_quote;
 use pintle_resources::{ObjectInUse, Received};
+use pintle_watchcache::Caches;
 use std::collections::HashSet;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -93,9 +94,13 @@ pub struct Tokens {
 }
 
 impl Tokens {
-    /// Accepts tokens of these authenticators, in order.
-    pub fn new(authenticators: Vec<Box<dyn TokenAuthenticator>>, audiences: Vec<String>) -> Tokens {
-        Tokens { authenticators: authenticators.into(), audiences, cache: TokenCache::default() }
+    /// Accepts tokens of these authenticators, in order. The cache becomes one of `caches`.
+    pub fn new(
+        authenticators: Vec<Box<dyn TokenAuthenticator>>,
+        audiences: Vec<String>,
+        caches: &Caches,
+    ) -> Tokens {
+        Tokens { authenticators: authenticators.into(), audiences, cache: TokenCache::new(caches) }
     }
 
     /// `--api-audiences`, or the issuers of service account tokens without it.
@@ -200,7 +205,7 @@ mod tests {
     async fn later_success_wins_over_an_error() {
         let first = One { valid: "a", invalid: "b" };
         let second = One { valid: "b", invalid: "c" };
-        let tokens = Tokens::new(vec![Box::new(first), Box::new(second)], Vec::new());
+        let tokens = Tokens::new(vec![Box::new(first), Box::new(second)], Vec::new(), &Caches::default());
 
         assert!(tokens.authenticate("a").await.is_ok());
         assert!(tokens.authenticate("b").await.is_ok());

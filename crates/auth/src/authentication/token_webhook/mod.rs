@@ -12,7 +12,9 @@ use futures_util::future::BoxFuture;
 use pintle_config::{EgressSelector, Network, Sources, TokenWebhookConfig, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
+use pintle_watchcache::Caches;
 use review::{ReviewError, ReviewStatus};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Time limit for one response.
@@ -30,7 +32,7 @@ pub struct TokenWebhook {
     implicit: Vec<String>,
     secret: CacheSecret,
     /// Users and rejections, but no errors, by token and audiences. `cache_ttl` covers changes in the webhook.
-    responses: TtlCache<CacheKey, Option<TokenUser>>,
+    responses: Arc<TtlCache<CacheKey, Option<TokenUser>>>,
     cache_ttl: Duration,
     sources: Sources,
 }
@@ -45,14 +47,18 @@ impl TokenWebhook {
         audiences: &[String],
         egress: &EgressSelector,
         sources: Sources,
+        caches: &Caches,
     ) -> Result<TokenWebhook, KubeconfigError> {
         let kubeconfig = Kubeconfig::read(&config.config_file)?;
+        let responses = Arc::new(TtlCache::new(RESPONSES_MAX));
+        caches.add("token_webhook", &responses);
+
         Ok(TokenWebhook {
             client: WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?,
             api_version: format!("authentication.k8s.io/{}", config.version),
             implicit: audiences.to_vec(),
             secret: CacheSecret::default(),
-            responses: TtlCache::new(RESPONSES_MAX),
+            responses,
             cache_ttl: config.cache_ttl,
             sources,
         })

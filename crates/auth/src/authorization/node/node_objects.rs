@@ -70,7 +70,7 @@ impl NodeObjects {
             attachments: CachedResource::new(cache, "storage.k8s.io", "volumeattachments"),
             slices: CachedResource::new(cache, "resource.k8s.io", "resourceslices"),
             certificate_requests: CachedResource::new(cache, "certificates.k8s.io", "podcertificaterequests"),
-            references: EntryMemo::new(REFERENCES_MAX),
+            references: EntryMemo::new(cache.caches(), "pod_references", REFERENCES_MAX),
         }
     }
 

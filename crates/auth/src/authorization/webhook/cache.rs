@@ -5,6 +5,8 @@ use aws_lc_rs::digest::{SHA256, digest};
 use pintle_config::TtlCache;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_watchcache::Caches;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of cached responses. The least recently used one is removed first.
@@ -25,15 +27,21 @@ impl Key {
 /// Responses of one webhook, by request. Their expiry covers changes of its policy.
 #[derive(Debug)]
 pub(super) struct ResponseCache {
-    responses: TtlCache<Key, ReviewStatus>,
+    responses: Arc<TtlCache<Key, ReviewStatus>>,
     authorized_ttl: Duration,
     unauthorized_ttl: Duration,
 }
 
 impl ResponseCache {
     /// Keeps responses for these times; zero for not at all.
-    pub(super) fn new(authorized_ttl: Duration, unauthorized_ttl: Duration) -> ResponseCache {
-        ResponseCache { responses: TtlCache::new(RESPONSES_MAX), authorized_ttl, unauthorized_ttl }
+    pub(super) fn new(
+        authorized_ttl: Duration,
+        unauthorized_ttl: Duration,
+        caches: &Caches,
+    ) -> ResponseCache {
+        let responses = Arc::new(TtlCache::new(RESPONSES_MAX));
+        caches.add("authorization_webhook", &responses);
+        ResponseCache { responses, authorized_ttl, unauthorized_ttl }
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<ReviewStatus> {
@@ -54,7 +62,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn responses_expire() {
-        let cache = ResponseCache::new(Duration::from_secs(300), Duration::from_secs(30));
+        let cache = ResponseCache::new(Duration::from_secs(300), Duration::from_secs(30), &Caches::default());
         let [allowed, rejected] = ["a", "b"].map(|name| Key::of(&name.into()));
         let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         cache.add(allowed, &yes);
@@ -75,7 +83,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn cache_can_be_disabled_and_is_bounded() {
         let key = |number: i64| Key::of(&number.into());
-        let cache = ResponseCache::new(Duration::from_secs(300), Duration::ZERO);
+        let cache = ResponseCache::new(Duration::from_secs(300), Duration::ZERO, &Caches::default());
         cache.add(key(0), &ReviewStatus::default());
         assert_eq!(cache.get(&key(0)), None);
 

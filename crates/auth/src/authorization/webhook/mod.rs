@@ -13,6 +13,7 @@ use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, N
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
+use pintle_watchcache::Caches;
 use review::{ReviewError, ReviewStatus};
 
 /// Webhook that authorizes requests.
@@ -35,10 +36,11 @@ impl Webhook {
         config: AuthorizationWebhookConfig,
         egress: &EgressSelector,
         sources: Sources,
+        caches: &Caches,
     ) -> Result<Webhook, KubeconfigError> {
         let kubeconfig = Kubeconfig::read(&config.config_file)?;
         let client = WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?;
-        let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl);
+        let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl, caches);
         Ok(Webhook { config, client, responses, sources })
     }
 

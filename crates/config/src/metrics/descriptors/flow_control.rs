@@ -74,6 +74,8 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     .with_labels(&["priority_level"]),
     new("apiserver_flowcontrol_work_estimated_seats", Histogram(SEATS), Alpha, "Seats that a request takes.")
         .with_labels(&["flow_schema", "priority_level"]),
+    ours("pintle_cache_entries", Gauge, "Entries of a cache.").with_labels(&["cache"]),
+    ours("pintle_cache_size_bytes", Gauge, "Estimated memory of a cache.").with_labels(&["cache"]),
     ours("pintle_memory_budget_bytes", Gauge, "Memory that requests and responses may use."),
     ours("pintle_memory_budget_used_bytes", Gauge, "Memory that requests and responses use."),
     ours("pintle_memory_closed_connections_total", Counter, "Connections that were closed to free memory."),

@@ -8,13 +8,13 @@ use crate::dynamic::context::AdmissionContext;
 use extension::ExtensionParams;
 use pintle_config::cache_status;
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, Value};
-use pintle_resources::{EntryMemo, ExtensionClient, ObjectRef, ResourceEndpoint, decode_entry};
+use pintle_resources::{EntryMemo, ExtensionClient, ObjectRef, ResourceEndpoint, decode_entry, decoded_size};
 use pintle_schema::resource::Storage;
 use pintle_watchcache::{Entry, Freshness, ListRequest};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-/// Maximum size of the decoded parameters of a policy, in bytes as they are stored.
-const DECODED_MAX: usize = 1024 * 1024;
+/// Maximum size of the decoded parameters of a policy, in bytes.
+const DECODED_MAX: usize = 6 * 1024 * 1024;
 
 /// Resource of a `paramKind`.
 pub(super) enum ParamEndpoint {
@@ -27,8 +27,9 @@ pub(super) enum ParamEndpoint {
 pub(super) struct ParamKind {
     of_extension: ExtensionParams,
     kind: GroupVersionKind,
-    /// By the ID of the converted entry and the generation of its CRD, on which defaults depend.
-    decoded: EntryMemo<Value, (u64, u64)>,
+    /// By the ID of the converted entry and the generation of its CRD, on which defaults depend. From the
+    /// first request on.
+    decoded: OnceLock<EntryMemo<Value, (u64, u64)>>,
 }
 
 /// `paramRef` of a binding.
@@ -110,7 +111,7 @@ impl ParamKind {
     pub(super) fn new(kind: &Value) -> Option<ParamKind> {
         Some(ParamKind {
             kind: ParamKind::read(kind)?,
-            decoded: EntryMemo::new(DECODED_MAX),
+            decoded: OnceLock::new(),
             of_extension: ExtensionParams::default(),
         })
     }
@@ -203,14 +204,15 @@ impl ParamKind {
     ) -> Result<Arc<Value>, Status> {
         let entry = context.request.conversions.entry(&endpoint.resource, endpoint.version(), entry).await?;
         let id = entry.id().map(|id| (id, endpoint.resource.generation));
-        let size = entry.size();
-        if let Some(object) = id.and_then(|id| self.decoded.get(id)) {
+        let caches = context.cluster.cache.caches();
+        let decoded = self.decoded.get_or_init(|| EntryMemo::new(caches, "policy_parameters", DECODED_MAX));
+        if let Some(object) = id.and_then(|id| decoded.get(id)) {
             return Ok(object);
         }
 
         let object = Arc::new(decode_entry(&endpoint.resource, endpoint.version(), &entry)?);
         if let Some(id) = id {
-            self.decoded.keep(id, size, Arc::clone(&object));
+            decoded.keep(id, decoded_size(&entry), Arc::clone(&object));
         }
         Ok(object)
     }
