@@ -50,7 +50,7 @@ use pintle_auth::Authorization;
 use pintle_config::AdmissionPhase::{Admit, Validate};
 use pintle_config::{AdmissionConfig, AdmissionDurations, AdmissionPhase, FeatureGates};
 use pintle_meta::{Status, Value};
-use pintle_resources::{ClusterServices, Sensitivity};
+use pintle_resources::{ClusterServices, Sensitivity, ServedResources};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
@@ -208,6 +208,12 @@ impl Admission {
     pub fn manifest_names(&self, phase: AdmissionPhase) -> ManifestNames {
         let dynamic = if phase == Admit { &self.mutating } else { &self.validating };
         dynamic.manifest_names()
+    }
+
+    /// Releases the resources of CRDs that have changed or were deleted.
+    pub fn forget_replaced(&self, served: &ServedResources) {
+        self.mutating.forget_replaced(served);
+        self.validating.forget_replaced(served);
     }
 
     /// Records that this server wrote an object of `resource`, so that later requests wait until the watch

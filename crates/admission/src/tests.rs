@@ -2,14 +2,14 @@
 //! a write only when a test awaits something.
 
 use super::*;
-use pintle_catalog::catalog;
+use pintle_catalog::{catalog, custom};
 use pintle_config::User;
 use pintle_meta::value::parse;
-use pintle_resources::{Conversions, ResourceEndpoint, ServedResources};
+use pintle_resources::{Conversions, CustomGroups, Group, ResourceEndpoint, ServedResources};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_watchcache::Config;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -49,6 +49,10 @@ impl Cluster {
     async fn create_pod(&self) -> Result<(), String> {
         let resource =
             catalog().resources().iter().find(|candidate| candidate.names.plural == "pods").unwrap();
+        self.create(resource).await
+    }
+
+    async fn create(&self, resource: &Arc<Resource>) -> Result<(), String> {
         let attributes = Attributes {
             operation: Operation::Create,
             gates: pintle_config::FeatureGates::default(),
@@ -72,11 +76,7 @@ impl Cluster {
             annotations: &Default::default(),
             trace: Default::default(),
             audits_objects: false,
-            served: Arc::new(ServedResources::new(
-                &Default::default(),
-                Default::default(),
-                std::time::UNIX_EPOCH,
-            )),
+            served: Arc::new(ServedResources::new(&Default::default(), Default::default(), UNIX_EPOCH)),
             conversions: &self.conversions,
             aggregation: &self.aggregation,
         };
@@ -151,4 +151,39 @@ async fn policy_is_not_skipped_while_the_crd_of_its_parameters_may_be_loading() 
 
     let rejected = cluster.create_pod().await.unwrap_err();
     assert!(rejected.starts_with("the server has not loaded the CRDs"), "{rejected}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn webhook_for_all_resources_keeps_only_the_served_ones() {
+    let cluster = Cluster::start().await;
+    let configuration = r#"{"kind":"MutatingWebhookConfiguration","apiVersion":"admissionregistration.k8s.io/v1",
+        "metadata":{"name":"a"},"webhooks":[{"name":"a.example.com","clientConfig":{"url":"https://127.0.0.1:1/"},
+        "rules":[{"apiGroups":["*"],"apiVersions":["*"],"operations":["*"],"resources":["*"]}],
+        "objectSelector":{"matchLabels":{"absent":"true"}}}]}"#;
+    cluster.put("namespaces/n", ACTIVE).await;
+    cluster.put("mutatingwebhookconfigurations/a", configuration).await;
+    sleep(Duration::from_secs(1)).await;
+
+    let crd = br#"{"spec":{"group":"example.com","versions":[{"name":"v1","served":true,"storage":true}]},
+        "status":{"acceptedNames":{"plural":"tabs","singular":"tab","kind":"Tab","listKind":"TabList"},
+        "conditions":[{"type":"Established","status":"True"}]}}"#;
+    let source: custom::CrdSource = Arc::new(|| parse(crd).unwrap());
+    let resources =
+        [1, 2].map(|generation| Arc::new(custom::resource(&source(), generation, &source).unwrap()));
+    for resource in &resources {
+        cluster.create(resource).await.unwrap();
+    }
+    let is_held = || resources.each_ref().map(|resource| Arc::strong_count(resource) > 1);
+    assert_eq!(is_held(), [true, true]);
+
+    let built_in = ServedResources::new(&Default::default(), Default::default(), UNIX_EPOCH);
+    let mut groups = CustomGroups::default();
+    let group = Group::new("example.com".into(), resources[1..].iter()).unwrap();
+    groups.served.insert("example.com".into(), Arc::new(group));
+    cluster.admission.forget_replaced(&built_in.with_custom_groups(&groups, UNIX_EPOCH));
+    drop(groups);
+    assert_eq!(is_held(), [false, true]);
+
+    cluster.admission.forget_replaced(&built_in);
+    assert_eq!(is_held(), [false, false]);
 }

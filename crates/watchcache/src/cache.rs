@@ -193,10 +193,33 @@ impl WatchCache {
         let Some(resource) = resources.get(&key) else { return };
         resource.close_watchers();
         if resource.read(|state| state.map.len() == 0) {
-            resources.unregistered().note_removal(resource);
             resources.remove(&key);
             self.budget.remove_unused();
         }
+    }
+
+    /// Forgets the resources that have no objects and no readers, and whose prefix `is_gone`. A late request registers
+    /// a resource again after [`remove_prefix`](Self::remove_prefix). Configured resources stay.
+    ///
+    /// `is_gone` runs under a lock: it must be quick, and must not use the cache.
+    pub fn remove_unused_prefixes(&self, is_gone: impl Fn(&str) -> bool) {
+        let is_unused = |resource: &Arc<ResourceCache>| {
+            // The reflector and the budget have one reference each.
+            if Arc::strong_count(resource) > 2 || resource.read(|state| state.map.len() > 0) {
+                return false;
+            }
+
+            let key = String::from_utf8_lossy(&resource.prefix[self.config.storage_prefix.len()..]);
+            let prefix = key.trim_end_matches('/');
+            is_gone(prefix) && self.config.resources.iter().all(|configured| configured.prefix != prefix)
+        };
+
+        for cluster in self.storage.indexes() {
+            for reflector in &self.cluster(cluster).reflectors {
+                reflector.resources().remove_if(is_unused);
+            }
+        }
+        self.budget.remove_unused();
     }
 
     fn register(&self, location: Location, fields: Option<Vec<IndexedField>>) -> ResourceView {

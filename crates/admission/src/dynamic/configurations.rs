@@ -9,9 +9,11 @@ use crate::{AdmissionRequest, Attributes, Operation};
 use parking_lot::RwLock;
 use pintle_config::AdmissionPhase;
 use pintle_meta::{GroupResource, Str};
+use pintle_resources::ServedResources;
+use pintle_schema::Resource;
 use std::sync::Arc;
 
-/// Maximum number of entries in the index. Each change of a CRD leaves unused ones.
+/// Maximum number of entries in the index.
 const INDEX_MAX: usize = 10_000;
 
 /// Policies and webhooks of one phase, in the order in which they run.
@@ -23,7 +25,14 @@ pub(super) struct Configurations {
     /// Number of the first `webhooks`, which come from manifests.
     static_webhooks: usize,
     /// Filled by the first request of each kind.
-    index: RwLock<foldhash::HashMap<RequestKind, Option<Arc<Candidates>>>>,
+    index: RwLock<foldhash::HashMap<RequestKind, Indexed>>,
+}
+
+#[derive(Debug)]
+struct Indexed {
+    candidates: Option<Arc<Candidates>>,
+    /// Resource of the first request. The candidates hold it too, with its compiled schemas.
+    resource: Arc<Resource>,
 }
 
 /// Policy with at least one binding.
@@ -129,7 +138,7 @@ impl Configurations {
             operation: attributes.operation.position(),
         };
         if let Some(indexed) = self.index.read().get(&kind) {
-            return indexed.clone();
+            return indexed.candidates.clone();
         }
 
         let found = Candidates { policies: self.policies_for(request), webhooks: self.webhooks_for(request) };
@@ -141,8 +150,13 @@ impl Configurations {
             index.clear();
         }
 
-        index.insert(kind, found.clone());
+        let resource = Arc::clone(&request.endpoint.resource);
+        index.insert(kind, Indexed { candidates: found.clone(), resource });
         found
+    }
+
+    pub(super) fn forget_replaced(&self, served: &ServedResources) {
+        self.index.write().retain(|_, indexed| served.is_current(&indexed.resource));
     }
 
     fn policies_for(&self, request: &AdmissionRequest<'_>) -> Vec<PolicyCandidate> {

@@ -46,7 +46,7 @@ use manifests::ManifestDirectory;
 use pintle_auth::Authorization;
 use pintle_config::{AdmissionDurations, AdmissionPhase, ConfigurationKind, FeatureGates, Gate};
 use pintle_meta::{Object, Status, Value};
-use pintle_resources::{CachedResource, ClusterServices};
+use pintle_resources::{CachedResource, ClusterServices, ServedResources};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
@@ -236,6 +236,11 @@ impl DynamicAdmission {
             measure(&self.webhook_durations, request, webhooks).await?;
         }
         Ok(())
+    }
+
+    pub(super) fn forget_replaced(&self, served: &ServedResources) {
+        self.source.last().forget_replaced(served);
+        self.source.of_manifests().forget_replaced(served);
     }
 
     pub(super) fn webhook_states(&self) -> Vec<WebhookState> {

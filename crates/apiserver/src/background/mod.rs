@@ -55,6 +55,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(storage_metrics::counts(shared()).boxed());
     spawn(accounts::run(shared()).boxed());
     spawn(cleanup::drop_unused_values(shared()).boxed());
+    spawn(cleanup::forget_replaced_resources(shared()).boxed());
     spawn(crds::run(shared()).boxed());
     spawn(api_services::run(shared()).boxed());
     spawn(legacy_tokens::run(shared()).boxed());

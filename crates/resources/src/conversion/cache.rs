@@ -10,6 +10,7 @@ use pintle_schema::Resource;
 use pintle_schema::resource::Version;
 use pintle_watchcache::{Cache, CacheSize, ClockMap, Entry};
 use std::cell::Cell;
+use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -59,6 +60,11 @@ impl<T> ConversionCache<T> {
     pub(super) fn put(&self, key: Key, stored: &Arc<T>, size: usize, result: Arc<T>) {
         let expires = Cell::new(Instant::now() + TTL);
         self.0.lock().replace(key, size, Cached { stored: Arc::downgrade(stored), result, expires });
+    }
+
+    /// Drops the results for all other generations of CRDs.
+    pub(super) fn keep_generations(&self, generations: &HashSet<u64>) {
+        self.0.lock().retain(|key, _| generations.contains(&key.generation));
     }
 
     /// Whether the result has expired. Only one caller learns that, and has to refresh it.
@@ -126,5 +132,18 @@ mod tests {
         drop(stored);
         cache.drop_unused();
         assert_eq!(cache.size(), CacheSize::default());
+    }
+
+    #[tokio::test]
+    async fn results_leave_with_the_generation_of_their_crd() {
+        let cache = ConversionCache::default();
+        let stored = Arc::new("stored");
+        let keys = [1, 2].map(|generation| Key { entry: 1, generation, version: "v2".into() });
+        for key in &keys {
+            cache.put(key.clone(), &stored, 1, Arc::new("result"));
+        }
+
+        cache.keep_generations(&HashSet::from([2]));
+        assert_eq!(keys.map(|key| cache.get(&key).is_some()), [false, true]);
     }
 }

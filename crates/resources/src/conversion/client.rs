@@ -4,7 +4,7 @@ use crate::cluster_services::{ClientConfigError, ClusterServices};
 use parking_lot::Mutex;
 use pintle_meta::{Str, Value};
 use pintle_transport::{KubeconfigUsers, WebhookClient};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// Number of clients that are kept.
@@ -48,5 +48,10 @@ impl WebhookClients {
         }
         clients.insert(prefix.clone(), CachedClient { config: config.clone(), client: Arc::clone(&client) });
         Ok(client)
+    }
+
+    /// Drops the clients of all other resources, with their connections.
+    pub(super) fn keep_prefixes(&self, prefixes: &HashSet<Str>) {
+        self.clients.lock().retain(|prefix, _| prefixes.contains(prefix));
     }
 }

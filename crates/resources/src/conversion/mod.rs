@@ -20,6 +20,7 @@ mod webhook;
 pub use table::ConversionTable;
 
 use crate::cluster_services::ClusterServices;
+use crate::served::ServedResources;
 use bytes::Bytes;
 use cache::ConversionCache;
 use client::WebhookClients;
@@ -30,6 +31,7 @@ use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
 use pintle_schema::{Resource, form};
 use pintle_watchcache::Caches;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Number of resources whose failed webhooks are remembered.
@@ -61,6 +63,21 @@ impl Conversions {
             clients,
             calls: Arc::default(),
         }
+    }
+
+    /// Drops the clients and results of CRDs that have changed or were deleted.
+    pub fn forget_replaced(&self, served: &ServedResources) {
+        let mut prefixes = HashSet::new();
+        let mut generations = HashSet::new();
+        for (prefix, endpoint) in served.stored() {
+            if endpoint.resource.strategy.conversion_webhook().is_some() {
+                prefixes.insert(prefix);
+                generations.insert(endpoint.resource.generation);
+            }
+        }
+
+        self.clients.keep_prefixes(&prefixes);
+        self.cache.keep_generations(&generations);
     }
 
     /// Stored bytes that can be read in `version` without the webhook.

@@ -130,6 +130,12 @@ impl ServedResources {
         self.first_served(group, plural).is_some()
     }
 
+    /// Whether this very resource is built in or served, and not one that a change of its CRD has replaced.
+    pub fn is_current(&self, resource: &Arc<Resource>) -> bool {
+        let served = || self.first_served(&resource.group, &resource.names.plural);
+        !resource.is_custom() || served().is_some_and(|served| Arc::ptr_eq(&served.resource, resource))
+    }
+
     fn first_served(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
         let mut found = self.group(group)?.versions.iter().filter_map(|version| version.resource(plural));
         let (resource, at) = found.next()?;

@@ -39,8 +39,18 @@ impl ResourcesByPrefix {
         self.resources.insert(resource.prefix.clone(), resource);
     }
 
+    /// Removes an empty resource, and its history with it.
     pub(crate) fn remove(&mut self, prefix: &[u8]) {
-        self.resources.remove(prefix);
+        if let Some(removed) = self.resources.remove(prefix) {
+            self.unregistered.note_removal(&removed);
+        }
+    }
+
+    /// Like [`remove`](Self::remove), for all registered resources that are unused.
+    pub(crate) fn remove_if(&mut self, is_unused: impl Fn(&Arc<ResourceCache>) -> bool) {
+        for (_, removed) in self.resources.extract_if(|_, resource| is_unused(resource)) {
+            self.unregistered.note_removal(&removed);
+        }
     }
 
     pub(crate) fn unregistered(&self) -> &Arc<ResourceCache> {

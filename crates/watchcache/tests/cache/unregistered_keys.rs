@@ -68,3 +68,35 @@ async fn changed_indexed_fields_end_watches() {
     let mut watcher = pods.watch(WatchRequest::new(start)).await.unwrap();
     assert_eq!(next_event(&mut watcher).await.2, first);
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_resources_that_are_gone_empty_and_unread_are_forgotten() {
+    let fixture = Fixture::new().await;
+    let changes_after_cleanup = |is_gone: bool| {
+        fixture.cache.remove_unused_prefixes(|_| is_gone);
+        fixture.cache.stats().changes
+    };
+
+    // Each has two changes.
+    for prefix in ["pods", "example.com/empty", "example.com/read", "example.com/stored"] {
+        drop(fixture.cache.resource(prefix));
+        let key = format!("/registry/{prefix}/a");
+        fixture.put(&key, "{}").await;
+        if prefix.ends_with("stored") {
+            fixture.put(&key, "{ }").await;
+        } else {
+            fixture.delete(&key).await;
+        }
+    }
+    let reader = fixture.cache.resource("example.com/read");
+    settle(&fixture.pods()).await;
+
+    assert_eq!(changes_after_cleanup(false), 8);
+    assert_eq!(changes_after_cleanup(true), 6);
+    drop(reader);
+    assert_eq!(changes_after_cleanup(true), 4);
+
+    fixture.put("/registry/example.com/empty/b", "{}").await;
+    settle(&fixture.pods()).await;
+    assert_eq!(fixture.cache.resource("example.com/empty").stats().objects, 1);
+}

@@ -1,6 +1,7 @@
 //! CRDs in a running server: their resources are served, and their objects are deleted with them.
 
 use super::*;
+use crate::background::cleanup;
 use pintle_handlers::{loopback, test_server};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
@@ -23,6 +24,9 @@ impl Cluster {
         let server = test_server(storage, &tasks, halt.clone());
         server.cache.wait_ready().await;
         tasks.spawn(halt.clone().run_until_cancelled_owned(run(Arc::clone(&server))));
+        tasks.spawn(
+            halt.clone().run_until_cancelled_owned(cleanup::forget_replaced_resources(Arc::clone(&server))),
+        );
 
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
         while cluster.server.crds.wait_for("example.com", "none").await.is_err() {
@@ -137,6 +141,25 @@ async fn object_of_a_deleted_crd_is_never_stored() {
     let rejected = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
     assert_eq!(rejected.code, 503, "{rejected}");
     assert!(loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn history_of_a_deleted_crd_leaves_although_a_request_has_held_it() {
+    let cluster = Cluster::start(Arc::new(Memory::new())).await;
+    let cache = &cluster.server.cache;
+    cluster.define("tabs", "Tab").await;
+    let tabs = cluster.served("tabs").await.unwrap();
+    loopback::create(&cluster.server, &tabs, named("a")).await.unwrap();
+
+    let held = cache.resource("example.com/tabs");
+    cluster.delete_crd("tabs").await;
+    cluster.until_deleted("tabs").await;
+    sleep(IDLE_TIMEOUT).await;
+    let changes = cache.stats().changes;
+
+    drop(held);
+    sleep(IDLE_TIMEOUT).await;
+    assert_eq!(cache.stats().changes, changes - 2, "the creation and the deletion of the object");
 }
 
 #[tokio::test(start_paused = true)]
