@@ -164,7 +164,11 @@ async fn check_rejections(cluster: &mut Cluster) {
 
     cluster.ok("DELETE", &format!("{LEVELS}/bob"), "").await;
     until_dangling(cluster, "bob", "True").await;
-    assert!(!cluster.send("GET", "/metrics", "").await.text().contains(r#"priority_level="bob""#));
+    let begun = Instant::now();
+    while cluster.send("GET", "/metrics", "").await.text().contains(r#"priority_level="bob""#) {
+        assert!(begun.elapsed() < TIMEOUT, "the series of a deleted level stay");
+        sleep(Duration::from_millis(50)).await;
+    }
 }
 
 /// The level of `ann` runs one request at a time.

@@ -6,16 +6,31 @@ use crate::error::Cause;
 use crate::kms::KmsError;
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
+use lru::LruCache;
 use metrics::{Label, counter, gauge, histogram};
+use parking_lot::Mutex;
 use pintle_config::Sources;
 use pintle_meta::GroupResource;
-use std::sync::Arc;
+use std::num::NonZeroUsize;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tonic::Code;
 
 /// Values of the label `transformation_type`.
 pub(crate) const FROM_STORAGE: &str = "from_storage";
 pub(crate) const TO_STORAGE: &str = "to_storage";
+
+/// Number of key IDs that have series. Upstream: metrics.cacheSize
+const KEY_IDS_MAX: NonZeroUsize = NonZeroUsize::new(100).expect("it is not zero");
+
+/// Hashes of the key IDs that were last recorded. Like their series, they outlast a reload.
+static KEY_IDS: LazyLock<Mutex<LruCache<Arc<str>, ()>>> =
+    LazyLock::new(|| Mutex::new(LruCache::new(KEY_IDS_MAX)));
+
+/// Whether the series with this value of the label `key_id_hash` are worth keeping.
+pub fn is_recent_key_id(hash: &str) -> bool {
+    KEY_IDS.lock().contains(hash)
+}
 
 /// Text that stands for a file, a key ID or a server in labels and messages.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
@@ -105,6 +120,7 @@ impl KmsMetrics {
     }
 
     fn key_id_labels(&self, key_id_hash: Arc<str>) -> Vec<Label> {
+        KEY_IDS.lock().put(Arc::clone(&key_id_hash), ());
         vec![self.provider.clone(), Label::new("key_id_hash", key_id_hash), self.server.clone()]
     }
 }
@@ -115,5 +131,21 @@ pub(crate) fn code_name(code: Code) -> String {
         Code::Ok => "OK".to_owned(),
         Code::Cancelled => "Canceled".to_owned(),
         other => format!("{other:?}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_last_key_ids_are_recent() {
+        let metrics = KmsMetrics::new("provider", "server");
+        for number in 0..=KEY_IDS_MAX.get() {
+            metrics.key_id_in_status(&format!("rotated {number}"));
+        }
+
+        assert!(!is_recent_key_id(&sha256(b"rotated 0")));
+        assert!(is_recent_key_id(&sha256(b"rotated 100")));
     }
 }

@@ -1,5 +1,6 @@
 //! Exporter: the recorder behind the facade `metrics`, and the source of the text that Prometheus reads.
 
+use crate::expiry::Expiring;
 use crate::selection::MetricSelection;
 use crate::storage::{BucketStorage, Buckets};
 use crate::text::{self, Description, Value};
@@ -13,6 +14,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Instant;
 
 type Observe = dyn Fn() + Send + Sync;
 
@@ -25,6 +27,7 @@ struct Shared {
     descriptions: Mutex<HashMap<String, Description>>,
     hooks: Mutex<Vec<Weak<Observe>>>,
     selection: OnceLock<MetricSelection>,
+    expiring: Mutex<Expiring>,
 }
 
 /// Updates gauges before each scrape, until it is dropped.
@@ -42,6 +45,7 @@ impl Exporter {
             descriptions: Mutex::default(),
             hooks: Mutex::default(),
             selection: OnceLock::new(),
+            expiring: Mutex::default(),
         }))
     }
 
@@ -91,6 +95,12 @@ impl Exporter {
             .visit_gauges(|key, bits| add(key, Value::Gauge(f64::from_bits(bits.load(Ordering::Relaxed)))));
         registry.visit_histograms(|key, histogram| add(key, Value::Histogram(Arc::clone(histogram))));
 
+        let mut expiring = self.0.expiring.lock();
+        for (key, _) in &series {
+            expiring.scraped(key);
+        }
+        drop(expiring);
+
         let descriptions = self.0.descriptions.lock().clone();
         text::render(&series, &descriptions)
     }
@@ -98,13 +108,37 @@ impl Exporter {
     /// Removes the series for which `keep` is false. Their handles are not exported anymore, and the next
     /// lookup creates a series at 0. `keep` runs under a lock: it must be quick, and must not record.
     pub fn retain(&self, keep: impl Fn(&Key) -> bool) {
-        // A merged series belongs to no single object, so it does not end with one.
-        let selection = self.0.selection.get();
-        let keep = |key: &Key| keep(key) || selection.is_some_and(|selection| selection.is_merged(key));
+        let keep = |key: &Key| keep(key) || self.is_merged(key);
 
         self.0.registry.retain_counters(|key, _| keep(key));
         self.0.registry.retain_gauges(|key, _| keep(key));
         self.0.registry.retain_histograms(|key, _| keep(key));
+    }
+
+    /// Removes the series that are stale and have no handle, so that nothing records into a removed one. A gauge
+    /// ends at once. A counter or histogram ends when four scrapes have shown its last value, or after five
+    /// minutes, if it was stale at each call until then. `is_stale` runs under a lock, as in
+    /// [`retain`](Self::retain).
+    pub fn expire(&self, now: Instant, is_stale: impl Fn(&Key) -> bool) {
+        let is_live = |key: &Key, references: usize| references > 1 || !is_stale(key) || self.is_merged(key);
+        let registry = &self.0.registry;
+        let mut expiring = self.0.expiring.lock();
+        let mut previous = std::mem::take(&mut *expiring);
+
+        registry.retain_gauges(|key, gauge| is_live(key, Arc::strong_count(gauge)));
+        registry.retain_counters(|key, counter| {
+            is_live(key, Arc::strong_count(counter))
+                || expiring.keep(&mut previous, key, counter.load(Ordering::Relaxed), now)
+        });
+        registry.retain_histograms(|key, histogram| {
+            is_live(key, Arc::strong_count(histogram))
+                || expiring.keep(&mut previous, key, histogram.counts().sum(), now)
+        });
+    }
+
+    /// A merged series belongs to no single object, so it does not end with one.
+    fn is_merged(&self, key: &Key) -> bool {
+        self.0.selection.get().is_some_and(|selection| selection.is_merged(key))
     }
 
     /// Sets all counters and histograms to 0. Gauges describe the present, and stay.

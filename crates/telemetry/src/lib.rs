@@ -6,6 +6,7 @@
 //! ```
 //! The crate does not know what is measured, or HTTP.
 
+mod expiry;
 mod exporter;
 mod number;
 mod selection;

@@ -43,10 +43,11 @@ async fn series_disappear_with_their_objects() {
         until(&cluster, false, is_selected).await;
     }
     until(&cluster, false, |sample| sample.label("name").ends_with(".example.com")).await;
+    until(&cluster, false, |sample| sample.name.starts_with("rest_client_")).await;
 }
 
 #[tokio::test]
-async fn webhook_series_stay_while_a_configuration_has_the_name_and_restart_at_zero() {
+async fn webhook_series_stay_while_a_configuration_has_the_name_and_until_they_are_scraped() {
     let mut cluster = Cluster::start().await;
     let configurations = format!("{ADMISSION}/mutatingwebhookconfigurations");
     let configuration = |name: &str| {
@@ -72,6 +73,15 @@ async fn webhook_series_stay_while_a_configuration_has_the_name_and_restart_at_z
     // No scrape sees that the webhook is gone. The request makes the watch cache see it.
     cluster.ok("DELETE", &format!("{configurations}/two"), "").await;
     cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"b"}}"#).await;
+    cluster.ok("POST", &configurations, &configuration("two")).await;
+    assert_eq!(calls_after_a_request(&mut cluster).await, 4.0);
+
+    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"c"}}"#).await;
+    cluster.ok("DELETE", &format!("{configurations}/two"), "").await;
+    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"d"}}"#).await;
+    assert_eq!(Scrape::of(&cluster.server).await.sum(CALLS, &[("name", "a.example.com")]), 5.0);
+
+    until(&cluster, false, |sample| sample.name == CALLS).await;
     cluster.ok("POST", &configurations, &configuration("two")).await;
     assert_eq!(calls_after_a_request(&mut cluster).await, 1.0);
 }

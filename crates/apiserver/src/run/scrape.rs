@@ -28,9 +28,10 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
             set_cache_metrics(&server);
             set_api_service_metrics(&server);
             set_webhook_metrics(&server);
-            // A call that outlives its webhook creates the series again. While the watch cache loads, they
-            // stay.
-            stale_series.remove(&server).now_or_never();
+            // While the watch cache loads, they stay.
+            stale_series.expire(&server).now_or_never();
+            // Afterwards, because a deleted level has its limits until its requests have ended.
+            set_level_metrics(&server);
         }
         observe_work_queues();
     })
@@ -156,6 +157,24 @@ fn set_webhook_metrics(server: &Server) {
             ("type", webhook_type(state.is_mutating).to_owned()),
         ];
         gauge!("pintle_admission_webhook_circuit_breaker_open", &labels).set(u8::from(state.open.is_some()));
+    }
+}
+
+/// Limits of the priority levels.
+fn set_level_metrics(server: &Server) {
+    if !server.flow_control.has_levels() {
+        return;
+    }
+
+    for level in server.flow_control.levels() {
+        for (metric, seats) in [
+            ("apiserver_flowcontrol_nominal_limit_seats", level.limits.nominal),
+            ("apiserver_flowcontrol_lower_limit_seats", level.limits.lower),
+            ("apiserver_flowcontrol_upper_limit_seats", level.limits.upper),
+            ("apiserver_flowcontrol_current_limit_seats", level.current_limit),
+        ] {
+            gauge!(metric, "priority_level" => level.name.clone()).set(seats);
+        }
     }
 }
 

@@ -1,23 +1,26 @@
-//! Removes the series of deleted webhooks, policies, bindings, conversions and APIServices, so that their
-//! number is bounded by the objects that exist.
+//! Ends the series of deleted webhooks, policies, bindings, CRDs, APIServices, FlowSchemas and priority levels,
+//! so that their number is bounded by the objects that exist.
 //!
-//! A series stays as long as any object in the watch cache or in a manifest has its labels. Those who record
-//! such a series must look it up each time: a handle that they kept would not be exported again.
+//! A series is stale if no object in the watch cache or in a manifest has its labels. It stays as long as
+//! somebody has a handle of it, and until Prometheus has seen its last value (`Exporter::expire`).
 
-use futures_util::future::{join_all, select_all};
 use metrics::{Key, Label};
 use pintle_admission::ManifestNames;
 use pintle_config::{AdmissionPhase, webhook_type};
+use pintle_flowcontrol::priority::{CATCH_ALL, EXEMPT};
 use pintle_handlers::Server;
 use pintle_meta::{Status, Str};
 use pintle_resources::{CachedResource, ServedResources};
-use pintle_watchcache::{Delivery, EventKind, Freshness, Snapshot, Start, WatchCache, WatchRequest, Watcher};
+use pintle_watchcache::{Freshness, Snapshot, WatchCache};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
-/// Pause after a watch has failed or ended.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between two passes, besides those before scrapes.
+const INTERVAL: Duration = Duration::from_secs(60);
+
+const FLOW_CONTROL_GROUP: &str = "flowcontrol.apiserver.k8s.io";
 
 /// Resources whose objects have series of their own.
 #[derive(Debug)]
@@ -26,6 +29,8 @@ pub(super) struct StaleSeries {
     validating: PhaseResources,
     crds: CachedResource,
     api_services: CachedResource,
+    flow_schemas: CachedResource,
+    levels: CachedResource,
 }
 
 /// Resources of one phase of admission.
@@ -48,10 +53,6 @@ impl PhaseResources {
             webhooks: resource("webhookconfigurations"),
         }
     }
-
-    fn iter(&self) -> impl Iterator<Item = &CachedResource> {
-        [&self.policies, &self.bindings, &self.webhooks].into_iter()
-    }
 }
 
 /// The objects of the resources of [`StaleSeries`] at one time.
@@ -60,6 +61,8 @@ struct Existing<'a> {
     validating: Phase<'a>,
     crds: Objects<'a>,
     api_services: Objects<'a>,
+    flow_schemas: Objects<'a>,
+    levels: Objects<'a>,
     served: Arc<ServedResources>,
 }
 
@@ -86,39 +89,25 @@ impl StaleSeries {
             validating: PhaseResources::new(cache, "validating"),
             crds: CachedResource::new(cache, "apiextensions.k8s.io", "customresourcedefinitions"),
             api_services: CachedResource::new(cache, "apiregistration.k8s.io", "apiservices"),
+            flow_schemas: CachedResource::new(cache, FLOW_CONTROL_GROUP, "flowschemas"),
+            levels: CachedResource::new(cache, FLOW_CONTROL_GROUP, "prioritylevelconfigurations"),
         }
     }
 
-    /// Removes stale series after each change, so that an object that is created again before the next scrape
-    /// starts at 0.
+    /// Ends stale series even if nobody scrapes.
     pub(super) async fn run(self: Arc<Self>, server: Arc<Server>) {
         loop {
-            self.watch(&server).await;
-            tokio::time::sleep(RETRY_INTERVAL).await;
+            sleep(INTERVAL).await;
+            self.expire(&server).await;
         }
     }
 
-    /// Runs until a watch fails or ends. The watch cache logs why.
-    async fn watch(&self, server: &Server) {
-        let resources =
-            self.mutating.iter().chain(self.validating.iter()).chain([&self.crds, &self.api_services]);
-        let request = WatchRequest::new(Start::Live(Freshness::Any));
-        let started = join_all(resources.map(|resource| resource.view().watch(request.clone()))).await;
-        let Ok(mut watchers) = started.into_iter().collect::<Result<Vec<_>, _>>() else { return };
-
-        loop {
-            self.remove(server).await;
-            let is_watching = wait_for_change(&mut watchers).await;
-            if !is_watching {
-                return;
-            }
-        }
-    }
-
-    /// Removes the series of objects that don't exist. It waits only while the watch cache loads.
-    pub(super) async fn remove(&self, server: &Server) {
+    /// Makes one pass over all series. It waits only while the watch cache loads.
+    pub(super) async fn expire(&self, server: &Server) {
         match self.existing(server).await {
-            Ok(existing) => server.metrics.exporter.retain(|key| existing.keeps(key)),
+            Ok(existing) => {
+                server.metrics.exporter.expire(Instant::now().into_std(), |key| !existing.keeps(key))
+            }
             Err(status) => {
                 tracing::debug!(%status, "listing objects with metrics failed; keeping their series")
             }
@@ -132,30 +121,11 @@ impl StaleSeries {
             validating: Phase::list(&self.validating, manifests(AdmissionPhase::Validate)).await?,
             crds: Objects::list(&self.crds).await?,
             api_services: Objects::list(&self.api_services).await?,
+            flow_schemas: Objects::list(&self.flow_schemas).await?,
+            levels: Objects::list(&self.levels).await?,
             served: server.served(),
         })
     }
-}
-
-/// Waits for an update or deletion, and takes all changes that have arrived: one pass over the series does
-/// for them all. False if a watch has ended.
-async fn wait_for_change(watchers: &mut [Watcher]) -> bool {
-    loop {
-        let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.next()));
-        let (delivery, ..) = select_all(changes).await;
-        if !matches!(delivery, Delivery::Event(event) if event.kind == EventKind::Added) {
-            break;
-        }
-    }
-
-    for watcher in watchers {
-        while let Some(delivery) = watcher.try_next() {
-            if matches!(delivery, Delivery::Ended(_)) {
-                return false;
-            }
-        }
-    }
-    true
 }
 
 impl Existing<'_> {
@@ -187,8 +157,35 @@ impl Existing<'_> {
             {
                 phase().configurations.contains_key(label("name"))
             }
+            name if name.starts_with("apiserver_flowcontrol_") => {
+                let has = |objects: &Objects<'_>, name| {
+                    matches!(name, "" | EXEMPT | CATCH_ALL) || objects.has(name)
+                };
+                has(&self.flow_schemas, label("flow_schema")) && has(&self.levels, label("priority_level"))
+            }
+            name if name.starts_with("apiserver_envelope_encryption_key_id_hash_") => {
+                pintle_encryption::is_recent_key_id(label("key_id_hash"))
+            }
+            "apiserver_storage_transformation_operations_total" => {
+                let (plural, group) = label("resource").split_once('.').unwrap_or_default();
+                !is_custom(group, plural) || self.crds.has(label("resource"))
+            }
+            // The clients that call a host have handles.
+            name if name.starts_with("rest_client_") => false,
+            name if name.starts_with("apiserver_") => {
+                self.serves(label("group"), label("version"), label("resource"))
+            }
             _ => true,
         }
+    }
+
+    /// False if these labels name a custom resource, or a version of one, that is not served.
+    fn serves(&self, group: &str, version: &str, plural: &str) -> bool {
+        let is_served = match version {
+            "" => self.served.is_served(group, plural),
+            _ => self.served.resource(group, version, plural).is_some(),
+        };
+        is_served || !self.served.has_loaded_crds() || !is_custom(group, plural)
     }
 
     fn has_conversion_webhook(&self, crd: &str) -> bool {
@@ -198,14 +195,24 @@ impl Existing<'_> {
     }
 }
 
+/// Whether only a CRD can make this resource. `/statusz` and `/flagz` count as resources of `config.k8s.io`.
+fn is_custom(group: &str, plural: &str) -> bool {
+    let is_built_in = || {
+        let mut built_in = pintle_catalog::catalog().resources().iter();
+        built_in.any(|resource| resource.group == group && resource.names.plural == plural)
+    };
+    group.contains('.') && group != "config.k8s.io" && !is_built_in()
+}
+
 impl Phase<'_> {
     async fn list(resources: &PhaseResources, manifests: ManifestNames) -> Result<Phase<'_>, Status> {
         let PhaseResources { policies, bindings, webhooks } = resources;
-        let entries = webhooks.list("", Freshness::Any).await?;
+        let entries = webhooks.list_with_unreadable(Freshness::Any).await?;
 
         let mut configurations: HashMap<String, Vec<String>> = HashMap::new();
         for entry in entries.iter() {
-            let configuration = webhooks.object(entry)?;
+            // Its webhooks are not called either, and admission reports why.
+            let Ok(configuration) = webhooks.object(entry) else { continue };
             for webhook in configuration.items_at(&["webhooks"]) {
                 let name = webhook.text_at(&["name"]).to_owned();
                 configurations.entry(name).or_default().push(entry.name().to_owned());
@@ -225,7 +232,8 @@ impl Phase<'_> {
 
 impl Objects<'_> {
     async fn list(resource: &CachedResource) -> Result<Objects<'_>, Status> {
-        Ok(Objects { resource, entries: resource.list("", Freshness::Any).await?, manifests: Vec::new() })
+        let entries = resource.list_with_unreadable(Freshness::Any).await?;
+        Ok(Objects { resource, entries, manifests: Vec::new() })
     }
 
     fn has(&self, name: &str) -> bool {
@@ -237,36 +245,61 @@ impl Objects<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use metrics::{counter, with_local_recorder};
+    use pintle_handlers::test_server;
     use pintle_storage::memory::Memory;
     use pintle_storage::{Op, Storage, Txn};
-    use pintle_watchcache::Config;
     use tokio::time::timeout;
     use tokio_util::sync::CancellationToken;
     use tokio_util::task::TaskTracker;
 
+    const TRANSFORMATIONS: &str = "apiserver_storage_transformation_operations_total";
+    const TERMINATIONS: &str = "apiserver_request_terminations_total";
+    const REJECTIONS: &str = "apiserver_flowcontrol_rejected_requests_total";
+
     #[tokio::test(start_paused = true)]
-    async fn creations_cause_no_pass_and_a_burst_of_updates_one() {
-        let storage = Arc::new(Memory::new());
-        let tasks = TaskTracker::new();
-        let stop = CancellationToken::new();
-        let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
-        cache.wait_ready().await;
-        let view = cache.resource("things");
-        let mut watchers = [view.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap()];
+    async fn series_without_an_object_end_even_if_nobody_scrapes() {
+        let storage: Arc<dyn Storage> = Arc::new(Memory::new());
+        for key in [
+            "/registry/apiextensions.k8s.io/customresourcedefinitions/tabs.example.com",
+            "/registry/flowschemas/a",
+            "/registry/validatingwebhookconfigurations/undecodable",
+        ] {
+            storage.txn(Txn::new().then(Op::put(key, "?"))).await.unwrap();
+        }
+        let server = test_server(storage, &TaskTracker::new(), CancellationToken::new());
+        server.change_served(|served| served.with_custom_groups(&Default::default(), server.sources.now()));
 
-        for (writes, wanted) in [(1, 0), (5, 1)] {
-            for _ in 0..writes {
-                let put = Op::put("/registry/things/a", "{}");
-                let revision = storage.txn(Txn::new().then(put)).await.unwrap().revision;
-                view.wait_for_revision(revision).await.unwrap();
-            }
+        let cases: [(&str, &[(&str, &str)], bool); 12] = [
+            (TRANSFORMATIONS, &[("resource", "secrets")], true),
+            (TRANSFORMATIONS, &[("resource", "leases.coordination.k8s.io")], true),
+            (TRANSFORMATIONS, &[("resource", "tabs.example.com")], true),
+            (TRANSFORMATIONS, &[("resource", "deleted.example.com")], false),
+            (
+                TERMINATIONS,
+                &[("group", "coordination.k8s.io"), ("resource", "leases"), ("version", "v1")],
+                true,
+            ),
+            (TERMINATIONS, &[("group", "config.k8s.io"), ("resource", "flagz"), ("version", "v1")], true),
+            (TERMINATIONS, &[("group", "example.com"), ("resource", "deleted"), ("version", "v1")], false),
+            (REJECTIONS, &[("flow_schema", "a"), ("priority_level", "catch-all")], true),
+            (REJECTIONS, &[("flow_schema", "a"), ("priority_level", "deleted")], false),
+            (REJECTIONS, &[("flow_schema", "deleted"), ("priority_level", "catch-all")], false),
+            ("apiserver_envelope_encryption_key_id_hash_total", &[("key_id_hash", "old")], false),
+            ("rest_client_requests_total", &[("host", "deleted")], false),
+        ];
+        let exporter = &server.metrics.exporter;
+        for (number, (name, labels, _)) in (1..).zip(cases) {
+            let labels: Vec<Label> = labels.iter().map(Label::from).collect();
+            with_local_recorder(exporter, || counter!(name, labels).increment(number));
+        }
 
-            let mut passes = 0;
-            while let Ok(is_watching) = timeout(RETRY_INTERVAL, wait_for_change(&mut watchers)).await {
-                assert!(is_watching);
-                passes += 1;
-            }
-            assert_eq!(passes, wanted);
+        let running = Arc::new(StaleSeries::new(&server.cache)).run(Arc::clone(&server));
+        timeout(10 * INTERVAL, running).await.unwrap_err();
+
+        let text = exporter.render(|_| true);
+        for (number, (name, labels, is_kept)) in (1..).zip(cases) {
+            assert_eq!(text.contains(&format!("}} {number}\n")), is_kept, "{name} {labels:?}");
         }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! Upstream: webhook.GenericWebhook
 
+mod call_metrics;
 mod kubeconfig;
 mod response;
 mod retry;
@@ -14,10 +15,10 @@ pub use retry::WebhookRetry;
 
 use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, innermost_error};
 use bytes::Bytes;
+use call_metrics::CallMetrics;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
 use kubeconfig::Credentials;
-use metrics::{counter, histogram};
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use std::time::Duration;
@@ -44,6 +45,7 @@ pub struct WebhookClient {
     compression: bool,
     redirects: Redirects,
     client: HttpClient,
+    metrics: CallMetrics,
 }
 
 /// Failed request to a webhook.
@@ -110,7 +112,8 @@ impl WebhookClient {
     pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
         let client = HttpClient::new(config.dialer(CONNECT_TIMEOUT)?, HTTP_OPTIONS);
         let Kubeconfig { server, credentials, user_agent, compression, redirects, .. } = config;
-        Ok(WebhookClient { url: server, credentials, user_agent, compression, redirects, client })
+        let metrics = CallMetrics::new(&server);
+        Ok(WebhookClient { url: server, credentials, user_agent, compression, redirects, client, metrics })
     }
 
     /// URL of the webhook.
@@ -186,7 +189,7 @@ impl WebhookClient {
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
 
-        self.record(&result, started.elapsed());
+        self.metrics.record(&result, started.elapsed());
         result
     }
 
@@ -199,20 +202,6 @@ impl WebhookClient {
             Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => Ok(()),
             Err(error) => Err(error),
         }
-    }
-
-    /// Upstream: rest.Request.request, which records all requests of a client
-    fn record(&self, result: &Result<Bytes, WebhookError>, duration: Duration) {
-        let host = self.url.authority().map(ToString::to_string).unwrap_or_default();
-        let code = match result {
-            Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => "200".to_owned(),
-            Err(WebhookError::Rejected { code, .. }) => code.as_str().to_owned(),
-            Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => "<error>".to_owned(),
-        };
-
-        counter!("rest_client_requests_total", "code" => code, "method" => "POST", "host" => host.clone())
-            .increment(1);
-        histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
     /// Posts JSON with the credentials, and returns the body of a successful response.

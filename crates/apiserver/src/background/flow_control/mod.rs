@@ -4,7 +4,6 @@
 //! Upstream: flowcontrol.configController
 
 pub(super) mod ensurer;
-mod series;
 mod specs;
 mod status;
 
@@ -13,7 +12,6 @@ use pintle_meta::{Status, Value};
 use pintle_resources::CachedResource;
 use pintle_retry::{Outage, OutageChange};
 use pintle_watchcache::{Freshness, Informer};
-use series::Series;
 use status::StatusWriter;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +32,6 @@ pub(super) struct ConfigController {
     server: Arc<Server>,
     levels: CachedResource,
     schemas: CachedResource,
-    series: Series,
     status: StatusWriter,
 }
 
@@ -62,7 +59,6 @@ impl ConfigController {
             server: Arc::clone(server),
             levels: CachedResource::new(&server.cache, GROUP, LEVELS),
             schemas: CachedResource::new(&server.cache, GROUP, SCHEMAS),
-            series: Series::observe(server),
             status: StatusWriter::default(),
         }))
     }
@@ -133,9 +129,6 @@ impl ConfigController {
         let levels = list(&self.levels, freshness).await?;
         let failure = levels.failure.or(schemas.failure);
         let objects = Objects { levels: levels.objects, schemas: schemas.objects };
-
-        // Before a request can create the series of a new object, which a scrape would remove.
-        self.series.keep_only(&objects);
 
         let levels = objects.levels.iter().map(|level| specs::level(level)).collect();
         let schemas = objects.schemas.iter().map(|schema| specs::schema(schema)).collect();
