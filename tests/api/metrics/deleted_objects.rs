@@ -85,3 +85,32 @@ async fn webhook_series_stay_while_a_configuration_has_the_name_and_until_they_a
     cluster.ok("POST", &configurations, &configuration("two")).await;
     assert_eq!(calls_after_a_request(&mut cluster).await, 1.0);
 }
+
+#[tokio::test]
+async fn request_series_of_a_crd_end_with_it_and_begin_again_with_a_new_one() {
+    let mut cluster = Cluster::start().await;
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let crd = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Cluster",
+        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
+        "deprecated":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+    let tab = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"name":"a"}}"#;
+    let is_of_crd = |sample: &Sample| sample.label("group") == "example.com";
+
+    for _ in 0..2 {
+        cluster.ok("POST", crds, crd).await;
+        for turn in 0..3 {
+            let labels = format!(r#"{{"metadata":{{"labels":{{"turn":"{turn}"}}}}}}"#);
+            cluster.ok("PATCH", &format!("{crds}/tabs.example.com"), &labels).await;
+            cluster.ok("POST", "/apis/example.com/v1/tabs?dryRun=All", tab).await;
+        }
+        until(&cluster, true, |sample| is_of_crd(sample) && sample.name.ends_with("deprecated_apis")).await;
+
+        cluster.ok("POST", "/apis/example.com/v1/tabs", tab).await;
+        cluster.ok("DELETE", &format!("{crds}/tabs.example.com"), "").await;
+        cluster.server.until("/apis/example.com/v1", 404).await;
+        let scrape = Scrape::of(&cluster.server).await;
+        assert_eq!(scrape.sum("apiserver_request_total", &[("resource", "tabs"), ("code", "201")]), 4.0);
+
+        until(&cluster, false, is_of_crd).await;
+    }
+}

@@ -104,6 +104,8 @@ impl StaleSeries {
 
     /// Makes one pass over all series. It waits only while the watch cache loads.
     pub(super) async fn expire(&self, server: &Server) {
+        server.metrics.requests.forget_dropped_resources();
+
         match self.existing(server).await {
             Ok(existing) => {
                 server.metrics.exporter.expire(Instant::now().into_std(), |key| !existing.keeps(key))

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::background::cleanup;
+use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel};
 use pintle_handlers::{loopback, test_server};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
@@ -85,6 +86,27 @@ async fn custom_resource_is_served_as_soon_as_its_crd_is_created() {
 
         cluster.delete_crd("tabs").await;
         cluster.until_deleted("tabs").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn schema_of_an_unchanged_crd_is_freed_after_each_pause() {
+    let cluster = Cluster::start(Arc::new(Memory::new())).await;
+    cluster.define("tabs", "Tab").await;
+    sleep(NAMING_TIMEOUT).await;
+
+    for name in ["a", "b", "c"] {
+        let tabs = cluster.served("tabs").await.unwrap();
+        let labels = EndpointLabels { verb: VerbLabel::Post, scope: Scope::Object, dry_run: DryRun::No };
+        tabs.metrics(&cluster.server.metrics.requests, labels);
+        loopback::create(&cluster.server, &tabs, named(name)).await.unwrap();
+
+        let schema = Arc::downgrade(tabs.version().schema.open().unwrap().structural().unwrap());
+        drop(tabs);
+        assert_ne!(schema.strong_count(), 0);
+
+        sleep(3 * IDLE_TIMEOUT).await;
+        assert_eq!(schema.strong_count(), 0, "{name}");
     }
 }
 

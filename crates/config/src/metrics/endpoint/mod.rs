@@ -11,10 +11,10 @@ use foldhash::HashMap;
 use metrics::{Counter, Gauge, Histogram, Label, counter, gauge, histogram};
 use parking_lot::RwLock;
 use pintle_schema::Resource;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-/// Metrics of all endpoints that were requested so far.
+/// Metrics of the endpoints that were requested, as long as their resource exists.
 #[derive(Debug, Default)]
 pub struct RequestMetrics(RwLock<HashMap<Key, Arc<EndpointMetrics>>>);
 
@@ -28,9 +28,10 @@ struct Key {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum EndpointId {
-    /// The address of a resource's version is not used again, because the entry keeps the resource.
+    /// The address of a resource is not used again, because the entry has a weak reference to it.
     Resource {
-        version_address: usize,
+        address: usize,
+        version: usize,
         subresource: Option<usize>,
     },
     Path(&'static str),
@@ -55,8 +56,10 @@ type TotalKey = (u16, Option<SystemClient>);
 /// Handles of the metrics of one endpoint.
 #[derive(Debug)]
 pub struct EndpointMetrics {
-    /// Keeps the address in the key valid.
-    _resource: Option<Arc<Resource>>,
+    /// Weak, because each change of a CRD makes a new resource, with compiled schemas of its own.
+    served: Option<Weak<Resource>>,
+    /// Keeps the series of a deprecated version.
+    deprecated: Option<Gauge>,
     group: String,
     version: String,
     resource: String,
@@ -80,24 +83,26 @@ impl RequestMetrics {
         subresource: Option<usize>,
         labels: EndpointLabels,
     ) -> Arc<EndpointMetrics> {
-        let served = &resource.versions[version];
-        let id = EndpointId::Resource { version_address: std::ptr::from_ref(served).addr(), subresource };
+        let id = EndpointId::Resource { address: Arc::as_ptr(resource).addr(), version, subresource };
 
         self.get_or_create(id, labels, || {
+            let served = &resource.versions[version];
             let names = ResourceNames {
                 group: &resource.group,
                 version: &served.name,
                 resource: &resource.names.plural,
                 subresource: subresource.map_or("", |index| served.subresources[index].name.as_str()),
             };
+            let mut metrics =
+                EndpointMetrics::new(Some(Arc::downgrade(resource)), names, "apiserver", labels);
 
             if served.deprecated.is_some() {
                 let removed = served.removed_release.as_deref().unwrap_or_default().to_owned();
                 let labels = with(&names.labels(), [Label::new("removed_release", removed)]);
-                gauge!("apiserver_requested_deprecated_apis", labels).set(1);
+                let requested = gauge!("apiserver_requested_deprecated_apis", labels);
+                metrics.deprecated.insert(requested).set(1);
             }
-
-            EndpointMetrics::new(Some(Arc::clone(resource)), names, "apiserver", labels)
+            metrics
         })
     }
 
@@ -126,6 +131,12 @@ impl RequestMetrics {
         })
     }
 
+    /// Releases the handles of the resources that were dropped, so that the series of deleted CRDs can end.
+    pub fn forget_dropped_resources(&self) {
+        let exists = |resource: &Weak<Resource>| resource.strong_count() > 0;
+        self.0.write().retain(|_, metrics| metrics.served.as_ref().is_none_or(exists));
+    }
+
     fn get_or_create(
         &self,
         id: EndpointId,
@@ -146,7 +157,7 @@ impl RequestMetrics {
 
 impl EndpointMetrics {
     fn new(
-        resource: Option<Arc<Resource>>,
+        served: Option<Weak<Resource>>,
         names: ResourceNames<'_>,
         component: &'static str,
         labels: EndpointLabels,
@@ -171,7 +182,8 @@ impl EndpointMetrics {
         };
 
         EndpointMetrics {
-            _resource: resource,
+            served,
+            deprecated: None,
             group: names.group.to_owned(),
             version: names.version.to_owned(),
             resource: names.resource.to_owned(),
@@ -374,5 +386,23 @@ mod tests {
         };
         assert_eq!(sum("apiserver_request_duration_seconds"), "6");
         assert_eq!(sum("apiserver_request_sli_duration_seconds"), "2");
+    }
+
+    #[test]
+    fn dropped_resources_are_forgotten() {
+        let metrics = RequestMetrics::default();
+        let labels = EndpointLabels { verb: VerbLabel::List, scope: Scope::Cluster, dry_run: DryRun::No };
+        metrics.path("/livez", VerbLabel::Get);
+        metrics.resource(&pods(), 0, None, labels);
+
+        for _ in 0..3 {
+            let replaced = Arc::new(Resource::clone(&pods()));
+            metrics.resource(&replaced, 0, None, labels);
+            assert_eq!(Arc::strong_count(&replaced), 1);
+        }
+        assert_eq!(metrics.0.read().len(), 5);
+
+        metrics.forget_dropped_resources();
+        assert_eq!(metrics.0.read().len(), 2);
     }
 }
