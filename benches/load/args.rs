@@ -2,6 +2,7 @@
 
 use crate::cluster::ClusterArgs;
 use crate::compare::CompareArgs;
+use crate::soak::SoakArgs;
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags, KubeconfigChoice};
@@ -17,7 +18,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
     name = "pintle-load",
     version,
     after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
-`pintle-load clean` deletes only namespaces, CRDs, Nodes and their Leases with that label.
+`pintle-load clean` deletes only namespaces, CRDs, webhooks, policies, Nodes and their Leases with that label.
 
 Examples with the kubeconfig of `pintle dev`:
   export KUBECONFIG=.pintle/kubeconfig
@@ -27,6 +28,7 @@ Examples with the kubeconfig of `pintle dev`:
   pintle-load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
   pintle-load idle --watchers 10000 --connections 112 --pid ..
   pintle-load cluster --nodes 500 --pid ..
+  pintle-load soak --plot soak.html --pid ..
 
 CPU time and memory are measured for the processes in --pid: the API server, and its storage if that is another process."
 )]
@@ -133,6 +135,8 @@ pub(crate) enum Work {
     Crds(Crds),
     /// Play the kubelets, the scheduler and the controllers of a cluster
     Cluster(ClusterArgs),
+    /// Keep the live data constant for hours, and fail if memory, disk or anything else grows
+    Soak(SoakArgs),
     /// Start several API servers, and compare the costs of the same requests
     Compare(CompareArgs),
     /// Delete all namespaces and objects that this program has created
@@ -323,6 +327,8 @@ mod tests {
             "load watch --rate 0",
             "load watch --seconds inf",
             "load idle --watchers 0",
+            "load soak --rate 1e-30",
+            "load soak --judge keys",
         ] {
             assert!(parse_error(words).contains("invalid value"), "{words}");
         }

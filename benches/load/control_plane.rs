@@ -13,6 +13,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::{self, File, Permissions};
 use std::io;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -76,7 +77,7 @@ pub(crate) struct ControlPlane {
     pub(crate) certificate: Certificate,
 }
 
-/// Self-signed certificate for 127.0.0.1 with its key, as PEM. It has kubeadm's key type, RSA with 2048 bits.
+/// Self-signed certificate for an IP address with its key, as PEM. It has kubeadm's key type, RSA with 2048 bits.
 pub(crate) struct Certificate {
     pub(crate) pem: String,
     pub(crate) key_pem: String,
@@ -91,6 +92,14 @@ struct Process {
 impl ControlPlane {
     /// Starts the processes, and waits until the API server is ready.
     pub(crate) async fn start(deployment: &Deployment) -> Result<ControlPlane, Failure> {
+        ControlPlane::start_with(deployment, &[]).await
+    }
+
+    /// The same with additional flags of a storage that is not embedded.
+    pub(crate) async fn start_with(
+        deployment: &Deployment,
+        storage_flags: &[&str],
+    ) -> Result<ControlPlane, Failure> {
         raise_open_files_limit()?;
 
         let port = free_ports(1)?[0];
@@ -100,14 +109,16 @@ impl ControlPlane {
             directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
             url: format!("https://127.0.0.1:{port}"),
             admin_token: format!("{:032x}", rand::random::<u128>()),
-            certificate: Certificate::generate().map_err(io::Error::other)?,
+            certificate: Certificate::generate(Ipv4Addr::LOCALHOST.into()).map_err(io::Error::other)?,
         };
         plane.write_files()?;
 
         let storage_flag = match &deployment.storage {
             None => "--embedded-storage=data".to_owned(),
             Some(storage) => {
-                plane.start_storage(storage.command(&["storage", "--disk-reserve-bytes=0"], "")?)?
+                let mut command = storage.command(&["storage", "--disk-reserve-bytes=0"], "")?;
+                command.args(storage_flags);
+                plane.start_storage(command)?
             }
         };
 
@@ -240,9 +251,9 @@ impl ControlPlane {
 }
 
 impl Certificate {
-    fn generate() -> Result<Certificate, rcgen::Error> {
+    pub(crate) fn generate(address: IpAddr) -> Result<Certificate, rcgen::Error> {
         let key = KeyPair::generate_for(&PKCS_RSA_SHA256)?;
-        let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
+        let certificate = CertificateParams::new([address.to_string()])?.self_signed(&key)?;
         Ok(Certificate { pem: certificate.pem(), key_pem: key.serialize_pem() })
     }
 

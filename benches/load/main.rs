@@ -25,6 +25,7 @@ mod progress;
 mod report;
 mod requests;
 mod retry;
+mod soak;
 #[path = "../src/usage.rs"]
 #[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
 mod usage;
@@ -38,6 +39,7 @@ use machine::Machine;
 use measure::Measured;
 use pintle_transport::ApiEndpoint;
 use requests::Verb;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
@@ -52,7 +54,7 @@ async fn main() -> ExitCode {
     tracing_subscriber::fmt().with_writer(std::io::stderr).with_max_level(tracing::Level::WARN).init();
 
     match run(&LoadArgs::parse()).await {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(status) => status,
         Err(error) => {
             eprintln!("error: {error}");
             ExitCode::FAILURE
@@ -60,7 +62,7 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn run(args: &LoadArgs) -> Result<(), Failure> {
+async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
     let pids = &args.report.pids;
     let measured = match &args.work {
         Work::Create(requests) | Work::Fill(requests) => repeat(Verb::Create, requests, args).await?,
@@ -74,14 +76,16 @@ async fn run(args: &LoadArgs) -> Result<(), Failure> {
         Work::Livez(livez) => livez::run(livez, &endpoint(args).await?, pids).await?,
         Work::Crds(crds) => crds::run(crds, &endpoint(args).await?, pids).await?,
         Work::Cluster(cluster) => cluster::run(cluster, &endpoint(args).await?, pids).await?,
-        Work::Compare(compare) => return compare::run(compare, args).await,
+        Work::Soak(soak) => return soak::run(soak, args).await,
+        Work::Compare(compare) => return compare::run(compare, args).await.map(|()| ExitCode::SUCCESS),
         Work::Clean => {
             let namespaces = requests::clean(&endpoint(args).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");
-            return Ok(());
+            return Ok(ExitCode::SUCCESS);
         }
     };
-    write_report(&measured, &Machine::look(), &args.report)
+    write_report(&measured, &Machine::look(), &args.report)?;
+    Ok(ExitCode::SUCCESS)
 }
 
 async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
@@ -118,7 +122,11 @@ fn write_report(measured: &Measured, machine: &Machine, to: &OutputArgs) -> Resu
     if let Some(path) = &to.plot {
         write(path, plot::page(measured, &table).as_bytes())?;
     }
-    let failed: u64 = measured.failures.values().sum();
+    check_failures(&measured.failures, to)
+}
+
+fn check_failures(failures: &BTreeMap<String, u64>, to: &OutputArgs) -> Result<(), Failure> {
+    let failed: u64 = failures.values().sum();
     if failed > 0 && !to.allow_errors {
         return Err(Failure::Wrong(format!(
             "{failed} failures, see above\nhelp: use --allow-errors to ignore them"

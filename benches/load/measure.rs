@@ -107,6 +107,18 @@ impl Meter {
         self.counts.lock().all.len()
     }
 
+    pub(crate) fn failures(&self) -> BTreeMap<String, u64> {
+        self.counts.lock().failures.clone()
+    }
+
+    /// Mean latency since the last call; `None` without requests.
+    pub(crate) fn take_mean_latency(&self) -> Option<Duration> {
+        let recent = &mut self.counts.lock().recent;
+        let mean = (!recent.is_empty()).then(|| Duration::from_secs_f64(recent.mean() / 1e6));
+        recent.reset();
+        mean
+    }
+
     fn recent(&self) -> (u64, f64, f64) {
         let mut counts = self.counts.lock();
         let of = |part| counts.recent.value_at_quantile(part) as f64 / 1000.0;

@@ -100,7 +100,7 @@ fn sample(sample: &Sample) -> Value {
     ])
 }
 
-fn int(number: u64) -> Value {
+pub(crate) fn int(number: u64) -> Value {
     Value::Int(i64::try_from(number).unwrap_or(i64::MAX))
 }
 

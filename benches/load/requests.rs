@@ -9,13 +9,14 @@ use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::{list_namespaces, make_namespaces};
-use crate::objects::{self, STAMP, TestObject, is_managed};
+use crate::objects::{self, MANAGED_BY, PROGRAM, STAMP, TestObject, is_managed};
 use crate::pool::Pool;
 use crate::progress::bar;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
 use pintle_meta::Object;
+use pintle_soak::ADMISSION_COLLECTIONS;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -312,7 +313,10 @@ async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>
 pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
     crds::clean(&mut client).await?;
-    cluster::clean(&mut client).await?;
+    for collection in ADMISSION_COLLECTIONS.into_iter().chain(["/api/v1/nodes", cluster::LEASES]) {
+        delete_managed(&mut client, collection).await?;
+    }
+
     let accept = Encoding::Json.media_type();
     let mut namespaces = list_namespaces(&mut client).await?;
     namespaces.retain(is_managed);
@@ -337,4 +341,16 @@ pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     }
     bar.finish_and_clear();
     Ok(namespaces.len() as u64)
+}
+
+/// Deletes the objects of this program in a collection. There are none if the server lacks the collection, or the
+/// user may not delete it.
+async fn delete_managed(client: &mut Client, collection: &str) -> Result<(), Failure> {
+    let call = Call::delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"), Encoding::Json);
+    let response = client.request(&call.options()).await?;
+
+    if !response.status.is_success() && !matches!(response.status.as_u16(), 403 | 404) {
+        return Err(Failure::Server(format!("DELETE {collection}: {}", short(&response.body))));
+    }
+    Ok(())
 }

@@ -13,7 +13,7 @@ mod objectives;
 mod setup;
 mod watch;
 
-pub(crate) use setup::clean;
+pub(crate) use kubelet::LEASES;
 
 use crate::args::{Encoding, Kind, at_least_one, positive};
 use crate::call::Call;

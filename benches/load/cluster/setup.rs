@@ -1,7 +1,6 @@
 //! Creation and deletion of the objects that a cluster has before the test.
 
 use super::ClusterArgs;
-use super::kubelet::LEASES;
 use super::layout::{Layout, NODES_PER_NAMESPACE};
 use super::metadata;
 use crate::args::Encoding::{Json, Protobuf};
@@ -11,11 +10,8 @@ use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, POD_CONFIG_MAP, set};
 use crate::namespaces::make_namespaces;
-use crate::objects::{MANAGED_BY, PROGRAM};
 use crate::pool::Pool;
 use crate::progress::for_each;
-use crate::requests::short;
-use http::StatusCode;
 use pintle_transport::ApiEndpoint;
 
 const CONNECTIONS: usize = 4;
@@ -76,17 +72,4 @@ async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) ->
     let patch = status::pod(metadata::uid(&created)?, Container::Ready, pod, None);
     let call = Call::patch(format!("{}/status?fieldManager=kubelet", layout.pod_path(pod)), Protobuf, patch);
     client.must(&call.options()).await.map(drop)
-}
-
-/// Deletes the Nodes and their Leases. A user who may not do that has created none.
-pub(crate) async fn clean(client: &mut Client) -> Result<(), Failure> {
-    for collection in ["/api/v1/nodes", LEASES] {
-        let call = Call::delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"), Json);
-        let response = client.request(&call.options()).await?;
-
-        if !response.status.is_success() && response.status != StatusCode::FORBIDDEN {
-            return Err(Failure::Server(format!("DELETE {collection}: {}", short(&response.body))));
-        }
-    }
-    Ok(())
 }

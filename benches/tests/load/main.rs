@@ -1,6 +1,8 @@
 //! Tests of `pintle-load` with a server: each type of load executes and counts its requests.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod soak;
+
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, Ended};

@@ -1,0 +1,80 @@
+//! The connections of the workload, which record latencies and failures.
+
+use crate::client::{Client, RequestOptions};
+use crate::failure::Failure;
+use crate::measure::Meter;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, StreamExt, TryStreamExt};
+use http::{Request, Response};
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+use pintle_soak::{Body, Connect, Connection, SendError};
+use pintle_transport::ApiEndpoint;
+use std::io;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Connects at the first request, and again after a failure.
+#[derive(Debug)]
+struct MeteredConnection {
+    endpoint: ApiEndpoint,
+    meter: Arc<Meter>,
+    client: Mutex<Option<Client>>,
+}
+
+pub(super) fn connector(endpoint: ApiEndpoint, meter: Arc<Meter>) -> Connect {
+    Box::new(move || {
+        let endpoint = endpoint.clone();
+        Arc::new(MeteredConnection { endpoint, meter: Arc::clone(&meter), client: Mutex::default() })
+    })
+}
+
+impl Connection for MeteredConnection {
+    fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, SendError>> {
+        let exchange = async move {
+            self.exchange(&request).await.map_err(|error| {
+                *self.client.lock() = None;
+                self.meter.failed(error.to_string());
+                SendError::NoResponse(error.to_string())
+            })
+        };
+        exchange.boxed()
+    }
+}
+
+impl MeteredConnection {
+    async fn exchange(&self, request: &Request<Bytes>) -> Result<Response<Body>, Failure> {
+        let mut client = self.client().await?;
+        let path = request.uri().to_string();
+        let options = RequestOptions {
+            method: request.method().as_str(),
+            path: &path,
+            headers: Some(request.headers()),
+            body: request.body().clone(),
+            ..RequestOptions::default()
+        };
+
+        let start = Instant::now();
+        let (status, body) = client.open(&options).await?;
+        if status.is_server_error() {
+            self.meter.failed(format!("{} with status {status}", options.method));
+        } else if status.is_success() && path != "/metrics" {
+            self.meter.took(start.elapsed(), 0);
+        }
+
+        let body = body.into_data_stream().map_err(io::Error::other).boxed();
+        Ok(Response::builder().status(status).body(body)?)
+    }
+
+    async fn client(&self) -> Result<Client, Failure> {
+        let open = self.client.lock().as_ref().map(Client::share);
+        if let Some(client) = open {
+            return Ok(client);
+        }
+
+        let client = Client::connect(&self.endpoint).await?;
+        *self.client.lock() = Some(client.share());
+        Ok(client)
+    }
+}

@@ -1,0 +1,254 @@
+//! `pintle-load soak`: runs the workload of `pintle-soak` on a real server, measures it, and fails on a trend.
+//!
+//! However a run ends, it reports what it has measured, and then deletes its objects.
+
+mod args;
+mod connection;
+mod output;
+mod sampler;
+mod webhook;
+
+pub(crate) use args::SoakArgs;
+
+use crate::args::{LoadArgs, OutputArgs};
+use crate::control_plane::{ControlPlane, Deployment, Program};
+use crate::failure::Failure;
+use crate::measure::Meter;
+use crate::progress::bar;
+use pintle_soak::{Options, Report, Workload};
+use pintle_transport::ApiEndpoint;
+use sampler::Sampler;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use webhook::Webhook;
+
+/// Most samples of a run, however long it is.
+const SAMPLES: u64 = 600;
+/// Time for the requests of an interrupted round to end. A create that arrived after the cleanup would stay.
+const GRACE_PERIOD: Duration = Duration::from_secs(20);
+/// Number of rounds after which the server must have called the webhook.
+const WEBHOOK_CALLED_BY: u64 = 10;
+
+/// With these, all that is bounded is full after a few rounds.
+const APISERVER_FLAGS: [&str; 4] = [
+    "--authorization-mode=Node",
+    "--controllers",
+    "--etcd-compaction-interval=2s",
+    "--watch-history-bytes=1048576",
+];
+const STORAGE_FLAGS: [&str; 3] =
+    ["--log-segment-bytes=262144", "--snapshot-log-bytes=524288", "--state-cache-bytes=1048576"];
+
+/// The server under test.
+struct Target {
+    endpoint: ApiEndpoint,
+    pids: Vec<u32>,
+    data_dir: Option<PathBuf>,
+    webhook_address: Option<IpAddr>,
+}
+
+struct Soak<'a> {
+    args: &'a SoakArgs,
+    workload: Workload,
+    sampler: Sampler,
+    meter: Arc<Meter>,
+    webhook: Option<Webhook>,
+}
+
+/// Ctrl-C and SIGTERM, which no longer end the process.
+struct Signals([Signal; 2]);
+
+pub(crate) async fn run(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
+    match &args.pintle {
+        Some(program) => run_on_own_server(program, args, global).await,
+        None => run_on_cluster(args, global).await,
+    }
+}
+
+async fn run_on_cluster(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
+    let target = Target {
+        endpoint: crate::endpoint(global).await?,
+        pids: global.report.pids.clone(),
+        data_dir: args.data_dir.clone(),
+        webhook_address: args.webhook_address,
+    };
+    let mut soak = Soak::new(args, target).await?;
+    let mut signals = Signals::listen()?;
+    let outcome = soak.run(&mut signals, &global.report).await;
+
+    let cleaned = tokio::select! {
+        cleaned = soak.workload.clean() => cleaned.map_err(|error| error.to_string()),
+        () = signals.next() => Err("interrupted".to_owned()),
+    };
+    let Err(reason) = cleaned else { return outcome };
+
+    if let Err(error) = outcome {
+        eprintln!("error: {error}");
+    }
+    Err(Failure::Wrong(format!("objects of the test are left: {reason}\nhelp: run `pintle-load clean`")))
+}
+
+/// Its objects end with its temporary directory.
+async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
+    let LoadArgs { endpoint, report, .. } = global;
+    let names_server =
+        endpoint.kubeconfig.is_some() || endpoint.context.is_some() || endpoint.server.is_some();
+    if names_server || !report.pids.is_empty() {
+        return Err(Failure::Wrong(
+            "--pintle starts its own server\nhelp: remove --kubeconfig, --context, --server and --pid"
+                .to_owned(),
+        ));
+    }
+
+    let deployment = Deployment {
+        apiserver: Program::Pintle(program.to_owned()),
+        storage: Some(Program::Pintle(program.to_owned())),
+        wrapper: String::new(),
+        flags: APISERVER_FLAGS.map(str::to_owned).into(),
+    };
+    let mut signals = Signals::listen()?;
+    let mut plane = ControlPlane::start_with(&deployment, &STORAGE_FLAGS).await?;
+
+    let target = Target {
+        endpoint: plane.endpoint(Some(&plane.admin_token))?,
+        pids: plane.pids(),
+        data_dir: Some(plane.path("data")),
+        webhook_address: Some(Ipv4Addr::LOCALHOST.into()),
+    };
+    let outcome = Soak::new(args, target).await?.run(&mut signals, report).await;
+
+    // The end of a process explains other errors.
+    plane.check_running()?;
+    outcome
+}
+
+impl Soak<'_> {
+    async fn new(args: &SoakArgs, target: Target) -> Result<Soak<'_>, Failure> {
+        let meter = Arc::new(Meter::new());
+        let sampler = Sampler::new(target.pids, target.data_dir, Arc::clone(&meter))?;
+        let webhook = match target.webhook_address {
+            Some(address) => Some(Webhook::start(address).await?),
+            None => None,
+        };
+
+        let options =
+            Options { run: rand::random(), webhook: webhook.as_ref().map(|own| own.server.clone()) };
+        let workload = Workload::new(connection::connector(target.endpoint, Arc::clone(&meter)), options);
+        Ok(Soak { args, workload, sampler, meter, webhook })
+    }
+
+    async fn run(&mut self, signals: &mut Signals, to: &OutputArgs) -> Result<ExitCode, Failure> {
+        // A wrong path must not cost the results of hours.
+        for path in to.json_file.iter().chain(&to.plot) {
+            crate::write(path, b"")?;
+        }
+        signals.interrupt(self.workload.start()).await?;
+
+        let start = Instant::now();
+        let worked = self.work(signals).await;
+        let status = self.report(start.elapsed(), to);
+        worked.and(status)
+    }
+
+    async fn work(&mut self, signals: &mut Signals) -> Result<(), Failure> {
+        let progress = bar(SAMPLES, "soak");
+        let mut ticks = interval(Duration::from_secs_f64(1.0 / self.args.rate));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        let start = Instant::now();
+        let mut sampled = 0;
+        while sampled < SAMPLES {
+            ticks.tick().await;
+            signals.interrupt(self.workload.round()).await?;
+            self.check_webhook()?;
+
+            let rounds = self.workload.rounds();
+            let due = (self.args.progress(rounds, start.elapsed()) * SAMPLES as f64) as u64;
+            if due > sampled {
+                let metrics = signals.interrupt(self.workload.metrics()).await?;
+                self.sampler.sample(start.elapsed(), rounds, &metrics)?;
+                sampled = due;
+                progress.set_position(due);
+            }
+        }
+        progress.finish_and_clear();
+        Ok(())
+    }
+
+    /// The webhooks fail open, so nothing else shows that the server can't reach them.
+    fn check_webhook(&self) -> Result<(), Failure> {
+        match &self.webhook {
+            Some(webhook) if webhook.calls() == 0 && self.workload.rounds() >= WEBHOOK_CALLED_BY => {
+                Err(Failure::Server(format!(
+                    "the server has not called the webhook at {}\nhelp: correct or remove --webhook-address",
+                    webhook.server.url
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn report(&self, elapsed: Duration, to: &OutputArgs) -> Result<ExitCode, Failure> {
+        let report = Report::new(self.sampler.series.clone(), self.args.judged(), self.args.cycle());
+        let title = format!(
+            "soak test: {} rounds, {} requests and {} webhook calls in {:.1} minutes",
+            self.workload.rounds(),
+            self.meter.count(),
+            self.webhook.as_ref().map_or(0, Webhook::calls),
+            elapsed.as_secs_f64() / 60.0
+        );
+        let failures = self.meter.failures();
+        let mut table: String =
+            failures.iter().map(|(words, count)| format!("  FAILED: {count} x {words}\n")).collect();
+        table.push_str(&report.to_string());
+
+        print!("{title}\n{table}");
+        if let Some(path) = &to.json_file {
+            crate::write(path, &output::json(&title, &report, &failures))?;
+        }
+        if let Some(path) = &to.plot {
+            crate::write(path, output::page(&title, &table, &report).as_bytes())?;
+        }
+
+        crate::check_failures(&failures, to)?;
+        Ok(report.exit_status().into())
+    }
+}
+
+impl Signals {
+    fn listen() -> Result<Signals, Failure> {
+        Ok(Signals([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
+    }
+
+    async fn next(&mut self) {
+        let [interrupt, terminate] = &mut self.0;
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    }
+
+    /// Runs a step of the workload. After a signal it fails, once the step has ended or another signal arrives.
+    async fn interrupt<T>(
+        &mut self,
+        step: impl Future<Output = Result<T, pintle_soak::Error>>,
+    ) -> Result<T, Failure> {
+        let mut step = pin!(step);
+        tokio::select! {
+            result = &mut step => return result.map_err(|error| Failure::Server(error.to_string())),
+            () = self.next() => eprintln!("interrupted; waiting for the requests in flight"),
+        }
+
+        tokio::select! {
+            _ = timeout(GRACE_PERIOD, step) => {}
+            () = self.next() => {}
+        }
+        Err(Failure::Wrong("interrupted".to_owned()))
+    }
+}

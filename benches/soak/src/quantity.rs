@@ -1,0 +1,72 @@
+//! What is measured, and how much it may grow.
+
+/// Something that must not grow while the live data is constant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantity {
+    /// Resident memory, in bytes.
+    Memory,
+    /// Bytes that the allocator has handed out. Unlike resident memory, they have almost no noise.
+    Allocated,
+    /// Size of the stored data, in bytes.
+    Disk,
+    /// Bytes written to disks per round.
+    Written,
+    /// Open file descriptors.
+    Descriptors,
+    /// Asynchronous tasks or goroutines.
+    Tasks,
+    /// Series of metrics.
+    Series,
+    /// Keys in storage.
+    Keys,
+    /// Mean latency of requests, in seconds.
+    Latency,
+}
+
+impl Quantity {
+    /// Its name in reports and flags.
+    pub fn name(self) -> &'static str {
+        match self {
+            Quantity::Memory => "memory",
+            Quantity::Allocated => "allocated",
+            Quantity::Disk => "disk",
+            Quantity::Written => "written",
+            Quantity::Descriptors => "descriptors",
+            Quantity::Tasks => "tasks",
+            Quantity::Series => "series",
+            Quantity::Keys => "keys",
+            Quantity::Latency => "latency",
+        }
+    }
+
+    /// Name and size of the unit in which it is shown; `None` for a count.
+    pub fn unit(self) -> Option<(&'static str, f64)> {
+        match self {
+            Quantity::Memory | Quantity::Allocated | Quantity::Disk => Some(("MB", 1e6)),
+            Quantity::Written => Some(("KB per round", 1e3)),
+            Quantity::Latency => Some(("ms", 1e-3)),
+            Quantity::Descriptors | Quantity::Tasks | Quantity::Series | Quantity::Keys => None,
+        }
+    }
+
+    /// The growth from `level` that is no trend.
+    pub(crate) fn tolerance(self, level: f64) -> f64 {
+        let (least, share) = match self {
+            Quantity::Memory => (4e6, 0.05),
+            Quantity::Allocated => (0.5e6, 0.0),
+            Quantity::Disk => (2e6, 0.05),
+            Quantity::Written => (0.0, 0.25),
+            Quantity::Descriptors | Quantity::Keys => (8.0, 0.0),
+            Quantity::Tasks => (16.0, 0.02),
+            // The first request of a kind adds a few series, whenever it comes.
+            Quantity::Series => (30.0, 0.0),
+            Quantity::Latency => (1e-3, 0.5),
+        };
+        f64::max(least, share * level)
+    }
+
+    /// Whether bursts are part of what is judged, as the writes of a compaction are.
+    pub(crate) fn is_rate(self) -> bool {
+        self == Quantity::Written
+    }
+}

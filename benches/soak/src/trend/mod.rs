@@ -1,0 +1,179 @@
+//! The verdict on one series of samples.
+//!
+//! ```text
+//!          /|  /|  /|  /|  /|
+//!      /| / | / | / | / | / |      A run has six parts. Two are the warm-up. Each other one is reduced to its
+//!     / |/  |/  |/  |/  |/  |      minimum: the level to which compactions and the allocator bring the
+//!    /      |   |   |   |   |      server back. A leak raises it from each part to the next.
+//!   warm-up | 1 | 2 | 3 | 4 |
+//! ```
+
+#[cfg(test)]
+mod tests;
+
+use crate::Quantity;
+use std::time::Duration;
+
+const WARM_UP_PARTS: usize = 2;
+const JUDGED_PARTS: usize = 4;
+const PARTS: usize = WARM_UP_PARTS + JUDGED_PARTS;
+/// Fewest values in a part.
+const VALUES_MIN: usize = 5;
+/// Growth is steady if each step from part to part is at least this share of the mean step.
+const STEADY_SHARE: f64 = 1.0 / 3.0;
+
+/// Samples of a quantity, with about the same work between each two.
+#[derive(Clone, Debug)]
+pub struct Series {
+    /// What was measured.
+    pub quantity: Quantity,
+    samples: Vec<Sample>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    at: Duration,
+    value: Option<f64>,
+}
+
+/// A verdict with its evidence.
+#[derive(Clone, Debug)]
+pub struct Trend {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The parts after the warm-up; empty if there are too few values.
+    pub parts: Vec<Part>,
+    /// The growth that would have been no trend.
+    pub tolerance: f64,
+}
+
+/// A part of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Part {
+    /// Time of the sample before it.
+    pub from: Duration,
+    /// Time of its last sample.
+    pub to: Duration,
+    /// Its minimum; for a rate, its mean.
+    pub level: f64,
+}
+
+/// Whether a quantity grows. A later variant is worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    /// No part exceeds an earlier one by more than the tolerance.
+    Level,
+    /// The run can't tell.
+    Unknown(Unknown),
+    /// It grows steadily, and by more than the tolerance.
+    Rises,
+}
+
+/// Reason why a run can't tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unknown {
+    /// Values are missing.
+    NotMeasured,
+    /// A part is shorter than a cycle of the server, or has too few samples.
+    TooShort,
+    /// It has grown, but that may be a long warm-up or a long cycle.
+    Unsteady,
+}
+
+impl Series {
+    /// A series without samples.
+    pub fn new(quantity: Quantity) -> Series {
+        Series { quantity, samples: Vec::new() }
+    }
+
+    /// Adds a sample; `None` if the quantity could not be measured. `at` is the time since the start.
+    pub fn push(&mut self, at: Duration, value: Option<f64>) {
+        self.samples.push(Sample { at, value: value.filter(|value| value.is_finite()) });
+    }
+
+    /// All measured values, with their times.
+    pub fn values(&self) -> impl Iterator<Item = (Duration, f64)> {
+        self.samples.iter().filter_map(|sample| Some((sample.at, sample.value?)))
+    }
+
+    /// Judges the series. `cycle` is the longest time that the server takes to free what it no longer needs.
+    pub fn trend(&self, cycle: Duration) -> Trend {
+        let parts = match self.parts() {
+            Ok(parts) => parts,
+            Err(reason) => {
+                return Trend { verdict: Verdict::Unknown(reason), parts: Vec::new(), tolerance: 0.0 };
+            }
+        };
+        let levels: Vec<f64> = parts.iter().map(|part| part.level).collect();
+        let tolerance = self.quantity.tolerance(levels[0]);
+
+        let verdict = if parts.iter().any(|part| part.to.saturating_sub(part.from) < cycle) {
+            Verdict::Unknown(Unknown::TooShort)
+        } else if largest_rise(&levels) <= tolerance {
+            Verdict::Level
+        } else if is_steady(&levels) && !self.has_been_at(levels[JUDGED_PARTS - 1]) {
+            Verdict::Rises
+        } else {
+            Verdict::Unknown(Unknown::Unsteady)
+        };
+        Trend { verdict, parts, tolerance }
+    }
+
+    /// Parts have equal numbers of samples, not equal durations: a slow phase must not leave one empty.
+    fn part_length(&self) -> usize {
+        self.samples.len() / PARTS
+    }
+
+    fn parts(&self) -> Result<Vec<Part>, Unknown> {
+        let length = self.part_length();
+        if length < VALUES_MIN {
+            return Err(Unknown::TooShort);
+        }
+
+        let first = self.samples.len() - JUDGED_PARTS * length;
+        let part = |start: usize| {
+            let samples = &self.samples[start..start + length];
+            let level = self.level(samples).ok_or(Unknown::NotMeasured)?;
+            Ok(Part { from: self.samples[start - 1].at, to: samples[length - 1].at, level })
+        };
+        (first..self.samples.len()).step_by(length).map(part).collect()
+    }
+
+    /// `None` if more than a tenth of the values is missing.
+    fn level(&self, samples: &[Sample]) -> Option<f64> {
+        let values: Vec<f64> = samples.iter().filter_map(|sample| sample.value).collect();
+        if values.len() * 10 < samples.len() * 9 {
+            return None;
+        }
+
+        if self.quantity.is_rate() {
+            return Some(values.iter().sum::<f64>() / values.len() as f64);
+        }
+        values.into_iter().reduce(f64::min)
+    }
+
+    /// Whether the series has had this level for as long as a part, before the last one. It has then come down
+    /// again, so its growth may be one tooth of a long cycle.
+    fn has_been_at(&self, level: f64) -> bool {
+        let length = self.part_length();
+        let earlier = &self.samples[..self.samples.len() - length];
+        earlier.windows(length).filter_map(|window| self.level(window)).any(|earlier| earlier >= level)
+    }
+}
+
+/// The most by which a level exceeds an earlier one.
+fn largest_rise(levels: &[f64]) -> f64 {
+    let mut lowest = f64::INFINITY;
+    let mut largest = 0.0;
+    for level in levels {
+        lowest = lowest.min(*level);
+        largest = f64::max(largest, level - lowest);
+    }
+    largest
+}
+
+fn is_steady(levels: &[f64]) -> bool {
+    let steps: Vec<f64> = levels.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    let mean = steps.iter().sum::<f64>() / steps.len() as f64;
+    mean > 0.0 && steps.iter().all(|step| *step >= mean * STEADY_SHARE)
+}

@@ -1,0 +1,182 @@
+//! Objects with ever new names come and go in generations, while their number stays the same.
+//!
+//! ```text
+//! round n:  create generation n > use n-2 > delete n-4 > wait until n-12 is gone > change the CRD that stays
+//! ```
+//!
+//! The distances give the server time to apply a policy or to finish a deletion, so that a round seldom waits.
+
+mod api;
+mod deletion;
+mod generation;
+mod objects;
+mod paths;
+
+pub use api::Error;
+pub use paths::ADMISSION_COLLECTIONS;
+
+use crate::Metrics;
+use api::{Api, Call};
+use generation::Generation;
+use objects::{NAME, Objects, run_selector, schema_patch, widget_patch};
+use pintle_guarantees::Connection;
+use serde_json::json;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Age in rounds at which a generation is used, is deleted, and must be gone.
+const USED_AT: usize = 2;
+const DELETED_AT: usize = 4;
+const GONE_AT: u64 = 12;
+/// Time in which a namespace controller deletes an empty namespace. That of Kubernetes first waits for 5 s.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Returns a new connection, which closes when it is dropped.
+pub type Connect = Box<dyn Fn() -> Arc<dyn Connection>>;
+
+/// Settings of a run.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Part of all names and labels, which no other run may have.
+    pub run: u32,
+    /// Without one, each call of a webhook fails before it connects, and is ignored.
+    pub webhook: Option<WebhookServer>,
+}
+
+/// An admission webhook that allows everything, on every path.
+#[derive(Clone, Debug)]
+pub struct WebhookServer {
+    /// `https://HOST:PORT`.
+    pub url: String,
+    /// PEM in base64.
+    pub ca_bundle: String,
+}
+
+/// The clients of a soak test. Their user must be allowed to do everything.
+pub struct Workload {
+    options: Options,
+    connect: Connect,
+    api: Api,
+    run: String,
+    /// A namespace, a CRD and a custom resource that stay until the end.
+    base: Objects,
+    /// The newest is first.
+    live: VecDeque<Generation>,
+    rounds: u64,
+    has_namespace_controller: bool,
+    has_mutating_policies: bool,
+    is_ending: bool,
+}
+
+impl Workload {
+    /// Sends no request yet.
+    pub fn new(connect: Connect, options: Options) -> Workload {
+        let run = format!("{:08x}", options.run);
+        Workload {
+            options,
+            api: Api::new(connect()),
+            connect,
+            base: Objects::new(&run, "base"),
+            run,
+            live: VecDeque::new(),
+            rounds: 0,
+            has_namespace_controller: false,
+            has_mutating_policies: false,
+            is_ending: false,
+        }
+    }
+
+    /// Finds out what the cluster has, and creates the objects that stay.
+    ///
+    /// # Errors
+    /// If the server rejects a request, or does not respond in time. Call [`clean`](Workload::clean) even then.
+    pub async fn start(&mut self) -> Result<(), Error> {
+        let policies = self.api.send(&Call::get(paths::MUTATING_POLICIES)).await?;
+        self.has_mutating_policies = policies.status.is_success();
+        self.has_namespace_controller = self.probe_namespace_controller().await?;
+
+        self.api.must(&Call::create(paths::NAMESPACES, &self.base.global(json!({})))).await?;
+        self.api.must(&Call::create(paths::CRDS, &self.base.large_crd())).await?;
+        let widgets = self.base.path(&self.base.custom_api(), "widgets");
+        self.api.eventually(&Call::create(widgets, &self.base.widget())).await.map(drop)
+    }
+
+    /// Replaces the oldest generation by a new one.
+    ///
+    /// # Errors
+    /// Same as [`start`](Workload::start).
+    pub async fn round(&mut self) -> Result<(), Error> {
+        let newest = Generation::create(self.generation(self.rounds), self).await?;
+        self.live.push_front(newest);
+
+        if let Some(generation) = self.live.get_mut(USED_AT) {
+            generation.exercise().await?;
+        }
+        // Its watches are still open while its objects are deleted.
+        if let Some(oldest) = self.live.remove(DELETED_AT) {
+            self.delete(&oldest.objects.selector()).await?;
+        }
+        if let Some(number) = self.rounds.checked_sub(GONE_AT) {
+            self.wait_until_deleted(&self.generation(number).selector()).await?;
+        }
+
+        self.change_crd().await?;
+        self.rounds += 1;
+        Ok(())
+    }
+
+    /// Number of completed rounds.
+    pub fn rounds(&self) -> u64 {
+        self.rounds
+    }
+
+    /// Reads `/metrics`. They are empty if the server rejects the request.
+    ///
+    /// # Errors
+    /// If the server does not respond in time.
+    pub async fn metrics(&self) -> Result<Metrics, Error> {
+        let reply = self.api.send(&Call::get("/metrics")).await?;
+        if !reply.status.is_success() {
+            return Ok(Metrics::default());
+        }
+        Ok(Metrics(String::from_utf8_lossy(&reply.body).into_owned()))
+    }
+
+    /// Deletes all objects of this run, and waits until they are gone.
+    ///
+    /// # Errors
+    /// If that does not happen in time.
+    pub async fn clean(mut self) -> Result<(), Error> {
+        self.is_ending = true;
+        self.live.clear();
+
+        self.delete(&run_selector(&self.run)).await?;
+        self.wait_until_deleted(&run_selector(&self.run)).await
+    }
+
+    /// All names have the same length, so that the size of the data is constant too.
+    fn generation(&self, number: u64) -> Objects {
+        Objects::new(&self.run, &format!("{number:08}"))
+    }
+
+    async fn probe_namespace_controller(&self) -> Result<bool, Error> {
+        let probe = Objects::new(&self.run, "probe");
+        self.api.must(&Call::create(paths::NAMESPACES, &probe.global(json!({})))).await?;
+        self.api.must(&Call::delete(format!("{}/{}", paths::NAMESPACES, probe.name))).await?;
+
+        match timeout(CONTROLLER_TIMEOUT, self.wait_until_deleted(&probe.selector())).await {
+            Ok(deleted) => deleted.map(|()| true),
+            Err(_) => self.delete(&probe.selector()).await.map(|()| false),
+        }
+    }
+
+    async fn change_crd(&self) -> Result<(), Error> {
+        let crd = format!("{}/{}", paths::CRDS, self.base.crd_name());
+        self.api.must(&Call::patch(crd, &schema_patch(self.rounds))).await?;
+
+        let widget = self.base.path(&self.base.custom_api(), &format!("widgets/{NAME}"));
+        self.api.must(&Call::patch(widget, &widget_patch(self.rounds))).await.map(drop)
+    }
+}
