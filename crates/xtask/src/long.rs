@@ -3,6 +3,7 @@
 use crate::Outcome;
 use crate::failure::Failure;
 use crate::program::{self, cargo};
+use crate::soak;
 use crate::stages::Stages;
 use clap::ValueEnum;
 use std::fs::File;
@@ -13,7 +14,7 @@ use std::process::Command;
 pub(crate) struct Args {
     /// Runs to start; by default all
     runs: Vec<Run>,
-    /// Duration of each simulation and chaos test, of the search for differences, and of each fuzz target
+    /// Duration of each simulation, chaos and soak test, of the search for differences, and of each fuzz target
     #[arg(long, default_value_t = 10)]
     minutes: u16,
 }
@@ -23,6 +24,7 @@ enum Run {
     Tests,
     Simulation,
     Chaos,
+    Soak,
     Cluster,
     Differences,
     Benchmarks,
@@ -57,6 +59,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
             program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(&server))?;
             program::run(cargo(&["chaos", "control-plane", "--minutes", &minutes, "--binary"]).arg(&server))
+        }),
+        Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
+            build()?;
+            soak::run_long(&program::server()?.with_file_name("../release/pintle"), &minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
             if !can_run_nodes() {

@@ -10,6 +10,7 @@ mod install;
 mod long;
 mod package;
 mod program;
+mod soak;
 mod stages;
 mod upstream_diff;
 mod verify;
@@ -36,7 +37,7 @@ enum Task {
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
     Install(install::Args),
-    /// Run the tests, the simulation, the chaos and cluster tests, the benchmarks and the fuzzers at full length
+    /// Run the tests, the simulation, the chaos, soak and cluster tests, the benchmarks and the fuzzers at full length
     Long(long::Args),
     /// Build the archive, the Debian package, the container image, and their bill of materials
     Package(package::Args),

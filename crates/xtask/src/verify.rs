@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! format > features > lint and build > catalog > wire > tests > simulate > chaos
-//!        > benchmarks > instructions > install                               stops at the first failure
+//!        > soak > benchmarks > instructions > install                        stops at the first failure
 //! ```
 
 mod failed_tests;
@@ -14,6 +14,7 @@ use crate::failure::Failure;
 use crate::generated;
 use crate::install;
 use crate::program::{self, cargo, exists, linting};
+use crate::soak;
 use crate::stages::Stages;
 use failed_tests::FailedTests;
 use std::collections::BTreeSet;
@@ -67,6 +68,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
         program::run(Command::new(&chaos).args(short))?;
         program::run(Command::new(&chaos).args(["control-plane", "--apiservers", "2"]).args(short))
     })?;
+    stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
     stages.run("instructions", "run the printed command", benchmarks::count_instructions)?;
     stages.run(
