@@ -18,13 +18,16 @@ const CONTENTS: [(&str, &str); 5] = [
 impl Workload {
     /// Namespaces and CRDs may still be terminating afterwards.
     pub(super) async fn delete(&self, selector: &str) -> Result<(), Error> {
-        let namespaces = self.api.must(&Call::get(format!("{NAMESPACES}?{selector}"))).await?;
-        for namespace in items(&namespaces) {
-            self.delete_namespace(&namespace).await?;
+        for name in self.names(NAMESPACES, selector).await? {
+            self.delete_namespace(&name).await?;
+        }
+        for collection in ADMISSION_COLLECTIONS.into_iter().chain([NODES]) {
+            self.delete_collection(&format!("{collection}?{selector}")).await?;
         }
 
-        for collection in ADMISSION_COLLECTIONS.into_iter().chain([NODES, CRDS]) {
-            self.delete_collection(&format!("{collection}?{selector}")).await?;
+        // A delete of the collection skips their finalizer, and so leaves their custom resources in storage.
+        for name in self.names(CRDS, selector).await? {
+            self.api.eventually(&Call::delete(format!("{CRDS}/{name}"))).await?;
         }
         Ok(())
     }
@@ -37,8 +40,13 @@ impl Workload {
         Ok(())
     }
 
-    async fn delete_namespace(&self, namespace: &Value) -> Result<(), Error> {
-        let name = namespace["metadata"]["name"].as_str().unwrap_or_default();
+    async fn names(&self, collection: &str, selector: &str) -> Result<Vec<String>, Error> {
+        let list = self.api.must(&Call::get(format!("{collection}?{selector}"))).await?;
+        let name = |item: &Value| Some(item["metadata"]["name"].as_str()?.to_owned());
+        Ok(items(&list).iter().filter_map(name).collect())
+    }
+
+    async fn delete_namespace(&self, name: &str) -> Result<(), Error> {
         let path = format!("{NAMESPACES}/{name}");
 
         // No kubelet will confirm that the Pods have stopped.
