@@ -74,6 +74,11 @@ impl SoakArgs {
         Duration::from_secs(self.cycle_seconds.unwrap_or(default).into())
     }
 
+    /// Number of rounds if the server keeps up with the rate.
+    pub(super) fn planned_rounds(&self) -> u64 {
+        self.rounds.unwrap_or((self.minutes * 60.0 * self.rate) as u64)
+    }
+
     /// The share of the run that is over; at least 1 at its end.
     pub(super) fn progress(&self, rounds: u64, elapsed: Duration) -> f64 {
         match self.rounds {

@@ -30,6 +30,7 @@ use webhook::Webhook;
 
 /// Most samples of a run, however long it is.
 const SAMPLES: u64 = 600;
+const ROUNDS_PER_SCRAPE_MAX: u64 = 20;
 /// Time for the requests of an interrupted round to end. A create that arrived after the cleanup would stay.
 const GRACE_PERIOD: Duration = Duration::from_secs(20);
 /// Number of rounds after which the server must have called the webhook.
@@ -91,7 +92,7 @@ async fn run_on_cluster(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, 
     if let Err(error) = outcome {
         eprintln!("error: {error}");
     }
-    Err(Failure::Wrong(format!("objects of the test are left: {reason}\nhelp: run `pintle-load clean`")))
+    Err(Failure::Wrong(format!("objects of the test may be left: {reason}\nhelp: run `pintle-load clean`")))
 }
 
 /// Its objects end with its temporary directory.
@@ -161,17 +162,25 @@ impl Soak<'_> {
         let mut ticks = interval(Duration::from_secs_f64(1.0 / self.args.rate));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
+        // Pintle ends the series of a deleted object after some scrapes. With a fixed number of rounds between
+        // two of them, the number of series does not depend on the speed of the server.
+        let rounds_per_scrape = (self.args.planned_rounds() / SAMPLES).clamp(1, ROUNDS_PER_SCRAPE_MAX);
+
         let start = Instant::now();
         let mut sampled = 0;
-        while sampled < SAMPLES {
+        while self.args.progress(self.workload.rounds(), start.elapsed()) < 1.0 {
             ticks.tick().await;
             signals.interrupt(self.workload.round()).await?;
             self.check_webhook()?;
 
             let rounds = self.workload.rounds();
+            if !rounds.is_multiple_of(rounds_per_scrape) {
+                continue;
+            }
+            let metrics = signals.interrupt(self.workload.metrics()).await?;
+
             let due = (self.args.progress(rounds, start.elapsed()) * SAMPLES as f64) as u64;
             if due > sampled {
-                let metrics = signals.interrupt(self.workload.metrics()).await?;
                 self.sampler.sample(start.elapsed(), rounds, &metrics)?;
                 sampled = due;
                 progress.set_position(due);
