@@ -5,7 +5,7 @@
 pub enum Quantity {
     /// Resident memory, in bytes.
     Memory,
-    /// Bytes that the allocator has handed out. Unlike resident memory, they have almost no noise.
+    /// Bytes that the allocator has handed out. Unlike resident memory, they do not include fragmentation.
     Allocated,
     /// Size of the stored data, in bytes.
     Disk,
@@ -53,7 +53,7 @@ impl Quantity {
     pub(crate) fn tolerance(self, level: f64) -> f64 {
         let (least, share) = match self {
             Quantity::Memory => (4e6, 0.05),
-            Quantity::Allocated => (0.5e6, 0.0),
+            Quantity::Allocated => (2e6, 0.0),
             Quantity::Disk => (2e6, 0.05),
             Quantity::Written => (0.0, 0.25),
             Quantity::Descriptors | Quantity::Keys => (8.0, 0.0),

@@ -33,5 +33,7 @@ mod trace;
 mod watchers;
 
 pub use host::is_repeatable;
-pub use kubernetes::{ApiSeed, is_api_repeatable, run_in_this_process, simulate_api};
+pub use kubernetes::{
+    ApiSeed, Soak, SoakOutcome, is_api_repeatable, run_in_this_process, simulate_api, soak,
+};
 pub use simulation::{Outcome, simulate};

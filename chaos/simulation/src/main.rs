@@ -1,9 +1,11 @@
 //! `cargo simulate`: runs one seed after the other until one has violations or the time is over.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod soak_command;
+
 use clap::Parser;
 use pintle_simulation::{
-    ApiSeed, Outcome, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
+    ApiSeed, Outcome, Soak, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
 };
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -50,6 +52,14 @@ struct Args {
     /// Print the logs of the nodes and API servers
     #[arg(long)]
     logs: bool,
+    /// In place of faults, run the soak test for this many simulated hours, or until --minutes are over; 720 are
+    /// 30 days. Exit status: 3 if something rises, 4 if the run can't tell
+    #[arg(long, value_name = "HOURS", value_parser = soak_command::hours)]
+    #[arg(conflicts_with_all = ["api_servers", "seeds", "threads", "keep_going", "trace"])]
+    soak: Option<Duration>,
+    /// Number of storage members in the soak test
+    #[arg(long, default_value_t = 3, requires = "soak", value_parser = clap::value_parser!(u8).range(1..=5))]
+    members: u8,
     /// Be the process of one seed with API servers, and leave its outcome in this directory
     #[arg(long, hide = true, requires_all = ["api_servers", "seed"])]
     run_in: Option<PathBuf>,
@@ -66,6 +76,10 @@ impl Args {
             prints_trace: self.trace,
             prints_logs: self.logs,
         })
+    }
+
+    fn time_limit(&self) -> Duration {
+        Duration::from_secs_f64(self.minutes.clamp(0.0, 1e6) * 60.0)
     }
 
     fn is_repeatable(&self) -> bool {
@@ -97,6 +111,11 @@ fn main() -> ExitCode {
         return if ran.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
 
+    if let Some(duration) = args.soak {
+        let soak = Soak { seed: first, members: args.members.into(), duration, prints_logs: args.logs };
+        return soak_command::run(&soak, args.time_limit());
+    }
+
     if args.logs {
         tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).without_time().init();
     }
@@ -113,7 +132,7 @@ fn main() -> ExitCode {
 }
 
 fn run(args: &Args, first: u64, begun: Instant) -> Total {
-    let time = Duration::from_secs_f64(args.minutes.clamp(0.0, 1e6) * 60.0);
+    let time = args.time_limit();
     let (next, is_enough) = (AtomicU64::new(0), AtomicBool::new(false));
     let (sender, outcomes) = mpsc::sync_channel(WAITING_MAX);
     let mut total = Total::default();

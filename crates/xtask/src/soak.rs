@@ -1,23 +1,29 @@
-//! The soak tests: `pintle-load soak` on real processes.
+//! The soak tests: `pintle-load soak` on real processes, and the simulation with virtual time.
 
 use crate::Outcome;
 use crate::program::{self, cargo};
 use std::path::Path;
 use std::process::Command;
 
-/// Judges only counts, which follow from the rounds whatever the speed of the machine: a slower one takes longer.
+/// On real processes it judges only counts, which follow from the rounds whatever the speed of the machine: a slower one takes longer.
 /// Resident memory, the disk and times are too noisy for so short a run.
 pub(crate) fn run_briefly() -> Outcome {
     let mut load = Command::new(program::built("pintle-load")?);
     load.args(["soak", "--rounds=48", "--rate=1.5", "--judge=descriptors,tasks,series"]);
-    program::run(load.arg("--pintle").arg(program::server()?))
+    program::run(load.arg("--pintle").arg(program::server()?))?;
+
+    // A fixed seed and a fixed virtual time, in which storage is compacted seven times. This run also judges memory.
+    let flags = ["--soak=0.6", "--members=1", "--seed=1", "--minutes=60"];
+    program::run(Command::new(program::built("pintle-simulation")?).args(flags))
 }
 
-/// Judges everything, with the release build at `server`.
+/// Judges everything, with the release build at `server`. The simulation ends after 30 days or `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
     let mut load = cargo(&["load", "soak", "--minutes", minutes, "--pintle"]);
     load.arg(server).arg("--plot").arg(server.with_file_name("soak.html"));
 
     // The kernel counts no bytes that are written to a file system in memory.
-    program::run(load.env("TMPDIR", server.with_file_name("")))
+    program::run(load.env("TMPDIR", server.with_file_name("")))?;
+
+    program::run(&mut cargo(&["simulate", "--soak=720", "--minutes", minutes]))
 }

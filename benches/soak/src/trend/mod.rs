@@ -86,6 +86,11 @@ impl Series {
         Series { quantity, samples: Vec::new() }
     }
 
+    /// The same with memory for this many samples.
+    pub fn with_capacity(quantity: Quantity, samples: usize) -> Series {
+        Series { quantity, samples: Vec::with_capacity(samples) }
+    }
+
     /// Adds a sample; `None` if the quantity could not be measured. `at` is the time since the start.
     pub fn push(&mut self, at: Duration, value: Option<f64>) {
         self.samples.push(Sample { at, value: value.filter(|value| value.is_finite()) });

@@ -39,6 +39,18 @@ pub fn set_clocks(clocks: Clocks) {
     CLOCKS.set(Some(clocks));
 }
 
+/// Bytes that `malloc` has handed out to all threads and not got back; `None` if the C library does not tell.
+pub fn allocated_bytes() -> Option<usize> {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    {
+        // SAFETY: it has no arguments, and locks what it reads.
+        let heap = unsafe { libc::mallinfo2() };
+        Some(heap.uordblks + heap.hblkhd)
+    }
+    #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+    None
+}
+
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod replacements {
     use super::{CLOCKS, RANDOM};

@@ -50,7 +50,7 @@ impl Flags {
     }
 
     /// Options with limits so small that every run exceeds them. `scale` multiplies those in bytes.
-    pub(super) fn options(&self, address: Address, settings: RaftTimeouts, scale: u64) -> Options {
+    pub(crate) fn options(&self, address: Address, settings: RaftTimeouts, scale: u64) -> Options {
         let factor = scale as usize;
         let store = store::MemoryLimits {
             recent_bytes: 6000 * factor,

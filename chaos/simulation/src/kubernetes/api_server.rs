@@ -37,6 +37,10 @@ pub(super) struct Port {
 }
 
 impl Port {
+    pub(super) fn new(address: Address, sockets: Sockets) -> Port {
+        Port { address, sockets, backlog: Arc::default() }
+    }
+
     /// Connects a client; `None` if nobody listens.
     pub(super) fn connect(&self) -> Option<Socket> {
         let backlog = self.backlog.lock().clone()?;
@@ -48,7 +52,7 @@ impl Port {
     }
 
     /// Serves connections until the shutdown, like `pintle_transport::serve` without TLS.
-    async fn serve(self, options: ServeOptions, handler: RequestHandler) {
+    pub(super) async fn serve(self, options: ServeOptions, handler: RequestHandler) {
         let (backlog, mut accepted) = mpsc::channel(BACKLOG);
         *self.backlog.lock() = Some(backlog);
 
@@ -61,6 +65,8 @@ impl Port {
             connections.spawn(async move {
                 serve_connection(&options, handler, socket, true, client, Arc::default()).await;
             });
+            // A finished task keeps its memory until it is joined.
+            while connections.try_join_next().is_some() {}
         }
         drop(accepted);
 
@@ -102,7 +108,7 @@ impl ApiServer {
         let address = members.from;
         ApiServer {
             address,
-            port: Port { address, sockets: members.sockets.clone(), backlog: Arc::default() },
+            port: Port::new(address, members.sockets.clone()),
             members,
             clock_offset: 0,
             paused_until: 0,

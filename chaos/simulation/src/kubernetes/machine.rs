@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::time::{advance, sleep};
+use tokio::time::{Instant, advance, sleep};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
@@ -61,8 +61,28 @@ pub(super) struct Machine {
 impl Machine {
     /// The runtime takes its random numbers from the simulated C library.
     pub(super) fn new(address: Address, now: u64) -> Machine {
-        let blocking = Arc::new(BlockingThread::default());
+        Machine::build(Builder::new_current_thread(), address, now)
+    }
+
+    /// Runs the only machine of a simulation until `main` completes. Its clocks jump to each next timer.
+    pub(super) fn run_alone<T>(address: Address, main: impl Future<Output = T>) -> T {
+        let start = Instant::now();
         let mut builder = Builder::new_current_thread();
+        builder.on_thread_unpark(move || {
+            let now = start.elapsed().as_micros() as u64;
+            set_clocks(clocks(now, 0));
+            RUNNING.set((now, Some(address)));
+        });
+
+        let machine = Machine::build(builder, address, 0);
+        let result = machine.runtime.block_on(main);
+        // A drop would wait for the blocking thread, which waits for its turn. The process ends soon.
+        std::mem::forget(machine);
+        result
+    }
+
+    fn build(mut builder: Builder, address: Address, now: u64) -> Machine {
+        let blocking = Arc::new(BlockingThread::default());
         builder.enable_time().start_paused(true);
         blocking.install(&mut builder);
 

@@ -10,6 +10,7 @@
 //! ```
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
 //! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.
+//! `soak` runs these parts for days, without faults.
 //!
 //! Not simulated: TLS, HTTP/1.1, audit, service account tokens, kubelets, extension API servers, webhooks
 //! that respond, and parallel threads. Races between threads need `cargo chaos control-plane`.
@@ -29,7 +30,9 @@ mod probes;
 mod process;
 mod run;
 mod settings;
+mod soak;
 mod valve;
 mod webhook;
 
 pub use process::{ApiSeed, is_api_repeatable, run_in_this_process, simulate_api};
+pub use soak::{Soak, SoakOutcome, soak};

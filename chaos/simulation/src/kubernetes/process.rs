@@ -8,7 +8,7 @@ use crate::host::is_repeatable;
 use crate::panics;
 use crate::random::Random;
 use crate::simulation::Outcome;
-use pintle_raftstore::executor;
+use pintle_raftstore::executor::{self, SimulationGuard};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
@@ -100,10 +100,9 @@ pub fn run_in_this_process(seed: ApiSeed, directory: &Path) -> io::Result<()> {
     }
     write_files(directory)?;
 
-    let outcome = thread::scope(|scope| {
-        let builder = thread::Builder::new().stack_size(STACK_BYTES);
-        let simulation = builder.spawn_scoped(scope, || simulate_on_this_thread(&seed, directory))?;
-        simulation.join().map_err(|_| io::Error::other("the simulation has panicked"))?
+    let outcome = on_new_thread(|| {
+        let (random, _simulated) = enter_simulation(seed.seed);
+        run(&seed, directory, random)
     })?;
 
     let mut json = Vec::new();
@@ -111,12 +110,20 @@ pub fn run_in_this_process(seed: ApiSeed, directory: &Path) -> io::Result<()> {
     fs::write(directory.join(OUTCOME_FILE), json)
 }
 
-fn simulate_on_this_thread(seed: &ApiSeed, directory: &Path) -> io::Result<Outcome> {
-    let mut random = Random::new(seed.seed);
+pub(super) fn on_new_thread<T: Send>(simulation: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    thread::scope(|scope| {
+        let running = thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, simulation)?;
+        running.join().map_err(|_| io::Error::other("the simulation has panicked"))?
+    })
+}
+
+/// Simulates the clocks, random numbers and disks of this thread, which must be new.
+pub(super) fn enter_simulation(seed: u64) -> (Random, SimulationGuard) {
+    let mut random = Random::new(seed);
     pintle_simulated_libc::simulate(random.number(), clocks(0, 0));
-    let _simulated = executor::simulate(random.number());
+    let simulated = executor::simulate(random.number());
     pintle_transport::black_hole_outgoing_connections();
     panics::forget();
 
-    run(seed, directory, random)
+    (random, simulated)
 }

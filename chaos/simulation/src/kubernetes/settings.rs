@@ -66,7 +66,7 @@ pub(super) fn draw(directory: &Path, random: &mut Random) -> Config {
 }
 
 /// The defaults of `pintle apiserver`, with RBAC and the controllers.
-fn defaults(directory: &Path) -> Config {
+pub(super) fn defaults(directory: &Path) -> Config {
     let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
     Config {
         allow_privileged: false,
