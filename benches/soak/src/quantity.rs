@@ -53,7 +53,8 @@ impl Quantity {
     pub(crate) fn tolerance(self, level: f64) -> f64 {
         let (least, share) = match self {
             Quantity::Memory => (4e6, 0.05),
-            Quantity::Allocated => (2e6, 0.0),
+            // They include the simulated disks, whose buffers vary by several MB.
+            Quantity::Allocated => (8e6, 0.0),
             Quantity::Disk => (2e6, 0.05),
             Quantity::Written => (0.0, 0.25),
             Quantity::Descriptors | Quantity::Keys => (8.0, 0.0),
