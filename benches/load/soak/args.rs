@@ -33,7 +33,7 @@ Exit status: 0 if all is level, 3 if something rises, 4 if the run can't tell, 1
 Examples:
   pintle-load soak --pid $(pgrep -x pintle) --data-dir /var/lib/pintle --plot soak.html
   pintle-load soak --judge memory,tasks,series
-  pintle-load soak --pintle target/release/pintle --minutes 10"
+  pintle-load soak --pintle target/release/pintle --minutes 20 --rate 10"
 )]
 pub(crate) struct SoakArgs {
     /// Duration of the test
@@ -59,7 +59,7 @@ pub(crate) struct SoakArgs {
     /// not exist, and fail open
     #[arg(long, value_name = "IP")]
     pub(super) webhook_address: Option<IpAddr>,
-    /// Start this program as API server and storage in $TMPDIR, with histories that fill within seconds
+    /// Start this program as API server and storage in $TMPDIR, with small histories
     #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["data_dir", "webhook_address"])]
     pub(super) pintle: Option<PathBuf>,
 }

@@ -36,7 +36,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(20);
 /// Number of rounds after which the server must have called the webhook.
 const WEBHOOK_CALLED_BY: u64 = 10;
 
-/// With these, all that is bounded is full after a few rounds.
+/// Small histories and caches, which shorten the warm-up.
 const APISERVER_FLAGS: [&str; 4] = [
     "--authorization-mode=Node",
     "--controllers",

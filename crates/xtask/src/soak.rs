@@ -19,7 +19,8 @@ pub(crate) fn run_briefly() -> Outcome {
 
 /// Judges everything, with the release build at `server`. The simulation ends after 30 days or `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
-    let mut load = cargo(&["load", "soak", "--minutes", minutes, "--pintle"]);
+    // The warm-up of the storage takes hundreds of rounds.
+    let mut load = cargo(&["load", "soak", "--rate=10", "--minutes", minutes, "--pintle"]);
     load.arg(server).arg("--plot").arg(server.with_file_name("soak.html"));
 
     // The kernel counts no bytes that are written to a file system in memory.
