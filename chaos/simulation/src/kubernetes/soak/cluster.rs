@@ -165,9 +165,8 @@ impl Cluster {
 /// The sizes of the other simulations, with the intervals of production.
 fn member_options(address: usize, count: usize) -> Options {
     let production = ResourceLimits::default();
-    let mut options = Flags::initial((0..count).collect()).options(address, STORAGE_SCALE);
+    let mut options = Flags::initial((0..count).collect()).options(address, RAFT_TIMEOUTS, STORAGE_SCALE);
 
-    options.settings = RAFT_TIMEOUTS;
     options.bounds.store.write_after = production.store.write_after;
     options.bounds.compare_every = production.compare_every;
     options.bounds.lease_checkpoint_interval = production.lease_checkpoint_interval;
