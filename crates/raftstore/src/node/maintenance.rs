@@ -107,7 +107,9 @@ impl Inner {
         // Before and after: a copy that proceeds meanwhile must not count twice.
         let copy = self.store.space_for_copy();
         if let Ok(free) = self.free_space().await {
-            self.disk_quota.note_free(self.bounds.reserve_bytes, copy.min(self.store.space_for_copy()), free);
+            let reserve = self.bounds.reserve_bytes;
+            let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
+            self.disk_quota.note_free(reserve, copy, free);
             if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
                 self.decide_growth();
             }
