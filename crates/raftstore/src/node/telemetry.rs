@@ -179,7 +179,12 @@ impl Inner {
     /// Size in bytes that the data can reach: the quota or, without one, what the disk has space for.
     pub(super) fn size_limit(&self) -> u64 {
         match self.bounds.quota_bytes {
-            0 => self.disk_size().data_limit(),
+            0 => {
+                // Alerts for etcd divide the size of the file by this, and that includes its unused space.
+                let in_use = self.store.size_in_use();
+                let unused = self.store.size().unwrap_or(in_use).saturating_sub(in_use);
+                self.disk_size().data_limit().saturating_add(unused)
+            }
             quota => quota,
         }
     }
