@@ -153,7 +153,12 @@ impl Soak<'_> {
 
         let start = Instant::now();
         let worked = self.work(signals).await;
-        let status = self.report(start.elapsed(), to);
+
+        let mut report = Report::new(self.sampler.series.clone(), self.args.judged(), self.args.cycle());
+        if worked.is_err() {
+            report.abort();
+        }
+        let status = self.publish(&report, start.elapsed(), to);
         worked.and(status)
     }
 
@@ -203,8 +208,7 @@ impl Soak<'_> {
         }
     }
 
-    fn report(&self, elapsed: Duration, to: &OutputArgs) -> Result<ExitCode, Failure> {
-        let report = Report::new(self.sampler.series.clone(), self.args.judged(), self.args.cycle());
+    fn publish(&self, report: &Report, elapsed: Duration, to: &OutputArgs) -> Result<ExitCode, Failure> {
         let title = format!(
             "soak test: {} rounds, {} requests and {} webhook calls in {:.1} minutes",
             self.workload.rounds(),
@@ -219,10 +223,10 @@ impl Soak<'_> {
 
         print!("{title}\n{table}");
         if let Some(path) = &to.json_file {
-            crate::write(path, &output::json(&title, &report, &failures))?;
+            crate::write(path, &output::json(&title, report, &failures))?;
         }
         if let Some(path) = &to.plot {
-            crate::write(path, output::page(&title, &table, &report).as_bytes())?;
+            crate::write(path, output::page(&title, &table, report).as_bytes())?;
         }
 
         crate::check_failures(&failures, to)?;

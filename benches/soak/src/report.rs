@@ -33,6 +33,13 @@ impl Report {
         Report { rows: series.into_iter().map(row).collect() }
     }
 
+    /// Records that the run has ended before its time. What has risen until then still counts.
+    pub fn abort(&mut self) {
+        for row in self.rows.iter_mut().filter(|row| row.trend.verdict == Verdict::Level) {
+            row.trend.verdict = Verdict::Unknown(Unknown::Aborted);
+        }
+    }
+
     /// The worst verdict that counts.
     pub fn verdict(&self) -> Verdict {
         let verdicts = self.rows.iter().filter(|row| row.is_judged).map(|row| row.trend.verdict);
@@ -114,6 +121,7 @@ impl fmt::Display for Verdict {
             Verdict::Unknown(Unknown::NotMeasured) => "unknown: not measured",
             Verdict::Unknown(Unknown::TooShort) => "unknown: the run is too short",
             Verdict::Unknown(Unknown::Unsteady) => "unknown: unsteady growth; run longer",
+            Verdict::Unknown(Unknown::Aborted) => "unknown: the run was aborted",
         })
     }
 }
@@ -141,6 +149,15 @@ mod tests {
         assert_eq!(report(&[Tasks, Memory, Disk]).exit_status(), 3);
         assert_eq!(report(&[Tasks, Disk]).exit_status(), 4);
         assert_eq!(report(&[]).exit_status(), 4);
+    }
+
+    #[test]
+    fn aborted_run_is_never_level() {
+        for (judged, status) in [(Tasks, 4), (Memory, 3)] {
+            let mut aborted = report(&[judged]);
+            aborted.abort();
+            assert_eq!(aborted.exit_status(), status);
+        }
     }
 
     #[test]

@@ -78,6 +78,8 @@ pub enum Unknown {
     TooShort,
     /// It has grown, but that may be a long warm-up or a long cycle.
     Unsteady,
+    /// The run has ended before its time.
+    Aborted,
 }
 
 impl Series {
