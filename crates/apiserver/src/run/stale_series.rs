@@ -255,6 +255,8 @@ mod tests {
     use tokio_util::sync::CancellationToken;
     use tokio_util::task::TaskTracker;
 
+    type Labels = &'static [(&'static str, &'static str)];
+
     const TRANSFORMATIONS: &str = "apiserver_storage_transformation_operations_total";
     const TERMINATIONS: &str = "apiserver_request_terminations_total";
     const REJECTIONS: &str = "apiserver_flowcontrol_rejected_requests_total";
@@ -272,7 +274,7 @@ mod tests {
         let server = test_server(storage, &TaskTracker::new(), CancellationToken::new());
         server.change_served(|served| served.with_custom_groups(&Default::default(), server.sources.now()));
 
-        let cases: [(&str, &[(&str, &str)], bool); 12] = [
+        let cases: [(&str, Labels, bool); 12] = [
             (TRANSFORMATIONS, &[("resource", "secrets")], true),
             (TRANSFORMATIONS, &[("resource", "leases.coordination.k8s.io")], true),
             (TRANSFORMATIONS, &[("resource", "tabs.example.com")], true),
