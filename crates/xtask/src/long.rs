@@ -62,7 +62,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         }),
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
             build()?;
-            soak::run_long(&program::server()?.with_file_name("../release/pintle"), &minutes)
+            soak::run_long(&program::server()?.with_file_name("../release/pintle"), args.minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
             if !can_run_nodes() {

@@ -20,13 +20,14 @@ pub(crate) fn run_briefly() -> Outcome {
 }
 
 /// Judges everything, with the release build at `server`. The simulation ends after 30 days or `minutes`.
-pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
-    // The warm-up of the storage takes hundreds of rounds.
-    let mut load = cargo(&["load", "soak", "--rate=10", "--minutes", minutes, "--pintle"]);
+pub(crate) fn run_long(server: &Path, minutes: u16) -> Outcome {
+    // A third is the warm-up. In it, caches fill for ten minutes, and the storage for hundreds of rounds.
+    let real_minutes = minutes.max(40).to_string();
+    let mut load = cargo(&["load", "soak", "--rate=10", "--minutes", &real_minutes, "--pintle"]);
     load.arg(server).arg("--plot").arg(server.with_file_name("soak.html"));
 
     // The kernel counts no bytes that are written to a file system in memory.
     program::run(load.env("TMPDIR", server.with_file_name("")))?;
 
-    program::run(&mut cargo(&["simulate", "--soak=720", "--minutes", minutes]))
+    program::run(&mut cargo(&["simulate", "--soak=720", "--minutes", &minutes.to_string()]))
 }
