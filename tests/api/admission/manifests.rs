@@ -208,6 +208,11 @@ async fn valid_changes_are_loaded_and_invalid_ones_keep_the_previous_manifests()
     std::fs::remove_file(file).unwrap();
     wait_for_loads(&mut cluster, "success", 3).await;
     cluster.ok("POST", CONFIG_MAPS, &named("second")).await;
+
+    // Four scrapes still show their last values.
+    for _ in 0..4 {
+        series(&mut cluster, &[]).await;
+    }
     assert_eq!(series(&mut cluster, &["guard.static.k8s.io"]).await, [""; 0]);
 }
 
