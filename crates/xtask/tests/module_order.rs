@@ -319,7 +319,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["records", "state_machine"],
             &["key_index", "log"],
             &["disk"],
-            &["call_metrics", "draining", "files", "request_span"],
+            &["call_metrics", "compression", "draining", "files", "request_span"],
             &["call_memory", "counted_body", "counters", "crash_point", "executor", "histograms"],
         ],
     },
