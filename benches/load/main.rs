@@ -27,7 +27,7 @@ mod requests;
 mod retry;
 mod soak;
 #[path = "../src/usage.rs"]
-#[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
+#[allow(dead_code, reason = "the other benchmarks measure more")]
 mod usage;
 mod watchers;
 

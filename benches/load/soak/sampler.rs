@@ -80,7 +80,7 @@ impl Sampler {
         if self.pids.is_empty() {
             return metrics.sum("process_resident_memory_bytes");
         }
-        self.sum(|pid| Some(proc_field(pid, "status", "RssAnon:")? * 1024.0))
+        self.sum(|pid| Some(usage::memory(pid).ok()?.anonymous as f64))
     }
 
     fn disk(&self, metrics: &Metrics) -> Option<f64> {
@@ -91,7 +91,7 @@ impl Sampler {
     }
 
     fn written_per_round(&mut self, rounds: u64) -> Option<f64> {
-        let written = self.sum(|pid| proc_field(pid, "io", "write_bytes:"))?;
+        let written = self.sum(|pid| Some(usage::written(pid).ok()? as f64))?;
         let (written_before, rounds_before) = self.written.replace((written, rounds))?;
         Some((written - written_before) / (rounds - rounds_before) as f64)
     }
@@ -107,10 +107,4 @@ impl Sampler {
     fn sum(&self, value: impl Fn(u32) -> Option<f64>) -> Option<f64> {
         self.pids.iter().map(|pid| value(*pid)).sum()
     }
-}
-
-fn proc_field(pid: u32, file: &str, name: &str) -> Option<f64> {
-    let text = fs::read_to_string(format!("/proc/{pid}/{file}")).ok()?;
-    let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
-    rest.split_whitespace().next()?.parse().ok()
 }
