@@ -285,9 +285,10 @@ impl Inner {
 
         // After an error, too, the leases are checked again.
         let changed = self.consensus.wait_applied(applied + 1);
-        match due {
-            Some(due) => drop(timeout_at(due - TICK, changed).await),
-            None => drop(changed.await),
+        if let Some(due) = due {
+            let _ = timeout_at(due - TICK, changed).await;
+        } else {
+            let _ = changed.await;
         }
     }
 

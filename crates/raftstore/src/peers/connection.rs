@@ -102,7 +102,10 @@ async fn connect_and_drive(
 ) {
     let (open, driver) = match connect(&addresses, tls.as_ref()).await {
         Ok(connected) => connected,
-        Err(error) => return drop(outcome.send_replace(Some(Err(error)))),
+        Err(error) => {
+            outcome.send_replace(Some(Err(error)));
+            return;
+        }
     };
     outcome.send_replace(Some(Ok(open)));
     // The connection closes when nobody has its transport any more.
@@ -117,7 +120,7 @@ async fn connect(addresses: &[Endpoint], tls: Option<&Arc<MemberTls>>) -> Result
     let mut why = "the member has no peer URL".to_owned();
     for address in addresses {
         // As in etcd, the scheme of the URL decides: a member with certificates can also reach members without TLS.
-        let tls = tls.filter(|_| address.uses_tls());
+        let tls = if address.uses_tls() { tls } else { None };
         if address.uses_tls() && tls.is_none() {
             why = format!("{address}: this member has no peer certificates (--peer-cert-file)");
             continue;

@@ -180,7 +180,9 @@ impl Consensus {
     ) -> Result<T, ConsensusError> {
         // `with_raft_state` logs an error if its caller no longer waits.
         let (sender, receiver) = oneshot::channel();
-        let respond = move |state: &RaftState<Config>| drop(sender.send(read(state)));
+        let respond = move |state: &RaftState<Config>| {
+            let _ = sender.send(read(state));
+        };
         self.raft.external_request(respond).await.map_err(stopped)?;
         receiver.await.map_err(|_| ended())
     }
