@@ -1,13 +1,9 @@
 //! Ordered index of all keys with their versions (etcd's treeIndex).
 
-use super::{KeyVersions, Record, SizedChange, Version};
+use super::entry::{FullEntry, IndexEntry};
+use super::{KeyMap, KeyVersions, PackedKey, Record, SizedChange, Version};
 use bytes::Bytes;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::ops::Bound;
-
-/// Bounds of an iteration over keys.
-type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
 /// A range of keys, as in etcd's requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,125 +65,101 @@ impl Span {
         }
     }
 
-    fn bounds(&self) -> Option<Bounds<'_>> {
-        Some(match self {
-            Span::Key(key) => (Bound::Included(key), Bound::Included(key)),
-            Span::Between(start, end) if start < end => (Bound::Included(start), Bound::Excluded(end)),
-            Span::Between(..) => return None,
-            Span::From(start) => (Bound::Included(start), Bound::Unbounded),
-        })
+    fn bounds(&self) -> (&[u8], Bound<&[u8]>) {
+        match self {
+            Span::Key(key) => (key, Bound::Included(key)),
+            Span::Between(start, end) => (start, Bound::Excluded(end)),
+            Span::From(start) => (start, Bound::Unbounded),
+        }
     }
 }
 
 /// All keys that exist or have existed since the last compaction.
 #[derive(Clone, Debug, Default)]
 pub struct KeyIndex {
-    keys: BTreeMap<Bytes, IndexEntry>,
+    keys: KeyMap<IndexEntry>,
     keeps_values: bool,
-}
-
-#[derive(Clone, Debug)]
-struct IndexEntry {
-    versions: KeyVersions,
-    /// Value of the newest version, if it is kept in memory.
-    value: Option<Bytes>,
 }
 
 /// A key as a read at some revision finds it.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexedKey<'a> {
     /// The key.
-    pub key: &'a Bytes,
+    pub key: PackedKey<'a>,
     /// Its version at that revision.
-    pub version: &'a Version,
+    pub version: Version,
     /// The value of that version, if the index has it.
     pub value: Option<&'a Bytes>,
 }
 
-impl IndexEntry {
+impl<'a> IndexedKey<'a> {
     /// The key at `revision`, or now; `None` when it does not exist then.
-    fn read<'a>(&'a self, key: &'a Bytes, revision: Option<u64>) -> Option<IndexedKey<'a>> {
+    fn read(key: PackedKey<'a>, entry: &'a IndexEntry, revision: Option<u64>) -> Option<IndexedKey<'a>> {
+        let versions = entry.versions();
         let version = match revision {
-            None => self.versions.live()?,
-            Some(revision) => self.versions.live_at(revision)?,
+            None => *versions.live()?,
+            Some(revision) => *versions.live_at(revision)?,
         };
-        let is_newest = version.at == self.versions.latest().at;
-        let value = if is_newest { self.value.as_ref() } else { None };
+        let is_newest = version.at == versions.latest().at;
+        let value = if is_newest { entry.value() } else { None };
 
         Some(IndexedKey { key, version, value })
     }
 }
 
 impl KeyIndex {
-    /// An empty index. With `keeps_values` it holds the current value of each key, in an allocation of exactly its
-    /// size, until [`KeyIndex::release_values`] finds that nobody shares it.
+    /// An empty index. With `keeps_values` it holds the current value of each key without a lease, in an allocation of
+    /// exactly its size, until [`KeyIndex::release_values`] finds that nobody shares it.
     pub fn new(keeps_values: bool) -> KeyIndex {
-        KeyIndex { keys: BTreeMap::new(), keeps_values }
+        KeyIndex { keys: KeyMap::default(), keeps_values }
     }
 
     /// The current version of a key; `None` when it does not exist.
-    pub fn get(&self, key: &[u8]) -> Option<&Version> {
-        self.keys.get(key)?.versions.live()
+    pub fn get(&self, key: &[u8]) -> Option<Version> {
+        self.keys.get(key)?.versions().live().copied()
     }
 
     /// The current value of a key, if the index has it.
     pub fn value(&self, key: &[u8]) -> Option<&Bytes> {
-        self.keys.get(key)?.value.as_ref()
+        self.keys.get(key)?.value()
     }
 
     /// All keys in `span` at `revision`, or the current ones, in order.
     pub fn range(&self, span: &Span, revision: Option<u64>) -> impl Iterator<Item = IndexedKey<'_>> {
-        let keys = span.bounds().map(|bounds| self.keys.range::<[u8], _>(bounds));
-        keys.into_iter().flatten().filter_map(move |(key, entry)| entry.read(key, revision))
+        let (start, end) = span.bounds();
+        self.keys.range(start, end).filter_map(move |(key, entry)| IndexedKey::read(key, entry, revision))
     }
 
     /// The version that a change of `key` at `revision` replaced.
-    pub fn before(&self, key: &[u8], revision: u64) -> Option<&Version> {
-        self.keys.get(key)?.versions.before(revision)
+    pub fn before(&self, key: &[u8], revision: u64) -> Option<Version> {
+        self.keys.get(key)?.versions().before(revision).copied()
     }
 
-    /// Visits up to `steps` keys from `from` on, with their versions. Returns the key to continue with, or `None` at
-    /// the end.
-    pub fn walk(
-        &self,
-        from: &[u8],
-        steps: usize,
-        mut visit: impl FnMut(&Bytes, &KeyVersions),
-    ) -> Option<Bytes> {
-        let mut keys = self.keys.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
-        keys.by_ref().take(steps).for_each(|(key, entry)| visit(key, &entry.versions));
-        keys.next().map(|(key, _)| key.clone())
+    /// Visits the versions of up to `steps` keys from `from` on. Returns the key to continue with, or `None` at the end.
+    pub fn walk(&self, from: &[u8], steps: usize, mut visit: impl FnMut(&KeyVersions)) -> Option<Bytes> {
+        let mut keys = self.keys.range(from, Bound::Unbounded);
+        keys.by_ref().take(steps).for_each(|(_, entry)| visit(&entry.versions()));
+        keys.next().map(|(key, _)| key.to_bytes())
     }
 
-    /// Adds the newest version of a key, and returns its record, which shares its bytes with the index. What the index
+    /// Adds the newest version of a key, and returns its record, which shares its value with the index. What the index
     /// keeps is copied, so `record` may be a slice of a larger buffer. `None` if the key has changed at this revision
     /// or later.
     pub fn push(&mut self, record: &Record) -> Option<Record> {
         let version = record.version;
         let bytes = u32::try_from(record.encoded_len()).expect("records are bounded by a request's size");
-        let is_kept = self.keeps_values && !version.is_deletion();
-        let kept = if is_kept { Some(Bytes::copy_from_slice(&record.value)) } else { None };
-        let value = kept.as_ref().unwrap_or(&record.value).clone();
+        let is_shared = self.keeps_values && !version.is_deletion();
+        let value = if is_shared { Bytes::copy_from_slice(&record.value) } else { record.value.clone() };
+        // Keys with a lease are Events, which no watch cache takes. A start would load all of them for a minute.
+        let kept = if is_shared && version.lease == 0 { Some(value.clone()) } else { None };
 
-        // Copying a key that exists costs less than searching twice for one that is new.
-        let key = match self.keys.entry(Bytes::copy_from_slice(&record.key)) {
-            Entry::Occupied(mut occupied) => {
-                let entry = occupied.get_mut();
-                if entry.versions.latest().at.revision >= version.at.revision {
-                    return None;
-                }
-                entry.versions.push(version, bytes);
-                entry.value = kept;
-                occupied.key().clone()
-            }
-            Entry::Vacant(vacant) => {
-                let key = vacant.key().clone();
-                vacant.insert(IndexEntry { versions: KeyVersions::new(version, bytes), value: kept });
-                key
-            }
-        };
+        match self.keys.get_mut(&record.key) {
+            Some(entry) if entry.versions().latest().at.revision >= version.at.revision => return None,
+            Some(entry) => entry.push(version, bytes, kept),
+            None => self.keys.insert(&record.key, IndexEntry::new(version, bytes, kept)),
+        }
 
-        Some(Record { key, value, version })
+        Some(Record { key: Bytes::copy_from_slice(&record.key), value, version })
     }
 
     /// Removes the versions that no read at `revision` or later can see, for up to `steps` keys from `from` on. Returns
@@ -202,7 +174,7 @@ impl KeyIndex {
         let mut removed = Vec::new();
         let next = self.walk_mut(from, steps, |key, entry| {
             if entry.versions.compact(revision, &mut forgotten) {
-                removed.push(key.clone());
+                removed.push(key.to_bytes());
             }
         });
 
@@ -226,11 +198,15 @@ impl KeyIndex {
         &mut self,
         from: &[u8],
         steps: usize,
-        mut visit: impl FnMut(&Bytes, &mut IndexEntry),
+        mut visit: impl FnMut(PackedKey<'_>, &mut FullEntry),
     ) -> Option<Bytes> {
-        let mut keys = self.keys.range_mut::<[u8], _>((Bound::Included(from), Bound::Unbounded));
-        keys.by_ref().take(steps).for_each(|(key, entry)| visit(key, entry));
-        keys.next().map(|(key, _)| key.clone())
+        let mut keys = self.keys.range_mut(from);
+        for (key, entry) in keys.by_ref().take(steps) {
+            if let Some(full) = entry.full_mut() {
+                visit(key, full);
+            }
+        }
+        keys.next().map(|(key, _)| key.to_bytes())
     }
 
     /// Number of keys in the index.
@@ -285,7 +261,7 @@ mod tests {
         }
         assert_eq!(forgotten, [2, 3, 6]);
         let left: Vec<_> =
-            index.range(&Span::From(bytes("a")), None).map(|found| found.key.clone()).collect();
+            index.range(&Span::From(bytes("a")), None).map(|found| found.key.to_bytes()).collect();
         assert_eq!(left, [bytes("a"), bytes("c")]);
     }
 }

@@ -10,14 +10,19 @@
 //!
 //! This module is independent of consensus, files and connections.
 
+mod entry;
 mod index;
+mod key_map;
 mod key_versions;
 mod lease;
+mod packed_keys;
 mod record;
 
 pub use index::{IndexedKey, KeyIndex, Span};
+pub use key_map::KeyMap;
 pub use key_versions::{KeyVersions, Version};
 pub use lease::{Checkpoint, LeaseRecord};
+pub use packed_keys::PackedKey;
 pub use record::{Change, Record};
 
 use std::fmt::Debug;

@@ -114,7 +114,7 @@ impl Node {
 
     /// Returns the keys attached to a lease, in order.
     pub fn lease_keys(&self, id: i64) -> Vec<bytes::Bytes> {
-        self.inner.store.lease(id).map_or_else(Vec::new, |lease| lease.keys.into_iter().collect())
+        self.inner.store.lease(id).map_or_else(Vec::new, |lease| lease.attached())
     }
 
     /// Returns the IDs of all leases.

@@ -19,7 +19,7 @@ pub(super) fn is_true(state: &State, values: &dyn RecordReader, compare: &Compar
             (CompareTarget::Value, None) => values.get(found.version.at)?.value,
             _ => Bytes::new(),
         };
-        if !matches(compare, Some(found.version), &value) {
+        if !matches(compare, Some(&found.version), &value) {
             return Ok(false);
         }
     }

@@ -1,21 +1,21 @@
 //! Replicated lease state: ids, times to live, keys. The leader decides by its clock when a lease expires, and proposes
 //! its revocation.
 
-use crate::key_index::{Checkpoint, LeaseRecord};
+use crate::key_index::{Checkpoint, KeyMap, LeaseRecord, PackedKey};
 use bytes::Bytes;
 use pintle_wire::pintle::command::{CheckpointedLease, LeaseCheckpoint};
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// One lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Lease {
     /// Time to live in seconds.
     pub ttl: i64,
     /// The last checkpoint, if there is one.
     pub checkpoint: Option<Checkpoint>,
-    /// Attached keys, in order.
-    pub keys: BTreeSet<Bytes>,
+    /// Attached keys.
+    pub keys: KeyMap<()>,
     /// Number of the grant on this member.
     pub grant: u64,
 }
@@ -43,7 +43,7 @@ impl Leases {
         let Entry::Vacant(vacant) = self.by_id.entry(lease.id) else { return false };
         self.granted += 1;
         let LeaseRecord { ttl, checkpoint, .. } = lease;
-        vacant.insert(Lease { ttl, checkpoint, keys: BTreeSet::new(), grant: self.granted });
+        vacant.insert(Lease { ttl, checkpoint, keys: KeyMap::default(), grant: self.granted });
         true
     }
 
@@ -62,7 +62,7 @@ impl Leases {
     }
 
     /// Detaches the keys of a lease; `None` when it does not exist.
-    pub fn take_keys(&mut self, id: i64) -> Option<BTreeSet<Bytes>> {
+    pub fn take_keys(&mut self, id: i64) -> Option<KeyMap<()>> {
         self.by_id.get_mut(&id).map(|lease| std::mem::take(&mut lease.keys))
     }
 
@@ -92,7 +92,7 @@ impl Leases {
     }
 
     /// Attaches a key to another lease; 0 is none.
-    pub fn moved(&mut self, key: &Bytes, from: i64, to: i64) {
+    pub fn moved(&mut self, key: &[u8], from: i64, to: i64) {
         if from == to {
             return;
         }
@@ -100,12 +100,17 @@ impl Leases {
             lease.keys.remove(key);
         }
         if let Some(lease) = self.by_id.get_mut(&to) {
-            lease.keys.insert(key.clone());
+            lease.keys.insert(key, ());
         }
     }
 }
 
 impl Lease {
+    /// Attached keys, in order.
+    pub fn attached(&self) -> Vec<Bytes> {
+        self.keys.keys().map(PackedKey::to_bytes).collect()
+    }
+
     fn granted(&self, id: i64) -> GrantedLease {
         let Lease { ttl, checkpoint, grant, .. } = *self;
         GrantedLease { lease: LeaseRecord { id, ttl, checkpoint }, grant }

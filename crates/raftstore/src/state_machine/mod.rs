@@ -22,7 +22,7 @@ pub use range::{Selection, select};
 pub use txn::{ReadTxn, choose};
 
 use crate::disk::DiskError;
-use crate::key_index::{Change, Damaged, KeyIndex, LeaseRecord, RecordReader};
+use crate::key_index::{Change, Damaged, KeyIndex, LeaseRecord, PackedKey, RecordReader};
 use pintle_wire::etcdserverpb::{LeaseGrantRequest, TxnResponse};
 use pintle_wire::pintle::command::Command;
 use pintle_wire::pintle::command::command::Command as Body;
@@ -201,7 +201,7 @@ fn revoke(guard: &mut impl StateGuard, values: &dyn RecordReader, id: i64) -> Ap
         return without_changes(Err(CommandError::LeaseNotFound));
     };
     let mut writing = txn::TxnWriter::begin(guard, values, false);
-    writing.delete_all(keys);
+    writing.delete_all(keys.keys().map(PackedKey::to_bytes));
     let changes = writing.commit();
     guard.state_mut().leases.remove(id);
     Applied { result: Ok(CommandResponse::Done), changes }

@@ -30,7 +30,7 @@ struct SelectedKey {
 impl SelectedKey {
     fn new(found: IndexedKey<'_>, wants_value: bool) -> SelectedKey {
         let value = if wants_value { found.value.cloned() } else { Some(Bytes::new()) };
-        SelectedKey { key: found.key.clone(), version: *found.version, value }
+        SelectedKey { key: found.key.to_bytes(), version: found.version, value }
     }
 }
 
@@ -110,7 +110,7 @@ fn sorted<'a>(
     let mut chosen = Vec::new();
     for found in versions {
         count += 1;
-        if is_within(request, found.version) {
+        if is_within(request, &found.version) {
             chosen.push(SelectedKey::new(found, wants_values));
         }
     }

@@ -68,7 +68,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
     /// Deletes keys that exist.
     pub(super) fn delete_all(&mut self, keys: impl IntoIterator<Item = Bytes>) {
         for key in keys {
-            let before = self.state().index.get(&key).copied();
+            let before = self.state().index.get(&key);
             let deletion = Version::deletion(self.next_at());
             self.write(key, before, deletion, Bytes::new());
         }
@@ -195,7 +195,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
     }
 
     fn put(&mut self, put: &PutRequest) -> Result<PutResponse, Damaged> {
-        let before = self.state().index.get(&put.key).copied();
+        let before = self.state().index.get(&put.key);
         let prev_kv = match before {
             Some(version) if put.prev_kv => self.prev_kv(&put.key, &version)?,
             _ => None,
@@ -233,7 +233,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         while let Some(span) = rest {
             let found = self.state().index.range(&span, None).take(CHANGES_AT_ONCE);
             let found: Vec<(Bytes, Version)> =
-                found.map(|found| (found.key.clone(), *found.version)).collect();
+                found.map(|found| (found.key.to_bytes(), found.version)).collect();
             let next = found.get(CHANGES_AT_ONCE - 1);
             rest = next.map(|(last, _)| span.after(last));
             deleted += i64::try_from(found.len()).unwrap_or(i64::MAX);

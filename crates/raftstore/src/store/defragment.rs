@@ -110,8 +110,7 @@ fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
         let mut changes = Vec::new();
         let inner = shared.state.read();
         let compacted = inner.state.compacted;
-        from =
-            inner.state.index.walk(&key, STEP, |_, versions| changes.extend(versions.compacted(compacted)));
+        from = inner.state.index.walk(&key, STEP, |versions| changes.extend(versions.compacted(compacted)));
         drop(inner);
 
         compacted_bytes += records.stored_size_of(&changes);

@@ -224,7 +224,7 @@ fn visible(
             let at = ChangeId { revision, sub: 0 };
             return Err(Damaged { at, reason: "a snapshot was installed meanwhile".to_owned() });
         }
-        from = inner.state.index.walk(&key, STEP, |_, versions| {
+        from = inner.state.index.walk(&key, STEP, |versions| {
             let visible = versions.visible(compacted).map(|version| version.at);
             change_ids.extend(visible.filter(|at| at.revision <= revision));
         });

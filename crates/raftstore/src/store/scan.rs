@@ -80,15 +80,16 @@ impl Scan {
 
             self.unvisited = None;
             for (visited, found) in inner.state.index.range(&span, Some(self.revision)).enumerate() {
+                let key = found.key.to_bytes();
                 if let Some(value) = found.value {
-                    bytes += size_of::<KeyValue>() + found.key.len() + value.len();
-                    self.in_memory.push(key_value(found.key.clone(), found.version, value.clone()));
+                    bytes += size_of::<KeyValue>() + key.len() + value.len();
+                    self.in_memory.push(key_value(key, &found.version, value.clone()));
                 } else {
-                    self.remaining.push((found.key.clone(), *found.version));
+                    self.remaining.push((key, found.version));
                 }
 
                 if bytes >= PART_BYTES || visited + 1 == STEP {
-                    self.unvisited = Some(span.after(found.key));
+                    self.unvisited = Some(span.after(&found.key.to_bytes()));
                     break;
                 }
             }

@@ -54,7 +54,9 @@ impl StateBuilder {
         }
         let all = crate::key_index::Span::From(Bytes::new());
         for found in self.state.index.range(&all, None) {
-            leases.moved(found.key, 0, found.version.lease);
+            if found.version.lease != 0 {
+                leases.moved(&found.key.to_bytes(), 0, found.version.lease);
+            }
         }
         leases
     }

@@ -118,7 +118,7 @@ impl World {
         for id in model.leases.keys() {
             let keys: Vec<Bytes> =
                 model.now().values().filter(|kv| kv.lease == *id).map(|kv| kv.key.clone()).collect();
-            assert_eq!(store.lease(*id).unwrap().keys.into_iter().collect::<Vec<_>>(), keys, "{context}");
+            assert_eq!(store.lease(*id).unwrap().attached(), keys, "{context}");
         }
         let membership = self.log[..=applied.index as usize].iter().rev().find_map(|(entry_id, content)| {
             if let EntryContent::Membership(bytes) = content {
