@@ -100,6 +100,11 @@ impl CommonFields {
         let arrived_at = json.len();
         write_time(&mut json, micro_time(request.arrived));
 
+        // A server keeps those of all its watches.
+        if request.info.is_long_running() {
+            json.shrink_to_fit();
+        }
+
         CommonFields { json, stage_at, impersonated_at, arrived_at }
     }
 

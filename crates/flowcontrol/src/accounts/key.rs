@@ -45,6 +45,11 @@ impl Key {
         append(&mut self.text, &[user], USER_MAX);
     }
 
+    /// Frees the spare capacity, for a key that is kept for long.
+    pub(super) fn shrink(&mut self) {
+        self.text.shrink_to_fit();
+    }
+
     /// User, user agent, verb and resource.
     pub(super) fn fields(&self) -> [&str; 4] {
         [&self.text[self.user_start..], &self.text[..self.verb_start], self.verb(), self.resource()]

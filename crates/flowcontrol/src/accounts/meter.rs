@@ -29,7 +29,8 @@ impl Meter {
 
     /// Charges the request also while its response is being sent, which may take hours.
     pub fn start_stream(&mut self) {
-        if let Some(key) = self.key.take() {
+        if let Some(mut key) = self.key.take() {
+            key.shrink();
             self.stream = Some(self.shard.start_stream(key, Arc::clone(&self.usage)));
         }
     }

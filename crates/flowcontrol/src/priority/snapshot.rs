@@ -116,7 +116,7 @@ fn describe(ticket: &Ticket, queuing: Option<Queuing>) -> Option<RequestSnapshot
     Some(RequestSnapshot {
         flow: Arc::clone(&ticket.flow),
         user: ticket.user.clone(),
-        details: Arc::clone(&ticket.details),
+        details: ticket.details.clone(),
         queue,
         is_queued: matches!(state, State::Queued(_)),
         has_seat: matches!(state, State::Seated(_)),

@@ -113,8 +113,11 @@ impl Server {
             let groups = [group.to_owned()];
             let user = user.to_owned();
             async move {
-                let classified =
-                    control.classify(&Request { groups: &groups, ..get(&user) }, Arc::new(()), &usage);
+                let classified = control.classify(
+                    &Request { groups: &groups, ..get(&user) },
+                    std::sync::Weak::<()>::new(),
+                    &usage,
+                );
                 classified.admit(Instant::now() + WAIT_MAX, || is_busy.load(SeqCst)).await
             }
         };

@@ -8,12 +8,13 @@ use std::any::Any;
 use std::fmt;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// What a dump needs to describe a request. This crate does not look at it.
-pub type Details = Arc<dyn Any + Send + Sync>;
+/// What a dump needs to describe a request. This crate does not look at it. It is weak because a watch keeps its
+/// ticket for hours, long after it has left the dumps.
+pub type Details = Weak<dyn Any + Send + Sync>;
 
 pub(crate) struct Ticket {
     pub(super) schema: Arc<Schema>,

@@ -47,7 +47,7 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
         is_long_running: received.deadline.is_none(),
     };
     let classified =
-        server.flow_control.classify(&request, Arc::<Parts>::clone(&received.head), &received.usage);
+        server.flow_control.classify(&request, Arc::<Parts>::downgrade(&received.head), &received.usage);
 
     // Before it queues, where it takes memory, too.
     receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;

@@ -154,7 +154,9 @@ fn request_rows(server: &Server, requests: &[RequestSnapshot], has_details: bool
 }
 
 fn details(request: &RequestSnapshot) -> Row {
-    let info = request.details.downcast_ref::<Parts>().and_then(request_info).unwrap_or_default();
+    let details = request.details.upgrade();
+    let head = details.as_ref().and_then(|details| details.downcast_ref::<Parts>());
+    let info = head.and_then(request_info).unwrap_or_default();
     let separator = if info.group.is_empty() { "" } else { "/" };
     vec![
         request.user.clone(),
