@@ -107,6 +107,11 @@ pub(crate) struct Compressor {
 }
 
 impl Compressor {
+    /// Whether the last input has shrunk, or there was none.
+    pub(crate) fn expects_gain(self) -> bool {
+        self.misses == 0
+    }
+
     /// Returns the compressed form, if it saves at least an eighth.
     pub(crate) fn compress(&mut self, plain: &[u8]) -> Option<Vec<u8>> {
         if !(PLAIN_MIN..=PLAIN_MAX).contains(&plain.len()) {

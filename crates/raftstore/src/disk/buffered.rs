@@ -74,10 +74,9 @@ impl BufferedDisk {
         if self.is_written.load(Ordering::Acquire) {
             return disk.write(batch);
         }
-        let mut all = Batch { changes: std::mem::take(&mut pending.changes).into_iter().collect() };
+        let changes = std::mem::take(&mut pending.changes).into_iter().chain(batch.changes).collect();
         pending.bytes = 0;
-        all.changes.extend(batch.changes);
-        disk.write(all)?;
+        disk.write(Batch { changes, ..batch })?;
         self.is_written.store(true, Ordering::Release);
         tracing::info!(free, "disk space is available again; pending changes of the state database written");
         Ok(())
@@ -205,7 +204,7 @@ mod tests {
         let change = |(key, value): &(&str, Option<&str>)| {
             (key.as_bytes().to_vec(), value.map(|value| value.as_bytes().to_vec()))
         };
-        Batch { changes: changes.iter().map(change).collect() }
+        Batch { changes: changes.iter().map(change).collect(), ..Batch::default() }
     }
 
     fn content(disk: &dyn Disk, most: usize) -> String {

@@ -12,6 +12,7 @@
 
 mod buffered;
 mod memory;
+mod separated;
 mod sled;
 
 pub(crate) use buffered::BufferedDisk;
@@ -66,6 +67,10 @@ impl DiskError {
 pub struct Batch {
     /// Keys with their new values, or `None` for removed ones, in order.
     pub changes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// Whether large values may be stored in files of their own, which releases before cluster version 3 can't read.
+    pub separates_values: bool,
+    /// Whether a start ignores the disk until a later batch is written. A power loss may then damage this one.
+    pub is_provisional: bool,
 }
 
 impl Batch {
@@ -107,6 +112,14 @@ pub trait Disk: Debug + Send + Sync {
     /// # Errors
     /// [`DiskError`].
     fn flush(&self) -> Result<(), DiskError>;
+
+    /// Makes written batches durable.
+    ///
+    /// # Errors
+    /// [`DiskError`].
+    fn sync(&self) -> Result<(), DiskError> {
+        self.flush()
+    }
 
     /// Size on disk in bytes.
     ///

@@ -12,7 +12,7 @@
 //! frame    revision u64 | sub u32 | length u32 | record, with its own checksum
 //! ```
 
-use crate::compression::{self, Compressor};
+use crate::compression;
 use crate::disk::VALUE_MAX;
 use crate::key_index::{ChangeId, Record};
 use bytes::{Buf, BufMut, Bytes};
@@ -21,7 +21,12 @@ use std::ops::Range;
 /// Size at which a block is complete. A longer record has a block of its own, so a block of several records is always
 /// one piece.
 pub(super) const BLOCK_BYTES: usize = 15 << 10;
-const _: () = assert!(4 + 2 * BLOCK_BYTES <= VALUE_MAX, "a block of several records is one piece");
+/// The same for records that compression makes fit into one piece. Longer blocks compress better, and there are fewer
+/// of them: an Event keeps its block, and an entry in the index of blocks, for an hour.
+pub(super) const COMPRESSIBLE_BLOCK_BYTES: usize = 4 * BLOCK_BYTES;
+// A block is written again when less than half of it is left, and may then no longer shrink.
+const _: () =
+    assert!(4 + COMPRESSIBLE_BLOCK_BYTES / 2 <= VALUE_MAX, "a block of several records is one piece");
 
 const FRAME: usize = 8 + 4 + 4;
 /// Bit of a block's length that marks compressed content.
@@ -110,9 +115,9 @@ impl Block {
         Block { first, last: first, count: 0, frames }
     }
 
-    /// Whether a record of this length needs another block.
-    pub(super) fn is_full_for(&self, record: usize) -> bool {
-        self.count > 0 && self.frames.len() + FRAME + record > BLOCK_BYTES
+    /// Whether a record of this length would make the block longer than `limit`.
+    pub(super) fn is_full_for(&self, record: usize, limit: usize) -> bool {
+        self.count > 0 && self.frames.len() + FRAME + record > limit
     }
 
     /// Adds a record.
@@ -139,12 +144,28 @@ impl Block {
 
     /// Length of the frames in bytes.
     pub(super) fn bytes(&self) -> u64 {
-        (self.frames.len() - 4) as u64
+        self.content().len() as u64
+    }
+
+    /// The frames, before compression.
+    pub(super) fn content(&self) -> &[u8] {
+        &self.frames[4..]
+    }
+
+    /// Distributes the records to blocks that are one piece even without compression.
+    pub(super) fn split(self) -> Vec<Block> {
+        let mut blocks: Vec<Block> = Vec::new();
+        for (at, record) in Frames(Bytes::from(self.frames).slice(4..)).flatten() {
+            if blocks.last().is_none_or(|block| block.is_full_for(record.len(), BLOCK_BYTES)) {
+                blocks.push(Block::new(at));
+            }
+            blocks.last_mut().expect("one was just added").push_encoded(at, &record);
+        }
+        blocks
     }
 
     /// Returns the length of the content, and the values of the block in the order of their pieces.
-    pub(super) fn finish(self, compressor: Option<&mut Compressor>) -> (u64, Vec<Vec<u8>>) {
-        let compressed = compressor.and_then(|compressor| compressor.compress(&self.frames[4..]));
+    pub(super) fn finish(self, compressed: Option<Vec<u8>>) -> (u64, Vec<Vec<u8>>) {
         let (mut value, flag) = match compressed {
             Some(content) => ([&[0; 4], content.as_slice()].concat(), COMPRESSED),
             None => (self.frames, 0),

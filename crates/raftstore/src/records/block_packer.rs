@@ -1,6 +1,6 @@
 //! Packs records into blocks.
 
-use super::block::{Block, block_key};
+use super::block::{BLOCK_BYTES, Block, COMPRESSIBLE_BLOCK_BYTES, block_key, pieces};
 use super::block_index::BlockEntry;
 use super::set_checksum::{self, SetChecksum};
 use crate::compression::Compressor;
@@ -24,14 +24,19 @@ impl BlockPacker {
     /// Begins an empty batch.
     pub(super) fn new(compresses: bool) -> BlockPacker {
         let compressor = compresses.then(Compressor::default);
-        BlockPacker { batch: Batch::default(), blocks: Vec::new(), bytes: 0, open: None, compressor }
+        // Both came with the same cluster version.
+        let batch = Batch { separates_values: compresses, ..Batch::default() };
+        BlockPacker { batch, blocks: Vec::new(), bytes: 0, open: None, compressor }
     }
 
     /// Adds a record, also to the checksum.
     pub(super) fn add(&mut self, record: &Record, set_checksum: &mut SetChecksum) {
         let at = record.version.at;
         set_checksum.add(set_checksum::of_record(at));
-        if self.open.as_ref().is_some_and(|block| block.is_full_for(record.encoded_len())) {
+
+        let is_compressible = self.compressor.is_some_and(Compressor::expects_gain);
+        let limit = if is_compressible { COMPRESSIBLE_BLOCK_BYTES } else { BLOCK_BYTES };
+        if self.open.as_ref().is_some_and(|block| block.is_full_for(record.encoded_len(), limit)) {
             self.close();
         }
         self.open.get_or_insert_with(|| Block::new(at)).push(record);
@@ -48,15 +53,64 @@ impl BlockPacker {
     pub(super) fn put(&mut self, block: Block) {
         let Block { first, last, count, .. } = block;
         let bytes = block.bytes();
-        let (stored_bytes, pieces) = block.finish(self.compressor.as_mut());
+        let compressed = self.compressor.as_mut().and_then(|compressor| compressor.compress(block.content()));
 
+        // A reader could see pieces from before and after the removal of a record.
+        let length = compressed.as_ref().map_or(bytes, |content| content.len() as u64);
+        if count > 1 && pieces(length) > 1 {
+            block.split().into_iter().for_each(|part| self.put(part));
+            return;
+        }
+
+        let (stored_bytes, values) = block.finish(compressed);
         self.bytes += usize::try_from(bytes).expect("it is in memory");
         self.blocks.push((
             first,
             BlockEntry { last, count, bytes, live_bytes: bytes, stored_bytes, dead: Vec::new() },
         ));
-        for (piece, value) in (0..).zip(pieces) {
+        for (piece, value) in (0..).zip(values) {
             self.batch.put(block_key(first, piece), value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::key_index::Version;
+    use crate::records::mix;
+
+    const RECORDS: u64 = 300;
+
+    /// The blocks of records of about 1 KB, of which `is_random` selects those that can't be compressed.
+    fn blocks(compresses: bool, is_random: impl Fn(u64) -> bool) -> Vec<(ChangeId, BlockEntry)> {
+        let mut packer = BlockPacker::new(compresses);
+        for revision in 1..=RECORDS {
+            let word = |number| if is_random(revision) { mix(revision, number) } else { 0 };
+            let value = (0..64).flat_map(|number| word(number).to_le_bytes()).collect();
+            let version = Version { at: ChangeId { revision, sub: 0 }, created: 1, version: 1, lease: 0 };
+            packer.add(&Record { key: "key".into(), value, version }, &mut SetChecksum::default());
+        }
+        packer.close();
+        packer.blocks
+    }
+
+    #[test]
+    fn blocks_are_longer_only_if_they_still_are_one_piece() {
+        let plain = blocks(false, |_| false);
+        let compressed = blocks(true, |_| false);
+        assert!(3 * compressed.len() < plain.len(), "{} blocks, not {}", compressed.len(), plain.len());
+
+        let random = blocks(true, |_| true);
+        let mostly_random = blocks(true, |revision| revision % 4 != 0);
+        for blocks in [plain, compressed, random, mostly_random] {
+            let mut next = 1;
+            for (first, entry) in blocks {
+                assert_eq!((first.revision, entry.keys(first).count()), (next, 1));
+                next += u64::from(entry.count);
+                assert_eq!(entry.last.revision, next - 1);
+            }
+            assert_eq!(next, RECORDS + 1);
         }
     }
 }

@@ -52,7 +52,7 @@ impl DiskBuilder {
 
     /// Writes and flushes what was added, so that [`DiskBuilder::finish`] has little to do.
     pub(crate) fn flush(&mut self) -> Result<(), DiskError> {
-        self.write()?;
+        self.write_provisional()?;
         self.disk.flush()
     }
 
@@ -62,7 +62,7 @@ impl DiskBuilder {
         if self.packing.bytes < BATCH_BYTES {
             return Ok(());
         }
-        if self.flushes_batches { self.flush() } else { self.write() }
+        if self.flushes_batches { self.flush() } else { self.write_provisional() }
     }
 
     /// Number of bytes on disk of the records in the batches that were written.
@@ -93,7 +93,7 @@ impl DiskBuilder {
         counters: Arc<Counters>,
     ) -> Result<Records, DiskError> {
         self.packing.close();
-        self.write()?;
+        self.write_provisional()?;
         let mut checksums = LeaseChecksums::default();
         leases.iter().for_each(|lease| checksums.add(lease, &mut self.packing.batch));
         let meta = DiskMetadata { metadata: metadata.clone(), records: self.records, leases: checksums };
@@ -101,6 +101,11 @@ impl DiskBuilder {
         self.packing.batch.remove(UNFINISHED_KEY.to_vec());
         self.write()?;
         Ok(Records::start(self.disk, self.block_index, meta, limits, counters, self.compression))
+    }
+
+    fn write_provisional(&mut self) -> Result<(), DiskError> {
+        self.packing.batch.is_provisional = true;
+        self.write()
     }
 
     fn write(&mut self) -> Result<(), DiskError> {

@@ -7,14 +7,17 @@ mod cache;
 mod lock;
 
 use super::buffered::FREE_MIN;
+use super::separated::{SeparatedDisk, ValueFiles};
 use super::{Batch, BufferedDisk, Cause, Disk, DiskError, VALUE_MAX, Visit, Volume};
-use crate::files::removal;
+use crate::files::{SystemFiles, removal};
 use cache::{CacheBound, readable_in};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -47,12 +50,16 @@ const NODE_BYTES: usize = NODE_VALUES * VALUE_MAX / 2;
 pub struct SledVolume {
     directory: PathBuf,
     cache_bytes: u64,
+    /// Of the disks that were opened, by number.
+    value_files: Mutex<BTreeMap<u64, Weak<ValueFiles>>>,
 }
 
 #[derive(Debug)]
 struct SledDisk {
     /// `Some` until this is dropped.
     db: Option<sled::Db>,
+    /// sled's file, to sync it.
+    file: fs::File,
     cache: CacheBound,
 }
 
@@ -63,7 +70,8 @@ impl SledVolume {
     /// An I/O error.
     pub fn open_in(directory: &Path, cache_bytes: u64) -> io::Result<SledVolume> {
         fs::create_dir_all(directory)?;
-        Ok(SledVolume { directory: directory.to_owned(), cache_bytes: cache_bytes.max(CACHE_MIN) })
+        let cache_bytes = cache_bytes.max(CACHE_MIN);
+        Ok(SledVolume { directory: directory.to_owned(), cache_bytes, value_files: Mutex::default() })
     }
 
     /// Numbers of the existing disks, in order.
@@ -100,7 +108,14 @@ impl SledVolume {
             .segment_size(SEGMENT)
             // Flushes are explicit; no thread flushes periodically.
             .flush_every_ms(None);
-        let disk = catch_panics("can't be opened", || SledDisk::open(&config, self.cache_bytes))?;
+        let index = catch_panics("can't be opened", || SledDisk::open(&config, self.cache_bytes))?;
+
+        let values =
+            SystemFiles::open(&self.path(number)).and_then(|files| ValueFiles::open(Arc::new(files)));
+        let values = Arc::new(values.map_err(|error| failed("can't be opened", &error))?);
+        self.value_files.lock().insert(number, Arc::downgrade(&values));
+        let disk = SeparatedDisk::open(Box::new(index), values)?;
+
         let directory = self.directory.clone();
         Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&directory)))))
     }
@@ -113,10 +128,18 @@ impl SledVolume {
     }
 
     fn remove(&self, number: u64) -> io::Result<()> {
+        // The writer of a replaced disk may still be at work.
+        let values = self.value_files.lock().remove(&number);
+        if let Some(values) = values.as_ref().and_then(Weak::upgrade) {
+            values.freeze();
+        }
+
         let directory = self.path(number);
-        let file = directory.join(FILE);
-        if file.is_file() {
-            removal::remove_file(&file)?;
+        for entry in fs::read_dir(&directory)? {
+            let file = entry?.path();
+            if file.is_file() {
+                removal::remove_file(&file)?;
+            }
         }
         fs::remove_dir_all(directory)
     }
@@ -222,6 +245,11 @@ impl Disk for SledDisk {
         catch_panics("can't be flushed", || self.db().flush()).map(drop)
     }
 
+    fn sync(&self) -> Result<(), DiskError> {
+        self.flush()?;
+        self.file.sync_data().map_err(|error| failed("can't be synced", &error))
+    }
+
     fn size(&self) -> Result<u64, DiskError> {
         catch_panics("can't be measured", || self.db().size_on_disk())
     }
@@ -231,7 +259,8 @@ impl SledDisk {
     fn open(config: &sled::Config, cache_bytes: u64) -> sled::Result<SledDisk> {
         let db = config.open()?;
         let cache = CacheBound::new(&db, cache_bytes)?;
-        Ok(SledDisk { db: Some(db), cache })
+        let file = fs::File::open(config.path.join(FILE))?;
+        Ok(SledDisk { db: Some(db), file, cache })
     }
 
     /// Writes placeholders for the large values of a batch. sled splits a node that has more than 16 values, and writes

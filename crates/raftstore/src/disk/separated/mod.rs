@@ -1,0 +1,225 @@
+//! Keeps large values in files beside sled, which then only holds their locators. sled writes a value again whenever one
+//! of its neighbours changes, about four times in all, and reads all the neighbours for each lookup.
+//!
+//! ```text
+//! index        key -> small value, or locator: marker u64 | file u64 | offset u64 | length u16, little-endian
+//! values-N     large values, one after another
+//! ```
+//!
+//! Two orders keep a power loss harmless: a value is durable before the index has its locator, and the index is durable
+//! before a file is removed. A file is removed when none of its values is left; a defragmentation frees the others.
+
+mod value_files;
+
+#[cfg(test)]
+mod tests;
+
+pub(super) use value_files::ValueFiles;
+
+use super::{Batch, Cause, Disk, DiskError, Visit};
+use bytes::{Buf, BufMut};
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use value_files::{Extent, Writer};
+
+/// Shorter values stay in the index: a file would cost them a sync.
+const SEPARATED_MIN: usize = 1 << 10;
+/// Key of the marker, after all others.
+const MARKER_KEY: &[u8] = b"\xff";
+/// Length of a locator in bytes.
+const LOCATOR_BYTES: usize = 8 + 8 + 8 + 2;
+
+/// An index with its value files.
+#[derive(Debug)]
+pub(super) struct SeparatedDisk {
+    index: Box<dyn Disk>,
+    values: Arc<ValueFiles>,
+    /// Beginning of each locator. It is random, so that no client can store a value that passes for one.
+    marker: u64,
+}
+
+impl SeparatedDisk {
+    /// Finds out which files the index uses. The next write removes the others.
+    pub(super) fn open(index: Box<dyn Disk>, values: Arc<ValueFiles>) -> Result<SeparatedDisk, DiskError> {
+        let Some(marker) = index.get(MARKER_KEY)? else {
+            return Ok(SeparatedDisk { index, values, marker: RandomState::new().hash_one(()) });
+        };
+        let marker =
+            marker.try_into().map_err(|_| DiskError::damage("can't be opened", "its marker is damaged"))?;
+
+        let disk = SeparatedDisk { index, values, marker: u64::from_le_bytes(marker) };
+        disk.count_references()?;
+        Ok(disk)
+    }
+
+    fn count_references(&self) -> Result<(), DiskError> {
+        let Some(mut writer) = self.values.writer() else { return Ok(()) };
+        let mut previous = Vec::new();
+        let mut is_sorted = true;
+
+        self.index.scan(&[], MARKER_KEY, &mut |key, stored| {
+            // A damaged tree may have a cycle.
+            is_sorted = *previous < *key;
+            key.clone_into(&mut previous);
+
+            if let Some(extent) = self.extent(stored) {
+                writer.reference(extent);
+            }
+            if is_sorted { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+
+        if is_sorted {
+            Ok(())
+        } else {
+            Err(DiskError::damage("can't be opened", "its keys are out of order"))
+        }
+    }
+
+    /// The value for what the index had at `key`; `None` if the key was removed since.
+    fn resolve(&self, key: &[u8], mut stored: Vec<u8>) -> Result<Option<Vec<u8>>, DiskError> {
+        while let Some(extent) = self.extent(&stored) {
+            let error = match self.values.read(extent) {
+                Ok(value) => return Ok(Some(value)),
+                Err(error) => error,
+            };
+
+            // The file may be gone because a write has replaced the value meanwhile.
+            match self.index.get(key)? {
+                None => return Ok(None),
+                Some(current) if current == stored => return Err(unreadable(extent, &error)),
+                Some(current) => stored = current,
+            }
+        }
+        Ok(Some(stored))
+    }
+
+    /// Appends the large values of a batch to the files, and replaces them by their locators.
+    fn separate(&self, batch: &mut Batch, writer: &mut Writer<'_>) -> io::Result<()> {
+        let values = batch.changes.iter_mut().filter_map(|(_, value)| value.as_mut());
+        let mut begins_file = false;
+        for value in values.filter(|value| value.len() >= SEPARATED_MIN) {
+            let extent = writer.append(value)?;
+            begins_file |= extent.offset == 0;
+            *value = self.locator(extent);
+        }
+
+        if begins_file {
+            batch.put(MARKER_KEY.to_vec(), self.marker.to_le_bytes().to_vec());
+        }
+        Ok(())
+    }
+
+    /// The values in files that a batch replaces or removes.
+    fn replaced_by(&self, batch: &Batch) -> Result<Vec<Extent>, DiskError> {
+        let mut replaced = Vec::new();
+        for (key, _) in &batch.changes {
+            replaced.extend(self.index.get(key)?.and_then(|stored| self.extent(&stored)));
+        }
+        Ok(replaced)
+    }
+
+    fn remove_unused_files(&self, writer: &mut Writer<'_>) -> Result<(), DiskError> {
+        let unused = writer.unused();
+        if unused.is_empty() {
+            return Ok(());
+        }
+
+        self.index.sync()?;
+        unused.into_iter().try_for_each(|number| writer.remove(number)).map_err(|error| unwritable(&error))
+    }
+
+    fn locator(&self, extent: Extent) -> Vec<u8> {
+        let mut locator = Vec::with_capacity(LOCATOR_BYTES);
+        locator.put_u64_le(self.marker);
+        locator.put_u64_le(extent.file);
+        locator.put_u64_le(extent.offset);
+        locator.put_u16_le(extent.length);
+        locator
+    }
+
+    /// `None` if `stored` is the value itself.
+    fn extent(&self, mut stored: &[u8]) -> Option<Extent> {
+        if stored.len() != LOCATOR_BYTES || stored.get_u64_le() != self.marker {
+            return None;
+        }
+        Some(Extent { file: stored.get_u64_le(), offset: stored.get_u64_le(), length: stored.get_u16_le() })
+    }
+}
+
+impl Disk for SeparatedDisk {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
+        let Some(stored) = self.index.get(key)? else { return Ok(None) };
+        self.resolve(key, stored)
+    }
+
+    fn scan(&self, from: &[u8], to: &[u8], visit: Visit<'_>) -> Result<(), DiskError> {
+        let mut outcome = Ok(());
+        self.index.scan(from, to.min(MARKER_KEY), &mut |key, stored| {
+            if self.extent(stored).is_none() {
+                return visit(key, stored);
+            }
+            match self.resolve(key, stored.to_vec()) {
+                Ok(Some(value)) => visit(key, &value),
+                Ok(None) => ControlFlow::Continue(()),
+                Err(error) => {
+                    outcome = Err(error);
+                    ControlFlow::Break(())
+                }
+            }
+        })?;
+        outcome
+    }
+
+    fn write(&self, mut batch: Batch) -> Result<(), DiskError> {
+        let has_files = self.values.bytes() > 0;
+        let Some(mut writer) = self.values.writer().filter(|_| batch.separates_values || has_files) else {
+            return self.index.write(batch);
+        };
+
+        // Only the last change of a key counts, also for the references.
+        let last_changes: BTreeMap<_, _> = batch.changes.drain(..).collect();
+        batch.changes.extend(last_changes);
+        let replaced = self.replaced_by(&batch)?;
+
+        if batch.separates_values {
+            self.separate(&mut batch, &mut writer).map_err(|error| unwritable(&error))?;
+        }
+        if !batch.is_provisional {
+            writer.sync().map_err(|error| unwritable(&error))?;
+        }
+        self.index.write(batch)?;
+
+        replaced.into_iter().for_each(|extent| writer.release(extent));
+        self.remove_unused_files(&mut writer)
+    }
+
+    fn flush(&self) -> Result<(), DiskError> {
+        if let Some(mut writer) = self.values.writer() {
+            writer.sync().map_err(|error| unwritable(&error))?;
+        }
+        self.index.flush()
+    }
+
+    fn size(&self) -> Result<u64, DiskError> {
+        Ok(self.index.size()? + self.values.bytes())
+    }
+}
+
+fn unreadable(extent: Extent, error: &io::Error) -> DiskError {
+    let cause = match error.kind() {
+        io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidInput => Cause::Damage,
+        _ => Cause::System,
+    };
+    DiskError {
+        doing: "can't be read",
+        reason: format!("{}: {error}", value_files::name(extent.file)),
+        cause,
+    }
+}
+
+fn unwritable(error: &io::Error) -> DiskError {
+    DiskError::system("can't be written", error.to_string())
+}

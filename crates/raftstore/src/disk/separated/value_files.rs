@@ -1,0 +1,187 @@
+//! Files to which values are only appended. They have no structure: the index knows where each value is, and a value
+//! has its own checksum.
+
+use crate::files::{File, Files};
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Prefix of a file's name, before its number.
+const PREFIX: &str = "values-";
+/// A file is complete with this many bytes...
+const FILE_BYTES_MIN: u64 = 8 << 20;
+/// ...or with this part of all files, if that is more: each file stays open.
+const FILES: u64 = 64;
+
+/// Position of a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Extent {
+    pub(super) file: u64,
+    pub(super) offset: u64,
+    pub(super) length: u16,
+}
+
+/// The value files of one database.
+#[derive(Debug)]
+pub(in crate::disk) struct ValueFiles {
+    directory: Arc<dyn Files>,
+    /// By number. Readers need only this, so they never wait for a sync.
+    open: RwLock<BTreeMap<u64, Arc<dyn File>>>,
+    /// Size of all files.
+    bytes: AtomicU64,
+    state: Mutex<WriterState>,
+}
+
+#[derive(Debug, Default)]
+struct WriterState {
+    /// Number of values that the index has in each file.
+    references: BTreeMap<u64, u64>,
+    /// The file that grows. After a start it is a new one, because the end of the last may be torn.
+    newest: Option<NewestFile>,
+    next_number: u64,
+    is_frozen: bool,
+}
+
+#[derive(Debug)]
+struct NewestFile {
+    number: u64,
+    file: Arc<dyn File>,
+    bytes: u64,
+    synced_bytes: u64,
+}
+
+/// The permission to change the files.
+pub(super) struct Writer<'a> {
+    files: &'a ValueFiles,
+    state: MutexGuard<'a, WriterState>,
+}
+
+impl ValueFiles {
+    /// Opens the files in a directory. They count as unused until [`Writer::reference`] is called.
+    pub(in crate::disk) fn open(directory: Arc<dyn Files>) -> io::Result<ValueFiles> {
+        let mut open = BTreeMap::new();
+        let mut bytes = 0;
+        for name in directory.list()? {
+            let Some(number) = name.strip_prefix(PREFIX).and_then(|digits| digits.parse().ok()) else {
+                continue;
+            };
+            let file = directory.open(&name)?;
+            bytes += file.size()?;
+            open.insert(number, file);
+        }
+
+        let state = WriterState {
+            references: open.keys().map(|number| (*number, 0)).collect(),
+            next_number: open.keys().next_back().map_or(0, |last: &u64| last.wrapping_add(1)),
+            ..WriterState::default()
+        };
+        Ok(ValueFiles { directory, open: RwLock::new(open), bytes: bytes.into(), state: Mutex::new(state) })
+    }
+
+    /// Ends all changes of the directory, so that it can be removed. The values stay readable.
+    pub(in crate::disk) fn freeze(&self) {
+        self.state.lock().is_frozen = true;
+    }
+
+    /// Reads a value. Fails with `NotFound` if its file is removed.
+    pub(super) fn read(&self, extent: Extent) -> io::Result<Vec<u8>> {
+        let file = self.open.read().get(&extent.file).cloned();
+        let missing = || io::Error::new(io::ErrorKind::NotFound, "the file is missing");
+
+        let mut value = vec![0; extent.length.into()];
+        file.ok_or_else(missing)?.read_at(&mut value, extent.offset)?;
+        Ok(value)
+    }
+
+    /// Size of all files in bytes.
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// `None` if the files are frozen.
+    pub(super) fn writer(&self) -> Option<Writer<'_>> {
+        let state = self.state.lock();
+        if state.is_frozen { None } else { Some(Writer { files: self, state }) }
+    }
+}
+
+impl Writer<'_> {
+    /// Appends a value, and counts a reference to it.
+    pub(super) fn append(&mut self, value: &[u8]) -> io::Result<Extent> {
+        let length = u16::try_from(value.len()).map_err(io::Error::other)?;
+        let complete_bytes = FILE_BYTES_MIN.max(self.files.bytes() / FILES);
+        if self.state.newest.as_ref().is_none_or(|newest| newest.bytes >= complete_bytes) {
+            self.begin_file()?;
+        }
+
+        let newest = self.state.newest.as_mut().expect("one was just begun");
+        let extent = Extent { file: newest.number, offset: newest.bytes, length };
+        newest.file.write_at(value, newest.bytes)?;
+        newest.bytes += u64::from(length);
+
+        self.files.bytes.fetch_add(length.into(), Ordering::Relaxed);
+        self.reference(extent);
+        Ok(extent)
+    }
+
+    /// Makes the appended values durable.
+    pub(super) fn sync(&mut self) -> io::Result<()> {
+        if let Some(newest) = &mut self.state.newest
+            && newest.synced_bytes < newest.bytes
+        {
+            newest.file.sync()?;
+            newest.synced_bytes = newest.bytes;
+        }
+        Ok(())
+    }
+
+    /// Counts a value that the index has. If its file is missing, its read reports that.
+    pub(super) fn reference(&mut self, extent: Extent) {
+        if let Some(count) = self.state.references.get_mut(&extent.file) {
+            *count += 1;
+        }
+    }
+
+    /// Counts a value that the index no longer has.
+    pub(super) fn release(&mut self, extent: Extent) {
+        if let Some(count) = self.state.references.get_mut(&extent.file) {
+            *count = count.saturating_sub(1);
+        }
+    }
+
+    /// Numbers of the complete files in which the index has no value.
+    pub(super) fn unused(&self) -> Vec<u64> {
+        let newest = self.state.newest.as_ref().map(|newest| newest.number);
+        let empty = self.state.references.iter().filter(|(_, count)| **count == 0);
+        empty.map(|(number, _)| *number).filter(|number| Some(*number) != newest).collect()
+    }
+
+    pub(super) fn remove(&mut self, number: u64) -> io::Result<()> {
+        self.state.references.remove(&number);
+        let Some(file) = self.files.open.write().remove(&number) else { return Ok(()) };
+
+        self.files.bytes.fetch_sub(file.size()?, Ordering::Relaxed);
+        self.files.directory.remove(&name(number))
+    }
+
+    fn begin_file(&mut self) -> io::Result<()> {
+        self.sync()?;
+
+        let number = self.state.next_number;
+        let file = self.files.directory.create(&name(number), 0)?;
+        self.files.directory.sync()?;
+
+        self.files.open.write().insert(number, Arc::clone(&file));
+        self.state.references.insert(number, 0);
+        self.state.newest = Some(NewestFile { number, file, bytes: 0, synced_bytes: 0 });
+        self.state.next_number = number.wrapping_add(1);
+        Ok(())
+    }
+}
+
+/// Name of the file with this number.
+pub(super) fn name(number: u64) -> String {
+    format!("{PREFIX}{number}")
+}
