@@ -55,7 +55,7 @@ Examples:
   cargo storage-bench --rows put-64,get-64 --seconds 5 --repeats 1
   cargo storage-bench --nodes 3 --rows put-64")]
 struct Args {
-    /// Benchmarks to run; by default all but `disk`, which takes half an hour
+    /// Benchmarks to run; by default all but `disk`, which takes 35 minutes
     #[arg(long, value_name = "ROWS", value_delimiter = ',', value_parser = names())]
     rows: Vec<String>,
     /// Duration of each measurement

@@ -75,16 +75,17 @@ pub(crate) fn state(pair: &Pair<State>) -> String {
 
 /// Head of the table of the benchmark `disk`.
 pub(crate) const DISK_HEAD: &str = "| workload | server | peak disk MB | bytes written per byte | anonymous MB at the end | \
-                                    CPU µs per put |\n|---|---|---|---|---|---|";
+                                    CPU µs per put | idle CPU ms/s |\n|---|---|---|---|---|---|---|";
 
 /// Row of the table of the benchmark `disk`.
 pub(crate) fn disk(workload: &str, server: Kind, usage: &DiskUsage) -> String {
     format!(
-        "| {workload} | {server} | {} | {:.2} | {} | {} |",
+        "| {workload} | {server} | {} | {:.2} | {} | {} | {:.1} |",
         megabytes(usage.peak_bytes),
         usage.written_per_byte,
         megabytes(usage.anonymous_bytes),
         usage.cpu_per_put.as_micros(),
+        usage.idle_cpu_per_second.as_secs_f64() * 1e3,
     )
 }
 

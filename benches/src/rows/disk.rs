@@ -1,4 +1,4 @@
-//! Benchmark of constant data over many compactions: peak disk usage, bytes written, and the memory that stays.
+//! Benchmark of constant data over many compactions: peak disk usage, bytes written, the memory that stays, and idle CPU time.
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -25,6 +25,8 @@ const RENEWALS: usize = 30;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Time after the last compaction for background work, and for allocators to return memory.
 const CALM: Duration = Duration::from_secs(15);
+/// Time over which an idle server is measured. The kernel reports CPU time in steps of 10 ms.
+const IDLE: Duration = Duration::from_secs(40);
 
 /// The puts of a benchmark.
 #[derive(Debug)]
@@ -48,6 +50,8 @@ pub(crate) struct DiskUsage {
     /// Anonymous memory after the last compaction, in bytes.
     pub(crate) anonymous_bytes: u64,
     pub(crate) cpu_per_put: Duration,
+    /// CPU time without requests.
+    pub(crate) idle_cpu_per_second: Duration,
 }
 
 impl Workload {
@@ -135,11 +139,16 @@ impl Workload {
                 "the kernel counts no writes to this file system; set --folder".to_owned(),
             ));
         }
+        let anonymous_bytes = cluster.memory()?.anonymous;
+        let cpu_after = cluster.cpu()?;
+
+        sleep(IDLE).await;
         Ok(DiskUsage {
             peak_bytes: 0,
             written_per_byte: written as f64 / put_bytes as f64,
-            anonymous_bytes: cluster.memory()?.anonymous,
-            cpu_per_put: (cluster.cpu()? - cpu_before).div_f64(f64::from(INTERVALS) * self.puts as f64),
+            anonymous_bytes,
+            cpu_per_put: (cpu_after - cpu_before).div_f64(f64::from(INTERVALS) * self.puts as f64),
+            idle_cpu_per_second: (cluster.cpu()? - cpu_after).div_f64(IDLE.as_secs_f64()),
         })
     }
 }
