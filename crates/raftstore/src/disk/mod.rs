@@ -5,6 +5,9 @@
 //! ```text
 //! Volume   location of disks: the newest one is in use, a damaged one is set aside
 //!   Disk   key -> value; batches are atomic, and durable some time after a flush
+//!
+//! BufferedDisk --> SeparatedDisk -+-> SledDisk     keys, small values, and positions of the large ones
+//!                                 '-> ValueFiles   large values
 //! ```
 //!
 //! A full file system or an I/O error is not damage: the files are not changed. While there is no space, `BufferedDisk`

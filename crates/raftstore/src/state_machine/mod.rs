@@ -33,7 +33,7 @@ use pintle_wire::pintle::command::command::Command as Body;
 /// |---|---|
 /// | 1 | members announce the version that they support |
 /// | 2 | checkpoints of leases |
-/// | 3 | compressed logs, state databases, snapshots and backups |
+/// | 3 | compressed logs, state databases, snapshots and backups; value files beside sled |
 pub const CLUSTER_VERSION_MAX: u32 = 3;
 
 /// Revision of an empty store.

@@ -1,5 +1,5 @@
-//! Frees the values in the index that no reader shares: those that the watch cache does not keep, such as Events, or
-//! keeps in another form, such as encrypted Secrets. From then on they are read from the state database.
+//! Frees the values in the index that no reader shares: those that the watch cache does not keep, or keeps in
+//! another form, such as encrypted Secrets. From then on they are read from the state database.
 
 use super::Store;
 use super::shared::Shared;
