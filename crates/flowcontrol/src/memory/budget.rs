@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use tokio::sync::Notify;
 
 /// A flow may hold this many times the free part of the budget: alone, eight ninths of it.
 const HELD_PER_FREE: usize = 8;
@@ -34,6 +35,9 @@ pub struct MemoryBudget {
     pub(super) has_waiting: AtomicBool,
     /// Largest charge of a flow that was rejected although it held little, since the monitor last looked.
     pub(super) shortfall: AtomicUsize,
+    /// Whether memory was asked for since the monitor last looked. `demand` is notified when that begins.
+    pub(super) has_demand: AtomicBool,
+    pub(super) demand: Notify,
     /// Flow of the last rejection, until the monitor logs it.
     pub(super) last_rejected: Mutex<Option<Arc<Flow>>>,
     /// Flow of the connections on which no request has been admitted.
@@ -77,6 +81,8 @@ impl Default for MemoryBudget {
             unsent: AtomicUsize::new(0),
             has_waiting: AtomicBool::new(false),
             shortfall: AtomicUsize::new(0),
+            has_demand: AtomicBool::new(false),
+            demand: Notify::new(),
             last_rejected: Mutex::new(None),
             new_connections: Arc::new(Flow::new("", "", "new connections", false, 0)),
             connections: Mutex::default(),
@@ -109,8 +115,18 @@ impl MemoryBudget {
         self.capacity.store(capacity, Relaxed);
     }
 
+    /// Wakes the monitor. Only the first call after each of its samples writes anything.
+    pub(super) fn note_demand(&self) {
+        if !self.has_demand.load(Relaxed) {
+            self.has_demand.store(true, Relaxed);
+            self.demand.notify_one();
+        }
+    }
+
     /// Finds room for a charge of `bytes`.
     pub(super) fn room_for(&self, bytes: usize, others: OtherCharges) -> Result<Room, NoMemory> {
+        self.note_demand();
+
         let free = self.capacity().checked_sub(others.in_all + bytes);
         if free.is_some_and(|free| others.of_flow / HELD_PER_FREE <= free) {
             return Ok(Room::Capacity);

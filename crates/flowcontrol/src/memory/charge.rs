@@ -31,6 +31,9 @@ impl Charge {
 
     /// Sets the size, whether there is room or not.
     pub(super) fn set(&mut self, budget: &MemoryBudget, bytes: usize) {
+        if bytes > self.bytes {
+            budget.note_demand();
+        }
         replace(&budget.used, self.bytes, bytes);
         replace(&self.flow.memory.held, self.bytes, bytes);
         self.bytes = bytes;

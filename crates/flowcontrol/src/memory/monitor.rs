@@ -7,8 +7,9 @@ use metrics::{counter, describe_counter, describe_gauge, gauge};
 use std::num::NonZero;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 const LIMIT: &str = "pintle_memory_limit_bytes";
 const BUDGET: &str = "pintle_memory_budget_bytes";
@@ -16,7 +17,7 @@ const USED: &str = "pintle_memory_budget_used_bytes";
 pub(super) const REJECTED_REQUESTS: &str = "pintle_memory_rejected_requests_total";
 pub(super) const CLOSED_CONNECTIONS: &str = "pintle_memory_closed_connections_total";
 
-/// Interval at which the memory of the process is read.
+/// Interval at which the memory of the process is read while there is demand for more, or the budget is tight.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval at which the limit is read, and connections are inspected.
 const INSPECTION_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,9 +64,20 @@ impl MemoryMonitor {
     /// Runs until it is dropped.
     pub async fn run(mut self) {
         loop {
-            sleep(SAMPLE_INTERVAL).await;
+            self.wait_for_next_sample().await;
             self.sample();
         }
+    }
+
+    async fn wait_for_next_sample(&self) {
+        let earliest = Instant::now() + SAMPLE_INTERVAL;
+        self.budget.has_demand.store(false, Relaxed);
+
+        if !self.budget.is_tight() {
+            let inspection = self.last_inspection + INSPECTION_INTERVAL;
+            let _is_idle = timeout_at(inspection, self.budget.demand.notified()).await;
+        }
+        sleep_until(earliest).await;
     }
 
     fn limit(&self) -> Option<usize> {
@@ -217,6 +229,29 @@ mod tests {
         assert_eq!(baseline.update(900, 200), 700);
         assert_eq!(baseline.update(500, 200), 300);
         assert_eq!(baseline.update(500, 0), 500, "they have ended since the inspection");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn samples_rarely_while_idle_and_at_once_on_demand() {
+        let budget = Arc::<MemoryBudget>::default();
+        let monitor = MemoryMonitor::new(Arc::clone(&budget), NonZero::new(usize::MAX / 4));
+        let time_until_sample = async |demand_after| {
+            let begun = Instant::now();
+            let demand = async {
+                tokio::time::sleep(demand_after).await;
+                let _connection = budget.connect().unwrap();
+                std::future::pending().await
+            };
+            tokio::select! {
+                () = monitor.wait_for_next_sample() => begun.elapsed(),
+                never = demand => never,
+            }
+        };
+
+        assert_eq!(time_until_sample(SAMPLE_INTERVAL / 2).await, SAMPLE_INTERVAL);
+        assert_eq!(time_until_sample(3 * SAMPLE_INTERVAL).await, 3 * SAMPLE_INTERVAL);
+        time_until_sample(INSPECTION_INTERVAL).await;
+        assert_eq!(monitor.last_inspection.elapsed(), INSPECTION_INTERVAL);
     }
 
     #[tokio::test]
