@@ -22,6 +22,7 @@ use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
 use super::network::{Network, RESPONSE_TIMEOUT};
 use super::peers::Peers;
+use super::pre_votes::PreVotes;
 use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
@@ -79,6 +80,7 @@ pub struct Consensus {
     participation: Arc<Mutex<Participation>>,
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
+    pre_votes: Arc<PreVotes>,
     /// Whether a leader has found that this member lacks entries which it has acknowledged.
     is_log_reverted: watch::Sender<bool>,
     proposals: Arc<ProposalQueue>,
@@ -110,11 +112,13 @@ impl Consensus {
         let config = Arc::new(config(settings)?);
         let acknowledgements = Arc::new(Acknowledgements::default());
         let confirmations = Arc::new(Confirmations::default());
+        let pre_votes = Arc::new(PreVotes::default());
         let network = Network::new(
             peers,
             Arc::clone(&store),
             Arc::clone(&acknowledgements),
             Arc::clone(&confirmations),
+            Arc::clone(&pre_votes),
         );
         let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
         let raft = raft.map_err(stopped)?;
@@ -133,6 +137,7 @@ impl Consensus {
             participation: Arc::default(),
             acknowledgements,
             confirmations,
+            pre_votes,
             is_log_reverted: watch::Sender::new(false),
             proposals: ProposalQueue::new(),
             batcher: Arc::new(Batcher::lingering()),

@@ -150,11 +150,17 @@ impl RaftLogStorage<Config> for LogStore {
         wait.await
     }
 
+    /// Does not wait for the disk, because openraft does nothing else meanwhile. The log is written in order, and a
+    /// start repeats a purge that it needs.
     async fn purge(&mut self, id: LogId) -> Result<(), io::Error> {
-        let (done, wait) = durable();
+        let done = Box::new(|outcome: Result<(), LogError>| {
+            if let Err(error) = outcome {
+                tracing::error!(%error, "can't purge the log; this member stops at its next write");
+            }
+        });
         self.log.backlog().wait_for_capacity().await;
         self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, done);
-        wait.await
+        Ok(())
     }
 }
 

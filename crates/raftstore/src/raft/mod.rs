@@ -20,6 +20,7 @@ mod log_store;
 mod messages;
 mod network;
 mod peers;
+mod pre_votes;
 mod proposal_queue;
 mod proposal_responder;
 mod required_index;

@@ -6,6 +6,7 @@ use super::initial_state::members;
 use super::log_reversion::{Acknowledged, Acknowledgements};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
 use super::peers::{Peer, PeerError, Peers, Rejection};
+use super::pre_votes::PreVotes;
 use super::snapshot_sender::send_snapshot;
 use super::types::{Config, Member, Snapshot, Vote};
 use crate::executor;
@@ -40,6 +41,7 @@ pub(super) struct Network {
     store: Arc<Store>,
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
+    pre_votes: Arc<PreVotes>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -53,6 +55,7 @@ pub(super) struct Connection {
     store: Arc<Store>,
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
+    pre_votes: Arc<PreVotes>,
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
@@ -66,8 +69,9 @@ impl Network {
         store: Arc<Store>,
         acknowledgements: Arc<Acknowledgements>,
         confirmations: Arc<Confirmations>,
+        pre_votes: Arc<PreVotes>,
     ) -> Network {
-        Network { peers, store, acknowledgements, confirmations }
+        Network { peers, store, acknowledgements, confirmations, pre_votes }
     }
 }
 
@@ -82,6 +86,7 @@ impl RaftNetworkFactory<Config> for Network {
             store: Arc::clone(&self.store),
             acknowledgements: Arc::clone(&self.acknowledgements),
             confirmations: Arc::clone(&self.confirmations),
+            pre_votes: Arc::clone(&self.pre_votes),
             is_for_heartbeats: false,
             heartbeats: None,
         }
@@ -156,7 +161,10 @@ impl RaftNetworkV2<Config> for Connection {
     }
 
     async fn pre_vote(&mut self, request: VoteRequest<Config>, _: RPCOption) -> Rpc<VoteResponse<Config>> {
-        self.request_vote(request, true).await
+        let is_granted = self.pre_votes.begin(self.target);
+        let response = self.request_vote(request, true).await?;
+        is_granted.send_replace(response.vote_granted);
+        Ok(response)
     }
 
     async fn full_snapshot(
@@ -398,6 +406,7 @@ mod tests {
         let mut network = Network::new(
             InProcessTransport::default().peers(1, 2),
             Arc::new(store),
+            Arc::default(),
             Arc::default(),
             Arc::default(),
         );

@@ -13,7 +13,8 @@ use rand_of_openraft::RngExt;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Followers take turns, so that they don't split the vote. This many turns last one election timeout.
+/// Followers take turns, so that they don't split the vote. This many turns last one election timeout. For
+/// longer round trips than a turn, see `pre_votes`.
 const TURNS: u32 = 8;
 
 /// The part of openraft's state that decides when to campaign.

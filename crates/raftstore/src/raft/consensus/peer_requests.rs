@@ -17,6 +17,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 impl Consensus {
     /// Handles the append stream of a leader.
@@ -121,9 +122,19 @@ impl Consensus {
         self.participation.lock().check_may_vote()?;
         let pre_vote = request.pre_vote;
         let request = read_vote_request(request).map_err(invalid_message)?;
+        let is_outrun = pre_vote && self.outruns(request.vote.leader_id.voted_for).await;
+
         let response =
             if pre_vote { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
-        response.map(|response| wire_voted(&response)).map_err(|error| unavailable(&error))
+        let mut response = response.map_err(|error| unavailable(&error))?;
+        response.vote_granted &= !is_outrun;
+        Ok(wire_voted(&response))
+    }
+
+    /// Whether the pre-vote of `rival` has crossed one of this member, which goes first.
+    async fn outruns(&self, rival: u64) -> bool {
+        let is_granted = timeout(self.settings.election / 2, self.pre_votes.is_being_granted_by(rival));
+        self.id < rival && is_granted.await == Ok(true)
     }
 
     /// Handles the request of a leader to take over leadership.
