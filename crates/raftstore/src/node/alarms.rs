@@ -3,7 +3,9 @@
 //! quota. Members ask each other for it, and it ends by itself.
 
 use super::{Inner, Node, NodeError, Result};
-use futures_util::future::join_all;
+use crate::raft::MemberStatus;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use pintle_storage::Error;
 use pintle_wire::pintle::peer::CorruptAlarm;
 use pintle_wire::pintle::peer::change_membership_request::Change;
@@ -14,6 +16,8 @@ use tokio::time::{Instant, timeout};
 
 /// Maximum delay until a member learns that another one raised or disarmed an alarm.
 const TICK: Duration = Duration::from_millis(500);
+/// The same while nothing is written, and no member lacks space. Reports stay valid for longer than this.
+const IDLE_TICK: Duration = Duration::from_secs(2);
 /// Maximum time to wait for the end of a disarmed alarm.
 const DISARM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Interval between attempts to transfer leadership because of low disk space.
@@ -110,12 +114,7 @@ impl Node {
             // The next write that exceeds the quota raises the alarm again.
             self.inner.disk_quota.set_over_quota(0);
         }
-        loop {
-            self.inner.measure_space().await;
-            self.inner.exchange_space_reports().await;
-            if !self.alarms().contains(&alarm) {
-                break;
-            }
+        while self.alarms().contains(&alarm) {
             tokio::time::sleep(TICK / 5).await;
         }
         if self.inner.consensus.members().len() > 1 {
@@ -137,20 +136,30 @@ impl Inner {
         self.corrupt.0.store(corrupt, Ordering::Relaxed);
     }
 
-    /// Asks the other members whether they have space for more data, and decides whether to accept writes that grow it.
-    async fn exchange_space_reports(&self) {
-        let (own, members) = (self.identity.member, self.consensus.members());
-        let requests = members.iter().filter(|member| member.id != own).map(|member| async {
-            let peer = self.peers.peer(member.id, &member.member);
-            // The last report of a member that does not respond stays valid until it is too old.
-            if let Ok(Ok(response)) = timeout(TICK, peer.introduce()).await
-                && response.cluster == self.identity.cluster
-            {
-                self.disk_quota.note_report(member.id, response.no_space);
-            }
-        });
-        join_all(requests).await;
-        self.decide_growth();
+    /// Asks another member whether it has space for more data, and decides whether to accept writes that grow it.
+    async fn ask_for_space(&self, member: MemberStatus) {
+        // The last report of a member that does not respond stays valid until it is too old.
+        if let Ok(response) = self.peers.peer(member.id, &member.member).introduce().await
+            && response.cluster == self.identity.cluster
+        {
+            self.disk_quota.note_report(member.id, response.no_space);
+            self.decide_growth();
+        }
+    }
+
+    /// Waits until the `others` have to be asked again. They were last asked at the entry `applied`.
+    async fn wait_for_next_round(&self, applied: u64, others: &[MemberStatus]) {
+        let quota = &self.disk_quota;
+        if quota.is_full() || others.iter().any(|member| quota.lacks_space(member.id)) {
+            return self.next_tick(TICK).await;
+        }
+
+        tokio::select! {
+            biased;
+            // Puts are rejected until new reports show that a majority has space.
+            () = quota.low() => {}
+            () = self.next_tick_or_entry(applied, TICK, IDLE_TICK) => {}
+        }
     }
 
     /// Decides whether writes that grow the data are rejected.
@@ -185,14 +194,28 @@ impl Inner {
 /// Monitors the alarms and the disk space of the other members.
 pub(super) async fn monitor(inner: Arc<Inner>) {
     let mut handed_over = None::<Instant>;
+    let mut requests = FuturesUnordered::new();
     loop {
+        let applied = inner.consensus.progress().applied;
         inner.update_corrupt_flag();
-        inner.exchange_space_reports().await;
+
+        let mut others = inner.consensus.members();
+        others.retain(|member| member.id != inner.identity.member);
+        requests.extend(others.iter().map(|member| inner.ask_for_space(member.clone())));
+
+        // A slow member does not delay the next round. Its request stays pending until that times out by itself.
+        let responses = async { while requests.next().await.is_some() {} };
+        let have_responded = timeout(TICK, responses).await.is_ok();
+        inner.decide_growth();
+
         if handed_over.is_none_or(|at| at.elapsed() > TRANSFER_RETRY)
             && inner.transfer_leadership_for_space().await
         {
             handed_over = Some(Instant::now());
         }
-        tokio::time::sleep(TICK).await;
+
+        if have_responded {
+            inner.wait_for_next_round(applied, &others).await;
+        }
     }
 }

@@ -15,7 +15,7 @@ use super::{Inner, Node, StartError};
 use crate::raft::{PeerError, Rejection};
 use futures_util::future::join_all;
 use std::sync::Arc;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{sleep_until, timeout};
 
 impl Node {
     /// Checks the recipient that a request of another member names, before any other check of that request. A
@@ -49,7 +49,7 @@ pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
     let responds =
         |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < inner.settings.election);
     while inner.consensus.wait_for_other_members().await.is_ok() {
-        let next = Instant::now() + interval;
+        let next = inner.next_multiple(interval);
         if !inner.consensus.has_heard_leader_within(interval) {
             let mut others = inner.consensus.members();
             others.retain(|other| other.id != inner.identity.member && !responds(other.id));
@@ -58,7 +58,7 @@ pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
                 async move { peer.members().await }
             });
             // Only the arrival of a request matters. Its response needs a quorum.
-            let _ = timeout_at(next, join_all(requests)).await;
+            let _ = timeout(interval, join_all(requests)).await;
         }
         sleep_until(next).await;
     }

@@ -44,7 +44,7 @@ pub(super) async fn watch(inner: Arc<Inner>) {
     let mut resigned_term = None;
     loop {
         let is_writing = log_timer.write.is_some() || state_timer.write.is_some();
-        tokio::time::sleep(if is_writing { TICK } else { IDLE_TICK }).await;
+        inner.next_tick(if is_writing { TICK } else { IDLE_TICK }).await;
 
         let log_elapsed = log_timer.tick(inner.log_backlog.current_step());
         let state_elapsed = state_timer.tick(inner.awaited_state_write());

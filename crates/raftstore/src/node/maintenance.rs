@@ -17,6 +17,8 @@ use tokio::time::Instant;
 
 /// Interval between measurements of free disk space. Other programs can fill a disk quickly.
 const SPACE_TICK: Duration = Duration::from_millis(100);
+/// The same while nothing is written, and there is space.
+const IDLE_SPACE_TICK: Duration = Duration::from_secs(1);
 
 impl Inner {
     /// Writes a snapshot of about this size, unless it would fill the disk.
@@ -64,7 +66,10 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
                 tracing::warn!("no leader: writes and linearizable reads wait for one");
             }
         }
-        tokio::time::sleep(election / 4).await;
+
+        // A sole voter can't lose contact with its leader.
+        let is_alone = leader.is_some() && inner.consensus.sole_voter_term().is_some();
+        inner.next_tick(if is_alone { election } else { election / 4 }).await;
     }
 }
 
@@ -72,26 +77,29 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
 pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
     let (mut reserved, mut is_measured) = (ReservedSpace::default(), true);
     loop {
-        let measured = inner.set_reserve(&mut reserved).await;
+        let applied = inner.consensus.progress().applied;
+        let measured = inner.measure_and_reserve(&mut reserved).await;
         if let Err(error) = &measured
             && is_measured
         {
             tracing::warn!(%error, "can't measure or reserve disk space; trying again");
         }
         is_measured = measured.is_ok();
-        inner.measure_space().await;
-        tokio::time::sleep(SPACE_TICK).await;
+
+        let idle = if inner.disk_quota.is_full() { SPACE_TICK } else { IDLE_SPACE_TICK };
+        inner.next_tick_or_entry(applied, SPACE_TICK, idle).await;
     }
 }
 
 impl Inner {
-    /// Adapts the reserved disk space to the free space.
-    async fn set_reserve(&self, held: &mut ReservedSpace) -> io::Result<()> {
-        let reserve = held.target(self.bounds.reserve_bytes, self.free_space().await?);
+    /// Measures the free space, and adapts the reserved space to it.
+    async fn measure_and_reserve(&self, held: &mut ReservedSpace) -> io::Result<()> {
+        let reserve = held.target(self.bounds.reserve_bytes, self.measure_space().await?);
         if reserve != held.bytes {
             let data_dir = Arc::clone(&self.data_dir);
             let reserving = executor::blocking(move || data_dir.set_reserve(reserve));
             held.bytes = reserving.await.map_err(io::Error::other)??;
+            self.measure_space().await?;
         }
         Ok(())
     }
@@ -102,21 +110,23 @@ impl Inner {
         executor::blocking(move || data_dir.free()).await.map_err(io::Error::other)?
     }
 
-    /// Records the free space on the disk and in the quota.
-    pub(super) async fn measure_space(&self) {
-        // Before and after: a copy that proceeds meanwhile must not count twice.
-        let copy = self.store.space_for_copy();
-        if let Ok(free) = self.free_space().await {
-            let reserve = self.bounds.reserve_bytes;
-            let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
-            self.disk_quota.note_free(reserve, copy, free);
-            if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
-                self.decide_growth();
-            }
-        }
+    /// Records the free space in the quota and on the disk. Returns the latter, in bytes.
+    async fn measure_space(&self) -> io::Result<u64> {
         let rejected = self.disk_quota.over_quota();
         if rejected > 0 && !self.exceeds_quota(rejected) {
             self.disk_quota.set_over_quota(0);
         }
+
+        // Before and after: a copy that proceeds meanwhile must not count twice.
+        let copy = self.store.space_for_copy();
+        let free = self.free_space().await?;
+        let reserve = self.bounds.reserve_bytes;
+        let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
+
+        self.disk_quota.note_free(reserve, copy, free);
+        if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
+            self.decide_growth();
+        }
+        Ok(free)
     }
 }

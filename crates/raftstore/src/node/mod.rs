@@ -44,6 +44,7 @@ mod scan;
 mod spans;
 mod start;
 mod telemetry;
+mod ticks;
 mod versions;
 
 pub use alarms::{Alarm, AlarmKind};
@@ -77,6 +78,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::NodeCounters;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -110,6 +112,7 @@ struct Inner {
     large_reads: Arc<tokio::sync::Semaphore>,
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
+    started: Instant,
     /// Whether clients should use another member, because there was no leader for a long time or the node stops.
     leader_lost: watch::Sender<bool>,
     /// Whether there is a CORRUPT alarm for any member. Then all writes are rejected.

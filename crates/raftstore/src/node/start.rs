@@ -30,6 +30,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -312,6 +313,7 @@ impl Node {
             large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
             lease_expiry: LeaseExpiry::default(),
             ids,
+            started: Instant::now(),
             leader_lost: watch::Sender::new(false),
             corrupt: alarms::Corrupt::default(),
             fatal_error: watch::Sender::new(None),

@@ -54,7 +54,7 @@ pub(super) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Res
 /// Raises the cluster version to what all members support, while this member is the leader.
 pub(super) async fn raise(inner: Arc<Inner>) {
     loop {
-        tokio::time::sleep(TICK).await;
+        inner.next_tick(TICK).await;
         if !inner.consensus.leadership().is_leader {
             continue;
         }

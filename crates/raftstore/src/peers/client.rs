@@ -237,6 +237,10 @@ impl Peer for GrpcPeer {
         &self,
         requests: BoxStream<'static, wire::AppendRequest>,
     ) -> PeerFuture<'_, BoxStream<'static, Result<wire::AppendResponse, PeerError>>> {
+        // The stream stays open, so a member that hangs is noticed only by its messages.
+        let reachability = Arc::clone(&self.reachability);
+        let requests = requests.inspect(move |_| reachability.note_request()).boxed();
+
         let request = self.credentials.with(Requests(requests));
         Box::pin(async move {
             let mut client = self.client(&self.connection).await?;

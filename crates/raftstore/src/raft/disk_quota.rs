@@ -98,6 +98,11 @@ impl DiskQuota {
         self.0.disk.borrow().space == DiskSpace::Exhausted
     }
 
+    /// Waits until this member's free disk space is below the reserve.
+    pub async fn low(&self) {
+        self.when(|space| space != DiskSpace::Sufficient).await;
+    }
+
     /// Waits until this member's disk is exhausted.
     pub async fn exhausted(&self) {
         self.when(|space| space == DiskSpace::Exhausted).await;

@@ -140,6 +140,53 @@ fn dead_leader_is_replaced_in_spite_of_slow_disks_and_distance() {
 }
 
 #[test]
+fn distant_followers_do_not_split_the_vote() {
+    for seed in 1..=4 {
+        let mut cluster = Cluster::start(seed, 300, 0);
+        run_for(&mut cluster.simulation, SECOND + seed * 70 * MILLISECOND);
+        let term = cluster.term();
+
+        cluster.simulation.shut_down(cluster.leader);
+
+        cluster.time_to_write();
+        assert_eq!(cluster.term(), term + 1, "seed {seed}");
+    }
+}
+
+#[test]
+fn leader_stays_while_its_slow_disk_purges_the_log() {
+    let mut cluster = Cluster::start(1, 0, 0);
+    let term = cluster.term();
+    let first = cluster.spawn(cluster.leader, |node| async move {
+        node.snapshot_now().await?;
+        node.put(put()).await.map(drop)
+    });
+    assert_eq!(cluster.wait(first), Ok(()));
+    run_for(&mut cluster.simulation, 100 * MILLISECOND);
+
+    // The second snapshot lets it purge the log up to the first.
+    cluster.simulation.hosts[cluster.leader].speeds.set(Device::Log, Speed::Slow(Duration::from_secs(3)));
+    let second = cluster.spawn(cluster.leader, |node| async move { node.snapshot_now().await });
+    assert_eq!(cluster.wait(second), Ok(()));
+    run_for(&mut cluster.simulation, 5 * SECOND);
+
+    assert!(cluster.simulation.hosts[cluster.leader].node().unwrap().progress().purged > 0);
+    assert_eq!(cluster.term(), term);
+}
+
+#[test]
+fn alarm_of_a_distant_member_is_known() {
+    let mut cluster = Cluster::start(1, 700, 0);
+
+    cluster.simulation.hosts[cluster.follower].disk.set_full(true);
+    run_for(&mut cluster.simulation, 5 * SECOND);
+
+    let alarms = cluster.simulation.hosts[cluster.leader].node().unwrap().alarms();
+    let members: Vec<_> = alarms.iter().map(|alarm| Some(alarm.member)).collect();
+    assert_eq!(members, [cluster.simulation.hosts[cluster.follower].disk.member()]);
+}
+
+#[test]
 fn hung_leader_is_replaced_within_two_seconds() {
     let mut cluster = Cluster::start(1, 0, 0);
 

@@ -40,7 +40,7 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
     };
 
     loop {
-        sleep(TICK).await;
+        retention.inner.next_tick(TICK).await;
         retention.tick().await;
     }
 }
