@@ -4,7 +4,7 @@ use super::pki::Pki;
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
-use pintle_raftstore::node::{Node, Options, ResourceLimits};
+use pintle_raftstore::node::{DataDirError, Node, Options, ResourceLimits, StartError};
 use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
@@ -241,7 +241,7 @@ impl Members {
             options.bounds.lease_checkpoint_interval = interval;
         }
         let others = GrpcTransport::new(shown).unwrap();
-        let node = Node::start(options, &others).await.unwrap();
+        let node = start_when_unlocked(options, &others).await;
         let (mut serving, closing) = (JoinSet::new(), CancellationToken::new());
         let options = etcd_api::Options { progress_every: Duration::from_millis(100) };
         let clients = etcd_api::routes(node.clone(), options);
@@ -253,6 +253,19 @@ impl Members {
         }
         Running { node, serving, closing }
     }
+}
+
+/// Blocking work of a stopped node, such as a hash for another member, keeps its data directory locked for a moment.
+async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Node {
+    for _ in 0..1000 {
+        match Node::start(options.clone(), transport).await {
+            Err(StartError::DataDir(DataDirError::InUse(_))) => {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            started => return started.unwrap(),
+        }
+    }
+    panic!("{} stays locked", options.directory.display());
 }
 
 /// Waits until the socket is listened on.
