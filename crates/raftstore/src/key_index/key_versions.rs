@@ -125,6 +125,11 @@ impl KeyVersions {
         self.iter().skip(self.compacted_count(compacted))
     }
 
+    /// As [`KeyVersions::visible`], with the lengths of their records.
+    pub fn visible_changes(&self, compacted: u64) -> impl Iterator<Item = SizedChange> {
+        self.sized().skip(self.compacted_count(compacted)).map(SizedVersion::change)
+    }
+
     /// The versions that [`KeyVersions::compact`] removes.
     pub fn compacted(&self, revision: u64) -> impl Iterator<Item = SizedChange> {
         self.sized().take(self.compacted_count(revision)).map(SizedVersion::change)

@@ -8,6 +8,7 @@ pub(super) use retention::snapshot_and_purge_log;
 use super::{Inner, NodeError, Result};
 use crate::executor::{self, Device};
 use crate::raft::ReservedSpace;
+use crate::snapshots::SnapshotError;
 use pintle_storage::{Error, Reason};
 use std::io;
 use std::sync::Arc;
@@ -21,11 +22,6 @@ const SPACE_TICK: Duration = Duration::from_millis(100);
 const IDLE_SPACE_TICK: Duration = Duration::from_secs(1);
 
 impl Inner {
-    /// Writes a snapshot of about this size, unless it would fill the disk.
-    pub(super) async fn write_snapshot_in_space(&self, bytes: u64) -> Result<u64> {
-        if self.disk_quota.has(bytes) { self.write_snapshot().await } else { Err(Error::NoSpace.into()) }
-    }
-
     /// Writes a snapshot and then passes it to consensus, which would stop if it could not write one. Returns the index
     /// of its last entry.
     pub(super) async fn write_snapshot(&self) -> Result<u64> {
@@ -35,7 +31,10 @@ impl Inner {
         let failed = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
         let written = executor::blocking(move || store.snapshot()).await;
         let written = written.map_err(|ended| failed(ended.to_string()))?;
-        let file = written.map_err(|error| failed(error.to_string()))?;
+        let file = written.map_err(|error| match error {
+            SnapshotError::NoSpace { .. } => Error::NoSpace.into(),
+            error => failed(error.to_string()),
+        })?;
         self.consensus.snapshot().await.map_err(NodeError::from_read)?;
         Ok(file.entry_id.index)
     }

@@ -58,7 +58,7 @@ impl Node {
     /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.
     async fn write_later_snapshot(&self) -> Result<u64> {
         self.apply_new_entry().await?;
-        self.inner.write_snapshot_in_space(self.inner.store.stored_size()).await
+        self.inner.write_snapshot().await
     }
 
     /// Proposes an entry that changes nothing, and waits until this member has applied it.

@@ -417,19 +417,21 @@ impl Storage {
         drop(opening.map(BlockingTask::finish));
         let store = store?;
 
-        let (mut log, needed) = opened.expect("the store opens the log before it asks for the needed entry");
+        let (mut log, _) = opened.expect("the store opens the log before it asks for the needed entry");
         self.check_log_not_lost(&log, &store)?;
         if let Some(applied) = store.applied() {
             raft::drop_conflicting_entries(&mut log, applied)
                 .map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
         }
 
-        let applied = store.applied().map(|applied| applied.index);
-        let last = log.range().map(|(_, last)| last);
-        if applied > last.max(needed) {
-            // The state can be ahead of the entries that are durable in this member's log, because a majority had them.
-            // The log then continues after the state, and followers that lack the missing entries need a snapshot.
-            store.snapshot().map_err(store::OpenError::Snapshot)?;
+        // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log, because a
+        // majority had them. The log then continues after the state.
+        store.keep_free(DiskQuota::exhausted_below(self.bounds.reserve_bytes));
+        let purged = log.state().purged.map(|purged| purged.index);
+        if store.newest_snapshot().map(|file| file.entry_id.index) < purged
+            && let Err(error) = store.snapshot()
+        {
+            tracing::error!(%error, "can't write a snapshot; until then only the state database has all data");
         }
         Ok((log, Arc::new(store)))
     }

@@ -107,7 +107,9 @@ impl Consensus {
         peers: Arc<dyn Peers>,
         disk_quota: DiskQuota,
     ) -> Result<Consensus, ConsensusError> {
-        let applier = Applier::new(Arc::clone(&store));
+        let purged = log.state().purged.map(|purged| purged.index);
+        let applier = Applier::new(Arc::clone(&store), purged);
+        let applier = applier.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let applied = applier.applied();
         let config = Arc::new(config(settings)?);
         let acknowledgements = Arc::new(Acknowledgements::default());
@@ -122,7 +124,7 @@ impl Consensus {
         );
         let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
         let raft = raft.map_err(stopped)?;
-        let snapshot_receiver = Arc::new(SnapshotReceiver::new(store));
+        let snapshot_receiver = Arc::new(SnapshotReceiver::new(store, disk_quota.clone()));
         let metrics = raft.metrics();
         Ok(Consensus {
             id,

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! `copy` is the space for a snapshot or a defragmentation, so growth never takes what is needed to free space. While
-//! space is short, the member frees what it can.
+//! space is short, the member frees what it can. It does so, too, when the leader's snapshot does not fit.
 //!
 //! Part of the reserve is allocated in a file, so that other programs can't use it. It is released when they have
 //! filled the disk.
@@ -15,11 +15,15 @@
 mod growth;
 
 use growth::Reports;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+
+/// Time for which space counts as short after a snapshot did not fit. A leader offers it again much sooner.
+const SNAPSHOT_AWAITED: Duration = Duration::from_secs(30);
 
 /// Free disk space and quota, shared by the tasks that measure them and those that write.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +35,8 @@ struct Shared {
     over_quota: AtomicU64,
     rejects_growth: AtomicBool,
     reports: RwLock<Reports>,
+    /// When a snapshot of the leader did not fit, unless a later one did.
+    snapshot_rejected: Mutex<Option<Instant>>,
 }
 
 /// Disk of this member, as last measured.
@@ -43,6 +49,8 @@ struct Disk {
     low_since: Option<Instant>,
     /// Whether space is low, or would soon be.
     is_short: bool,
+    /// Whether it is about to be low.
+    is_scarce: bool,
 }
 
 /// State of the free disk space.
@@ -58,6 +66,11 @@ enum DiskSpace {
 }
 
 impl DiskQuota {
+    /// Free bytes below which a disk is exhausted.
+    pub fn exhausted_below(reserve: u64) -> u64 {
+        reserve / 8
+    }
+
     /// Records the free space of the disk in bytes. `reserve` bytes should stay free, and `copy` more for a copy of the
     /// state.
     pub fn note_free(&self, reserve: u64, copy: u64, free: u64) {
@@ -67,10 +80,11 @@ impl DiskQuota {
             DiskSpace::Sufficient => None,
             DiskSpace::Low | DiskSpace::Exhausted => before.low_since.or_else(|| Some(Instant::now())),
         };
-        let left = Some(free.saturating_sub(reserve / 8));
+        let left = Some(free.saturating_sub(DiskQuota::exhausted_below(reserve)));
         // The margin takes the writes that arrive while a snapshot is written.
         let is_short = free < reserve.saturating_mul(2).saturating_add(copy + copy / 3);
-        self.0.disk.send_replace(Disk { space, free_bytes: left, low_since, is_short });
+        let is_scarce = free < reserve.saturating_add(reserve / 2).saturating_add(copy);
+        self.0.disk.send_replace(Disk { space, free_bytes: left, low_since, is_short, is_scarce });
         if space == before.space {
             return;
         }
@@ -129,9 +143,31 @@ impl DiskQuota {
         self.0.disk.borrow().space != DiskSpace::Sufficient
     }
 
-    /// Whether this member's free disk space is below the reserve, or near it.
+    /// Whether this member should free space, although that makes it write more.
     pub fn is_short(&self) -> bool {
-        self.0.disk.borrow().is_short
+        self.0.disk.borrow().is_short || self.awaits_space()
+    }
+
+    /// Whether this member has to free all that it can, because writes or a snapshot are rejected, or soon will be.
+    pub fn is_scarce(&self) -> bool {
+        self.0.disk.borrow().is_scarce || self.awaits_space()
+    }
+
+    /// Whether there is space for a snapshot of the leader that needs this many more bytes. If not, space becomes
+    /// scarce, so that a later attempt succeeds.
+    pub fn admit_snapshot(&self, bytes: u64) -> bool {
+        let fits = self.has(bytes);
+        if !fits && !self.awaits_space() {
+            tracing::warn!(bytes, "not enough disk space for the leader's snapshot; freeing space");
+        }
+
+        *self.0.snapshot_rejected.lock() = if fits { None } else { Some(Instant::now()) };
+        fits
+    }
+
+    /// Whether a snapshot of the leader waits for space.
+    pub fn awaits_space(&self) -> bool {
+        self.0.snapshot_rejected.lock().is_some_and(|at| at.elapsed() < SNAPSHOT_AWAITED)
     }
 
     /// Whether this member has no space for more data, on its disk or in its quota.
@@ -193,7 +229,7 @@ impl DiskSpace {
         let margin = if before == DiskSpace::Sufficient { 0 } else { reserve / 8 };
         let sufficient = reserve.saturating_add(copy).saturating_add(margin);
         match free {
-            free if free < reserve / 8 => DiskSpace::Exhausted,
+            free if free < DiskQuota::exhausted_below(reserve) => DiskSpace::Exhausted,
             free if free < sufficient => DiskSpace::Low,
             _ => DiskSpace::Sufficient,
         }

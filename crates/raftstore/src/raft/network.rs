@@ -8,7 +8,7 @@ use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfe
 use super::peers::{Peer, PeerError, Peers, Rejection};
 use super::pre_votes::PreVotes;
 use super::snapshot_sender::send_snapshot;
-use super::types::{Config, Member, Snapshot, Vote};
+use super::types::{Config, Member, Snapshot, SnapshotData, Vote};
 use crate::executor;
 use crate::snapshots::SnapshotFile;
 use crate::store::Store;
@@ -98,7 +98,7 @@ impl RaftNetworkFactory<Config> for Network {
 }
 
 impl RaftNetworkV2<Config> for Connection {
-    type SnapshotData = SnapshotFile;
+    type SnapshotData = SnapshotData;
 
     async fn append_entries(
         &mut self,
@@ -174,11 +174,17 @@ impl RaftNetworkV2<Config> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Config>, StreamingError<Config>> {
+        let Some(file) = snapshot.snapshot else {
+            // Only this error makes openraft wait before it tries again.
+            return Err(StreamingError::Unreachable(Unreachable::from_string(
+                "this member has no snapshot yet",
+            )));
+        };
+
         let peer = self.peer();
         let sending = async {
-            let file = snapshot.snapshot.clone();
             let last = snapshot.meta.last_log_id;
-            let response = match send_snapshot(&*peer, &leader, snapshot).await {
+            let response = match send_snapshot(&*peer, &leader, file.clone()).await {
                 Ok(response) => response,
                 Err(error) => {
                     replace_if_damaged(&self.store, file, &error).await;

@@ -2,6 +2,7 @@
 //! it. openraft decides whether the snapshot is installed; until then no start uses it.
 
 use super::codec::invalid;
+use super::disk_quota::DiskQuota;
 use super::messages::vote;
 use super::peers::{PeerError, Rejection};
 use super::snapshot_sender::read_head;
@@ -28,6 +29,7 @@ pub(super) enum Received {
 #[derive(Debug)]
 pub(super) struct SnapshotReceiver {
     store: Arc<Store>,
+    disk_quota: DiskQuota,
     current: Mutex<Current>,
 }
 
@@ -48,8 +50,8 @@ struct PartialSnapshot {
 }
 
 impl SnapshotReceiver {
-    pub(super) fn new(store: Arc<Store>) -> SnapshotReceiver {
-        SnapshotReceiver { store, current: Mutex::default() }
+    pub(super) fn new(store: Arc<Store>, disk_quota: DiskQuota) -> SnapshotReceiver {
+        SnapshotReceiver { store, disk_quota, current: Mutex::default() }
     }
 
     /// Receives the parts in a stream. The first message identifies the leader and the snapshot.
@@ -99,7 +101,16 @@ impl SnapshotReceiver {
         head: SnapshotHead,
         mut requests: BoxStream<'static, Result<InstallSnapshotRequest, PeerError>>,
     ) -> Result<Option<SnapshotFile>, ReceiveError> {
-        let mut current = match partial.take().filter(|partial| partial.head == head) {
+        // The part of another snapshot only takes space.
+        partial.take_if(|partial| partial.head != head);
+
+        let received = partial.as_ref().map_or(0, |partial| partial.receiving.received());
+        if !self.disk_quota.admit_snapshot(self.store.space_for_install(head.bytes).saturating_sub(received))
+        {
+            return Err(PeerError::Rejected(Rejection::NoSpace).into());
+        }
+
+        let mut current = match partial.take() {
             Some(current) => current,
             None => PartialSnapshot { head, receiving: self.store.receive()? },
         };

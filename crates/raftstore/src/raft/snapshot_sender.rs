@@ -5,7 +5,7 @@ use super::codec::{
 };
 use super::peers::{Peer, PeerError};
 use super::state_machine::{entry_id, log_id};
-use super::types::{Snapshot, Vote};
+use super::types::Vote;
 use crate::executor::{self, Device};
 use crate::log::EntryId;
 use crate::snapshots::SnapshotFile;
@@ -25,9 +25,8 @@ const PART_BYTES: u64 = 1 << 20;
 pub(super) async fn send_snapshot(
     peer: &dyn Peer,
     leader: &Vote,
-    snapshot: Snapshot,
+    file: SnapshotFile,
 ) -> Result<InstallSnapshotResponse, PeerError> {
-    let file = snapshot.snapshot;
     let head = head(&file).map_err(|error| PeerError::Unreachable(error.to_string()))?;
     let first = InstallSnapshotRequest {
         vote: Some(wire_vote(leader)),

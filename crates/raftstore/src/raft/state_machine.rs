@@ -1,7 +1,7 @@
 //! Adapter from the store to openraft's state machine.
 
 use super::codec::{decode_membership, encode_membership};
-use super::types::{Config, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership};
+use super::types::{Config, Entry, LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
 use crate::log::EntryId;
@@ -27,13 +27,35 @@ pub(super) struct Applier {
     store: Arc<Store>,
     /// Index of the last applied entry.
     applied: watch::Sender<u64>,
+    /// Stands in for the snapshot if none reached the beginning of the log at the start. openraft would insist on a new
+    /// one, and stop if it can't be written.
+    missing_snapshot: Option<SnapshotMeta>,
 }
 
 impl Applier {
-    /// Creates the adapter of `store`.
-    pub(super) fn new(store: Arc<Store>) -> Applier {
+    /// Creates the adapter of `store`, whose log is `purged` up to this index.
+    pub(super) fn new(store: Arc<Store>, purged: Option<u64>) -> io::Result<Applier> {
+        let missing_snapshot = if store.newest_snapshot().map(|file| file.entry_id.index) < purged {
+            let last_log_id = store.applied().map(log_id);
+            Some(SnapshotMeta { last_log_id, last_membership: stored(store.membership())? })
+        } else {
+            None
+        };
+
         let applied = store.applied().map_or(0, |entry_id| entry_id.index);
-        Applier { store, applied: watch::Sender::new(applied) }
+        Ok(Applier { store, applied: watch::Sender::new(applied), missing_snapshot })
+    }
+
+    fn current_snapshot(&self) -> io::Result<Option<Snapshot>> {
+        let newest = self.store.newest_snapshot().map(snapshot).transpose()?;
+        let newest_id = newest.as_ref().and_then(|newest| newest.meta.last_log_id);
+
+        Ok(match &self.missing_snapshot {
+            Some(meta) if newest_id < meta.last_log_id => {
+                Some(Snapshot { meta: meta.clone(), snapshot: None })
+            }
+            Some(_) | None => newest,
+        })
     }
 
     /// Returns a receiver for the index of the last applied entry.
@@ -96,7 +118,7 @@ impl Applier {
 }
 
 impl RaftStateMachine<Config> for Applier {
-    type SnapshotData = SnapshotFile;
+    type SnapshotData = SnapshotData;
     type SnapshotBuilder = Applier;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
@@ -120,7 +142,8 @@ impl RaftStateMachine<Config> for Applier {
         self.clone()
     }
 
-    async fn install_snapshot(&mut self, _: &SnapshotMeta, file: SnapshotFile) -> Result<(), io::Error> {
+    async fn install_snapshot(&mut self, _: &SnapshotMeta, file: SnapshotData) -> Result<(), io::Error> {
+        let file = file.ok_or_else(|| io::Error::other("the snapshot to install has no file"))?;
         executor::wait_for(Device::Snapshots).await;
         executor::wait_for(Device::State).await;
         let store = Arc::clone(&self.store);
@@ -130,21 +153,17 @@ impl RaftStateMachine<Config> for Applier {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        self.store.newest_snapshot().map(snapshot).transpose()
+        self.current_snapshot()
     }
 }
 
 impl RaftSnapshotBuilder<Config> for Applier {
-    type SnapshotData = SnapshotFile;
+    type SnapshotData = SnapshotData;
 
     /// Returns the newest snapshot file. The node creates snapshots itself, because openraft stops when one can't be
-    /// written. Only if there is none at a start, one is created here.
+    /// written.
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        if let Some(newest) = self.store.newest_snapshot() {
-            return snapshot(newest);
-        }
-        let store = Arc::clone(&self.store);
-        snapshot(blocking(move || store.snapshot().map_err(io::Error::other)).await?)
+        self.current_snapshot()?.ok_or_else(|| io::Error::other("no snapshot was written"))
     }
 }
 
@@ -154,7 +173,7 @@ pub(super) fn snapshot(file: SnapshotFile) -> io::Result<Snapshot> {
         last_log_id: Some(log_id(file.entry_id)),
         last_membership: stored(file.membership.clone())?,
     };
-    Ok(Snapshot { meta, snapshot: file })
+    Ok(Snapshot { meta, snapshot: Some(file) })
 }
 
 /// Runs work that may take long, like writing a snapshot, on a blocking thread.

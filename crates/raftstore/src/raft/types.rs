@@ -37,8 +37,10 @@ pub(super) type Entry = openraft::type_config::alias::EntryOf<Config>;
 pub(super) type Vote = openraft::type_config::alias::VoteOf<Config>;
 /// Metadata of a snapshot.
 pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Config>;
+/// File of a snapshot. `None` while it is lost, and a new one could not be written yet.
+pub(super) type SnapshotData = Option<SnapshotFile>;
 /// Metadata and file of a snapshot.
-pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Config, SnapshotFile>;
+pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Config, SnapshotData>;
 /// Membership and the entry that set it.
 pub(super) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<Config>;
 /// Membership.

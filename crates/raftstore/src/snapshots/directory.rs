@@ -18,7 +18,7 @@ const SUFFIX: &str = ".snapshot";
 const SYNC_BYTES: usize = 1 << 20;
 /// Name of the directory in error messages.
 const DIRECTORY: &str = "the snapshot directory";
-/// Name given to a damaged snapshot, which is kept for inspection.
+/// Name given to a damaged snapshot, which is kept for inspection until its space is needed.
 const ASIDE: &str = "damaged";
 /// Suffix of incomplete files. They are removed at the next start.
 pub(super) const UNFINISHED: &str = ".unfinished";
@@ -156,6 +156,19 @@ pub(crate) fn set_aside(files: &dyn Files, name: &str) -> Result<(), SnapshotErr
     let io = |source| SnapshotError::Io { file: name.to_owned(), source };
     files.rename(name, ASIDE).map_err(io)?;
     files.sync().map_err(io)
+}
+
+/// Removes the snapshot that was set aside, if there is one.
+pub(crate) fn remove_damaged(files: &dyn Files) -> Result<(), SnapshotError> {
+    if !list(files)?.iter().any(|name| name == ASIDE) {
+        return Ok(());
+    }
+
+    // It is open until it is replaced, so a removal would not free its space. Emptying it may fail on a full disk.
+    let emptied = create(files, ASIDE).is_ok();
+    files.remove(ASIDE).map_err(|source| SnapshotError::Io { file: ASIDE.to_owned(), source })?;
+    tracing::warn!(emptied, "disk space is low; removed the damaged snapshot that was kept for inspection");
+    Ok(())
 }
 
 /// Creates an empty file.

@@ -14,7 +14,9 @@ mod read;
 mod receive;
 mod write;
 
-pub(crate) use directory::{names, older, read_header, set_aside, sync_and_prune, verify, write};
+pub(crate) use directory::{
+    names, older, read_header, remove_damaged, set_aside, sync_and_prune, verify, write,
+};
 pub(crate) use format::{MAGIC, SnapshotHeader};
 pub(crate) use read::{length, read};
 pub use receive::IncomingSnapshot;
@@ -99,6 +101,14 @@ pub enum SnapshotError {
         cluster: u32,
         /// Newest cluster version that this member supports.
         understood: u32,
+    },
+    /// The disk has not enough free space for a new snapshot.
+    #[error("not enough disk space for a snapshot: {needed} bytes needed, {free} bytes free")]
+    NoSpace {
+        /// Needed space in bytes.
+        needed: u64,
+        /// Free space in bytes.
+        free: u64,
     },
     /// No entry was applied yet.
     #[error("no entry was applied yet, so there is no state for a snapshot")]

@@ -72,6 +72,7 @@ impl Store {
 /// there is enough free space for it.
 pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     let records = Arc::clone(&shared.state.read().records);
+    shared.compression_gain.update(shared, &records);
     let is_temporary = records.is_temporary();
     let size = records.size()?;
     if size < SIZE_MIN && !is_temporary {
@@ -102,7 +103,7 @@ fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }
 
-/// Number of bytes on disk used by visible revisions.
+/// Number of bytes that the visible revisions take in a copy.
 fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
     let mut compacted_bytes = 0;
     let mut from = Some(Bytes::new());
@@ -115,7 +116,7 @@ fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
 
         compacted_bytes += records.stored_size_of(&changes);
     }
-    records.stored_size().saturating_sub(compacted_bytes)
+    records.stored_size().saturating_sub(compacted_bytes + shared.compression_gain.of(records))
 }
 
 /// Defragments the state database while `is_running` returns true.

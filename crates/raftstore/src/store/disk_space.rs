@@ -4,6 +4,7 @@
 use super::Store;
 use crate::disk::DiskError;
 use crate::files::removal;
+use crate::snapshots::SnapshotError;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -22,9 +23,37 @@ impl Store {
         records.size()
     }
 
-    /// Number of bytes that the records in use take on disk, after compression.
+    /// Number of bytes that the records in use take on disk, after compression. For those that were written before
+    /// compression began, it is an estimate of what they would take in a copy.
     pub fn stored_size(&self) -> u64 {
-        self.shared.state.read().records.stored_size()
+        let records = Arc::clone(&self.shared.state.read().records);
+        records.stored_size().saturating_sub(self.shared.compression_gain.of(&records))
+    }
+
+    /// Free disk space in bytes that is needed to receive and install a snapshot of `bytes`. The earlier snapshot is
+    /// removed between the two steps.
+    pub fn space_for_install(&self, bytes: u64) -> u64 {
+        let replaced = self.newest_snapshot().map_or(0, |snapshot| snapshot.size);
+        bytes.saturating_add(copy_size(bytes).saturating_sub(replaced))
+    }
+
+    /// Sets the number of bytes that a new snapshot must leave free.
+    pub fn keep_free(&self, bytes: u64) {
+        self.shared.kept_free.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Fails unless a snapshot fits on the disk, if necessary in place of a damaged one.
+    pub(super) fn make_space_for_snapshot(&self) -> Result<(), SnapshotError> {
+        let needed = self.stored_size().saturating_add(self.shared.kept_free.load(Ordering::Relaxed));
+        let check = || match self.shared.options.volume.free().map_err(SnapshotError::Disk)? {
+            Some(free) if free < needed => Err(SnapshotError::NoSpace { needed, free }),
+            Some(_) | None => Ok(()),
+        };
+
+        if let Err(SnapshotError::NoSpace { .. }) = check() {
+            self.remove_damaged_snapshot()?;
+        }
+        check()
     }
 
     /// Free disk space in bytes that a copy of the state needs, or the rest of the one in progress.
@@ -46,5 +75,10 @@ impl Store {
         if is_short && !was_short {
             self.compaction_gc.wake();
         }
+    }
+
+    /// Decides again, in the background, whether a defragmentation is worthwhile and possible.
+    pub fn reconsider_defragmentation(&self) {
+        self.compaction_gc.wake();
     }
 }

@@ -14,6 +14,7 @@
 mod apply;
 mod batch;
 mod compaction_gc;
+mod compression_gain;
 mod defragment;
 mod disk_space;
 mod leases;

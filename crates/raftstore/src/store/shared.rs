@@ -1,6 +1,7 @@
 //! State shared by the store, its watchers and the compaction.
 
 use super::Options;
+use super::compression_gain::CompressionGain;
 use super::pins::Pins;
 use crate::counters::Counters;
 use crate::disk::DiskError;
@@ -32,6 +33,9 @@ pub(super) struct Shared {
     pub(super) copied_bytes: AtomicU64,
     /// Whether disk space is short, so that a smaller gain justifies a defragmentation.
     pub(super) is_space_short: AtomicBool,
+    /// Bytes that a new snapshot must leave free.
+    pub(super) kept_free: AtomicU64,
+    pub(super) compression_gain: CompressionGain,
     /// Locked while a new state database is written.
     pub(super) filling: Mutex<()>,
     /// Number of snapshots waiting to be installed. They end a defragmentation early.
@@ -79,6 +83,8 @@ impl Shared {
             copying: Mutex::default(),
             copied_bytes: AtomicU64::new(0),
             is_space_short: AtomicBool::new(false),
+            kept_free: AtomicU64::new(0),
+            compression_gain: CompressionGain::default(),
             filling: Mutex::default(),
             installing: AtomicUsize::new(0),
         }

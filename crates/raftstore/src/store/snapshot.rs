@@ -57,6 +57,9 @@ impl Store {
         }
         // The state database must not be behind the snapshot at the next start.
         records.flush().map_err(SnapshotError::Disk)?;
+        // Only now: the copy that this one has waited for may have taken the space.
+        self.make_space_for_snapshot()?;
+
         let (compacted, revision) = (header.metadata.compacted, header.metadata.revision);
         let files = &*self.shared.options.snapshots;
         let snapshot = snapshots::write::<SnapshotError>(files, &header, &self.shared.copied_bytes, |add| {
@@ -117,6 +120,14 @@ impl Store {
         snapshots::sync_and_prune(&*self.shared.options.snapshots, 1)
     }
 
+    /// Removes the damaged snapshot that is kept for inspection, if there is one. Blocks.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Io`].
+    pub fn remove_damaged_snapshot(&self) -> Result<(), SnapshotError> {
+        snapshots::remove_damaged(&*self.shared.options.snapshots)
+    }
+
     /// Begins to receive a snapshot from another member, to be installed with [`Store::install`].
     ///
     /// # Errors
@@ -143,6 +154,10 @@ impl Store {
         let installed = received.keep()?;
         CrashPoint::SnapshotInstallBegun.reach();
 
+        // The new state database needs the space of the earlier snapshots, which is freed when they are closed.
+        self.note_newest(&installed);
+        self.remove_older_snapshot()?;
+
         let shared = &self.shared;
         let inner = open::from_snapshot(&shared.options, &shared.counters, &installed)?;
         CrashPoint::SnapshotInstallWritten.reach();
@@ -155,7 +170,6 @@ impl Store {
         before.records.abandon();
         shared.watcher_groups.reset(revision);
         self.compaction_gc.wake();
-        self.note_newest(&installed);
         Ok(())
     }
 

@@ -5,12 +5,13 @@ use super::rng::Rng;
 use super::world::World;
 use bytes::Bytes;
 use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
-use pintle_raftstore::disk::MemoryVolume;
+use pintle_raftstore::disk::{Disk, DiskError, MemoryVolume, Volume};
 use pintle_raftstore::store::{OpenError, Options, Store};
 use pintle_wire::pintle::command::command::Command as Body;
 use pintle_wire::pintle::command::{ClusterVersion, Command};
 use prost::Message;
 use std::io;
+use std::sync::Arc;
 
 const VALUES: u64 = 10;
 const VALUE_BYTES: u64 = 50_000;
@@ -100,4 +101,62 @@ fn the_database_is_plain_until_the_format_is_recorded_and_a_defragmentation_conv
     store.defragment().unwrap();
     world.check(&store, "converted");
     assert!(store.file_size().unwrap() < VALUE_BYTES);
+}
+
+/// A volume with this many free bytes.
+#[derive(Debug)]
+struct Limited(MemoryVolume, u64);
+
+impl Volume for Limited {
+    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+        self.0.open()
+    }
+
+    fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
+        self.0.create()
+    }
+
+    fn remove_newest(&self) -> Result<(), DiskError> {
+        self.0.remove_newest()
+    }
+
+    fn free(&self) -> Result<Option<u64>, DiskError> {
+        Ok(Some(self.1))
+    }
+
+    fn retire(&self) -> Result<(), DiskError> {
+        self.0.retire()
+    }
+
+    fn set_aside(&self) -> Result<String, DiskError> {
+        self.0.set_aside()
+    }
+}
+
+#[test]
+fn a_defragmentation_of_plain_data_needs_space_only_for_what_it_writes() {
+    /// Free bytes that a defragmentation leaves.
+    const FREE_MIN: u64 = 48 << 20;
+
+    // 1.5 MB that shrink, and 0.5 MB that don't.
+    let mut world = world(CLUSTER_VERSION, &Rng::new(1).bytes(VALUE_BYTES as usize));
+    for number in 0..3 * VALUES {
+        let mut model = world.model();
+        let put = model.put(key(number), text());
+        world.log(model, put);
+    }
+    let compression = Compression::new(|| Err(io::ErrorKind::StorageFull.into()));
+    let store = Store::open(Options { compression, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    apply(&world, &store);
+    drop(store);
+
+    let volume = Arc::new(Limited(world.volume.clone(), FREE_MIN + 1_000_000));
+    let store = Store::open(Options { volume, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    store.wait_for_compaction_gc();
+    let estimate = store.stored_size();
+    store.defragment().unwrap();
+
+    world.check(&store, "converted");
+    let stored = store.stored_size();
+    assert!(stored > VALUES * VALUE_BYTES && estimate.abs_diff(stored) < stored / 10, "{estimate}, {stored}");
 }

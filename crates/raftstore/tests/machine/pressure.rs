@@ -83,6 +83,10 @@ impl Volume for Gated {
         self.0.remove_newest()
     }
 
+    fn free(&self) -> Result<Option<u64>, DiskError> {
+        self.0.free()
+    }
+
     fn retire(&self) -> Result<(), DiskError> {
         self.0.retire()
     }
@@ -115,6 +119,33 @@ impl Disk for GatedDisk {
     fn size(&self) -> Result<u64, DiskError> {
         self.0.size()
     }
+}
+
+#[test]
+fn a_snapshot_checks_the_space_that_is_left_after_a_defragmentation() {
+    let mut rng = Rng::new(9);
+    let mut world = World::new();
+    world.grow(&mut rng, 100);
+    let gate = watch::Sender::new(true);
+    let volume = Arc::new(Gated(world.volume.clone(), gate.clone()));
+    let store = Store::open(Options { volume, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    world.catch_up(&store, &mut rng).unwrap();
+    store.flush().unwrap();
+
+    gate.send_replace(false);
+    let refused = std::thread::scope(|scope| {
+        scope.spawn(|| store.defragment());
+        while world.volume.newest().unwrap().size().unwrap() > 0 {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        let snapshot = scope.spawn(|| store.snapshot());
+
+        world.volume.set_full(true);
+        gate.send_replace(true);
+        snapshot.join().unwrap().unwrap_err()
+    });
+
+    assert!(refused.to_string().contains("not enough disk space"), "{refused}");
 }
 
 #[test]

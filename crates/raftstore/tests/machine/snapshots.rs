@@ -85,6 +85,25 @@ fn a_snapshot_damaged_later_is_replaced() {
     assert_eq!(names.iter().filter(|name| name.contains("damaged")).count(), 1, "{names:?}");
 }
 
+#[test]
+fn a_damaged_snapshot_is_not_kept_at_the_cost_of_a_new_one() {
+    let mut rng = Rng::new(7);
+    let mut world = World::new();
+    let store = world.open().unwrap();
+    world.grow(&mut rng, 60);
+    world.catch_up(&store, &mut rng).unwrap();
+    let only = store.snapshot().unwrap();
+    world.files.flip(&only.name, 100);
+
+    world.volume.set_full(true);
+    assert!(store.replace_if_damaged(&only).is_err());
+    assert_eq!(world.files.list().unwrap(), Vec::<String>::new());
+
+    world.volume.set_full(false);
+    assert!(store.replace_if_damaged(&only).unwrap());
+    store.newest_snapshot().unwrap().verify().unwrap();
+}
+
 /// Returns an independent copy of the world.
 fn copy(world: &World) -> World {
     let files = MemoryFiles::new();
@@ -154,6 +173,7 @@ fn installing_a_snapshot_replaces_the_whole_state() {
         behind.models = world.models[..30].to_vec();
         let store = behind.open().unwrap();
         behind.catch_up(&store, &mut rng).unwrap();
+        store.snapshot().unwrap();
         let everything = || Span::From(bytes::Bytes::from_static(b"\0"));
         let mut watcher = store.watch(WatchOptions::of(everything()));
         let from = watcher.position();
@@ -165,6 +185,7 @@ fn installing_a_snapshot_replaces_the_whole_state() {
         behind.models = world.models.clone();
         assert_eq!(store.applied(), Some(newest.entry_id));
         behind.check(&store, "installed");
+        assert_eq!(behind.files.list().unwrap().len(), 1, "the earlier snapshot has made room");
         store.install(&received).unwrap();
         // The watch gets all later events, or an error.
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();

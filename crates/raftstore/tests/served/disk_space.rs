@@ -1,5 +1,7 @@
 //! Full disks, exceeded quotas, and disks that are slower than the clients.
 
+mod recovery;
+
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
@@ -38,6 +40,8 @@ pub(crate) struct Disk {
     identity: Mutex<Option<(Identity, BootstrapState)>>,
     has_log: AtomicBool,
     free: AtomicU64,
+    /// Number of times that the member has asked for the free space.
+    measurements: AtomicU64,
     /// Free bytes reserved by the member.
     held: AtomicU64,
     /// Whether the member's log and snapshots take their space from `free`.
@@ -57,6 +61,7 @@ impl Disk {
             identity: Mutex::default(),
             has_log: AtomicBool::new(false),
             free: AtomicU64::new(PLENTY),
+            measurements: AtomicU64::new(0),
             held: AtomicU64::new(0),
             counts_files: AtomicBool::new(false),
             speed,
@@ -140,6 +145,7 @@ impl DataDir for Disk {
     }
 
     fn free(&self) -> io::Result<u64> {
+        self.measurements.fetch_add(1, Ordering::Relaxed);
         let files = if self.counts_files.load(Ordering::Relaxed) { self.files_bytes() } else { 0 };
         Ok(self.free.load(Ordering::Relaxed).saturating_sub(self.held.load(Ordering::Relaxed) + files))
     }
@@ -233,6 +239,7 @@ impl File for SlowFile {
 pub(crate) struct Cluster {
     pub(crate) disks: Vec<Arc<Disk>>,
     pub(crate) nodes: Vec<Node>,
+    transport: InProcessTransport,
 }
 
 impl Drop for Cluster {
@@ -246,32 +253,47 @@ impl Drop for Cluster {
 
 impl Cluster {
     pub(crate) async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
-        let (transport, mut cluster) =
-            (InProcessTransport::default(), Cluster { disks: Vec::new(), nodes: Vec::new() });
-        let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
+        let disks = (0..count).map(|_| Disk::new(speed)).collect();
+        let mut cluster = Cluster { disks, nodes: Vec::new(), transport: InProcessTransport::default() };
         for index in 0..count {
-            let options = Options {
-                directory: PathBuf::new(),
-                name: index.to_string(),
-                members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
-                existing: false,
-                token: "test".to_owned(),
-                settings: crate::in_process_timeouts(count),
-                limits: pintle_storage::Limits::default(),
-                bounds,
-                since_epoch: || Duration::from_secs(1_000_000_000),
-            };
-            let disk = Disk::new(speed);
-            let node =
-                Node::start_at(Arc::clone(&disk) as Arc<dyn DataDir>, options, &transport).await.unwrap();
-            transport.join(node.clone());
-            cluster.disks.push(disk);
+            let node = cluster.start_member(index, bounds).await;
             cluster.nodes.push(node);
         }
         for node in &cluster.nodes {
             until("a first write", async || node.put(put("first", 1)).await.is_ok()).await;
         }
         cluster
+    }
+
+    async fn start_member(&self, index: usize, bounds: ResourceLimits) -> Node {
+        let count = self.disks.len();
+        let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
+        let options = Options {
+            directory: PathBuf::new(),
+            name: index.to_string(),
+            members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
+            existing: false,
+            token: "test".to_owned(),
+            settings: crate::in_process_timeouts(count),
+            limits: pintle_storage::Limits::default(),
+            bounds,
+            since_epoch: || Duration::from_secs(1_000_000_000),
+        };
+
+        let disk = Arc::clone(&self.disks[index]);
+        let node = Node::start_at(disk, options, &self.transport).await.unwrap();
+        self.transport.join(node.clone());
+        node
+    }
+
+    async fn restart(&mut self, index: usize, bounds: ResourceLimits) {
+        let stopped = self.nodes.remove(index);
+        stopped.stop().await;
+        self.transport.leave(stopped.identity().member);
+        drop(stopped);
+
+        let node = self.start_member(index, bounds).await;
+        self.nodes.insert(index, node);
     }
 
     pub(crate) async fn leader(&self) -> usize {
@@ -397,7 +419,7 @@ async fn constant_data_never_fills_a_disk_for_good() {
     // More than the disk has, and too little for a regular snapshot.
     for _ in 0..12 {
         overwrite(node).await;
-        // The member measures its disk ten times a second.
+        // A busy member measures its disk ten times a second.
         tokio::time::sleep(Duration::from_millis(120)).await;
     }
 
@@ -547,6 +569,37 @@ async fn the_quota_rejects_growth_until_data_is_deleted() {
     node.disarm(alarm).await.unwrap();
     cluster.until_known_full(&[]).await;
     until("there is space", async || node.put(put("small", 1)).await.is_ok()).await;
+}
+
+/// It is the metric `etcd_server_quota_backend_bytes`, and `dbSizeQuota` of the status.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_reported_quota_is_the_flag_or_follows_the_disk() {
+    let cluster = Cluster::start(1, ResourceLimits { quota_bytes: 4 << 20, ..bounds() }, None).await;
+    assert_eq!(cluster.nodes[0].quota_bytes(), 4 << 20);
+
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    node.store().flush().unwrap();
+    assert!((PLENTY / 6..PLENTY).contains(&node.quota_bytes()), "{}", node.quota_bytes());
+
+    // etcd's alerts divide the size by the quota. What is not data must not count against it.
+    disk.set_free(0);
+    let unused = node.store().size().unwrap() - node.store().size_in_use();
+    assert!(unused > 1);
+    assert_eq!(node.quota_bytes(), unused + 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_idle_member_rarely_measures_its_disk() {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    let disk = &cluster.disks[0];
+
+    let begun = tokio::time::Instant::now();
+    let before = disk.measurements.load(Ordering::Relaxed);
+    until("it measures", async || disk.measurements.load(Ordering::Relaxed) >= before + 7).await;
+
+    // A busy machine only makes it take longer.
+    assert!(begun.elapsed() >= Duration::from_secs(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

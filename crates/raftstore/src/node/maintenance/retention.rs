@@ -3,7 +3,8 @@
 //! ```text
 //! small state     older snapshot --- log --- newest snapshot --- log     survives a damaged snapshot
 //! large state         log for lagging followers --- snapshot --- log
-//! short of space                                    snapshot --- log     and snapshots are more frequent
+//! short of space      log for lagging followers --- snapshot --- log     and snapshots are more frequent
+//! scarce space                                      snapshot --- log
 //! ```
 //!
 //! The older snapshot and the log after it are given up only when the newest one was just verified.
@@ -24,6 +25,8 @@ const TICK: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Delay before another attempt after an error.
 const RETRY: Duration = Duration::from_secs(30);
+/// Interval between attempts to defragment while writes or a snapshot are rejected.
+const DEFRAGMENT_RETRY: Duration = Duration::from_secs(5);
 /// Interval between verifications of the newest snapshot. Nothing else may read it until the state database is lost.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 
@@ -31,11 +34,13 @@ const VERIFY_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
     let now = Instant::now();
     let mut retention = Retention {
+        cluster_version: inner.store.cluster_version(),
         inner,
         growth: LogGrowth::default(),
         last_purge: None,
         snapshot_after: now,
         purge_after: now,
+        defragment_after: now,
         verify_after: now + VERIFY_INTERVAL,
     };
 
@@ -47,12 +52,14 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
 
 struct Retention {
     inner: Arc<Inner>,
+    cluster_version: u32,
     growth: LogGrowth,
     /// What the last purge was decided by.
     last_purge: Option<PurgeInputs>,
     /// Earliest times of the next attempts.
     snapshot_after: Instant,
     purge_after: Instant,
+    defragment_after: Instant,
     verify_after: Instant,
 }
 
@@ -81,11 +88,30 @@ impl Retention {
 
         // First, because it needs no free space.
         self.purge(None).await;
+        self.free_more().await;
 
         if self.is_snapshot_due()
             && let Some(written) = self.write_snapshot().await
         {
             self.purge(Some(written)).await;
+        }
+    }
+
+    /// A defragmentation is otherwise considered only after a compaction, and none may come while writes are rejected.
+    /// Meanwhile a purge may have freed the space for it, or a new cluster version may compress the copy.
+    async fn free_more(&mut self) {
+        let Inner { store, disk_quota, .. } = &*self.inner;
+        let cluster_version = store.cluster_version();
+        if std::mem::replace(&mut self.cluster_version, cluster_version) != cluster_version {
+            store.reconsider_defragmentation();
+        }
+
+        if (disk_quota.is_low() || disk_quota.awaits_space()) && Instant::now() >= self.defragment_after {
+            self.defragment_after = Instant::now() + DEFRAGMENT_RETRY;
+            if let Err(error) = self.on_disk(Store::remove_damaged_snapshot).await {
+                tracing::warn!(%error, "can't remove the damaged snapshot; trying again");
+            }
+            store.reconsider_defragmentation();
         }
     }
 
@@ -105,11 +131,13 @@ impl Retention {
     fn is_snapshot_due(&mut self) -> bool {
         let sizes = self.sizes();
         let Inner { bounds, disk_quota, .. } = &*self.inner;
-        let is_possible =
-            sizes.grown > 0 && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
+        // The start could not replace a damaged one.
+        let is_missing = self.growth.snapshot < self.inner.consensus.progress().purged;
+        let has_news = is_missing || sizes.grown > 0;
+        let is_possible = has_news && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
         let frees_space = disk_quota.is_short() && sizes.is_worth_freeing(bounds, disk_quota.is_low());
 
-        is_possible && (sizes.is_log_long(bounds) || frees_space)
+        is_possible && (is_missing || sizes.is_log_long(bounds) || frees_space)
     }
 
     /// Returns the index of the snapshot's last entry.
@@ -142,8 +170,9 @@ impl Retention {
         let progress = self.inner.consensus.progress();
         let is_short = self.inner.disk_quota.is_short();
         let catch_up_bytes = sizes.catch_up_bytes(&self.inner.bounds);
-        let serves_followers =
-            !is_short && sizes.grown < catch_up_bytes && self.inner.consensus.members().len() > 1;
+        let serves_followers = !self.inner.disk_quota.is_scarce()
+            && sizes.grown < catch_up_bytes
+            && self.inner.consensus.members().len() > 1;
 
         let inputs = PurgeInputs { snapshot: progress.snapshot, is_short, serves_followers };
         if progress.snapshot == 0 || self.last_purge == Some(inputs) || Instant::now() < self.purge_after {
@@ -209,11 +238,6 @@ impl Retention {
     /// Returns whether the newest snapshot is intact. If it is not, it is replaced, or an error without space for that.
     async fn verify_newest(&self) -> Result<bool, SnapshotError> {
         let Some(newest) = self.inner.store.newest_snapshot() else { return Ok(false) };
-        if !self.inner.disk_quota.has(self.inner.store.stored_size()) {
-            self.on_disk(move |_| newest.verify()).await?;
-            return Ok(true);
-        }
-
         let is_replaced = self.on_disk(move |store| store.replace_if_damaged(&newest)).await?;
 
         if is_replaced && let Err(error) = self.inner.consensus.snapshot().await {

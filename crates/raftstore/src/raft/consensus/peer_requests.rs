@@ -159,15 +159,8 @@ impl Consensus {
     /// [`PeerError::Rejected`].
     pub async fn install_snapshot(
         &self,
-        mut requests: BoxStream<'static, Result<wire::InstallSnapshotRequest, PeerError>>,
+        requests: BoxStream<'static, Result<wire::InstallSnapshotRequest, PeerError>>,
     ) -> Result<wire::InstallSnapshotResponse, PeerError> {
-        let first = requests.next().await;
-        // It is stored twice: as a snapshot file and in the state database.
-        let head = first.iter().flatten().find_map(|request| request.part.as_ref()?.head.as_ref());
-        if head.is_some_and(|head| !self.disk_quota.has(head.bytes.saturating_mul(2))) {
-            return Err(PeerError::Rejected(Rejection::NoSpace));
-        }
-        let requests = stream::iter(first).chain(requests).boxed();
         match self.snapshot_receiver.take(requests).await? {
             Received::Partial(offset) => Ok(wire::InstallSnapshotResponse { vote: None, offset }),
             Received::Complete(leader, file) => {
