@@ -1,7 +1,8 @@
 //! `PINTLE_CRASH_AT`.
 
+use futures_util::future::join_all;
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
-use pintle_tests::member::Plan;
+use pintle_tests::member::{Plan, good};
 use pintle_tests::{Directory, pintle, program};
 use std::path::Path;
 use std::time::Duration;
@@ -43,6 +44,64 @@ async fn member_dies_at_the_crash_point_and_recovers() {
     plan.healthy().await;
     let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
     assert_eq!(found.kvs.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kill_during_the_change_to_compression_loses_nothing() {
+    let points = [
+        "format-recorded",
+        "snapshot-written",
+        "snapshot-renamed",
+        "log-purge-recorded",
+        "log-segment-removed",
+        "defragment-copied",
+        "defragment-switched",
+    ];
+    join_all(points.map(kill_during_conversion)).await;
+}
+
+async fn kill_during_conversion(crash_point: &str) {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let plan = Plan::new(1, crash_point);
+    let value = |key: &str| key.repeat(200);
+    let put =
+        async |key: &str| plan.storage().txn(Txn::new().then(Op::put(key.to_owned(), value(key)))).await;
+
+    let limited = plan.start_with(0, &data, &["--max-cluster-version=2"]);
+    plan.healthy().await;
+    put("plain-in-snapshot").await.unwrap();
+    good(plan.ctl("defrag --purge-log").await);
+    put("plain-in-log").await.unwrap();
+    drop(limited);
+
+    let mut acknowledged = vec!["plain-in-snapshot", "plain-in-log"];
+    let converting = async {
+        while !std::fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        if put("compressed").await.is_ok() {
+            acknowledged.push("compressed");
+        }
+        let _fails_with_the_member = plan.ctl("defrag --purge-log").await;
+        std::future::pending().await
+    };
+    let ended = tokio::select! {
+        ended = program::run(member(&plan, &data, crash_point), "", RUNS_MAX) => ended,
+        never = converting => never,
+    };
+    assert!(ended.stderr.contains("crash point reached"), "{crash_point}: {ended:#?}");
+
+    let _member = plan.start_with(0, &data, &[]);
+    plan.healthy().await;
+    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
+    for key in acknowledged {
+        let stored = found.kvs.iter().find(|stored| stored.key == key);
+        assert!(
+            stored.is_some_and(|stored| stored.bytes() == Ok(&value(key).into())),
+            "{crash_point}: {key}"
+        );
+    }
 }
 
 #[tokio::test]
