@@ -2,7 +2,7 @@
 //! real etcdctl with the same server.
 #![allow(clippy::disallowed_types, reason = "tests read responses of any shape")]
 
-mod backups;
+pub(crate) mod backups;
 mod certs;
 mod checks;
 mod etcdctl;

@@ -3,6 +3,7 @@
 
 mod commands;
 mod data_directories;
+mod formats;
 
 use std::path::{Path, PathBuf};
 

@@ -1,0 +1,70 @@
+//! The compressed files of cluster version 3 still open. `data/README.md` describes them.
+
+use crate::ctl::backups::restored;
+use flate2::read::GzDecoder;
+use pintle_storage::{KeyRange, RangeRequest, Storage};
+use pintle_tests::Directory;
+use pintle_tests::member::Plan;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+/// The first 30 are in the snapshot, and the others in the log.
+const KEYS: usize = 40;
+
+fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("operations/releases/formats/3").join(name)
+}
+
+/// Returns the path of the data directory.
+fn unpack(directory: &Directory) -> PathBuf {
+    let archive = File::open(fixture("directory.tar.gz")).unwrap();
+    tar::Archive::new(GzDecoder::new(archive)).unpack(directory.path()).unwrap();
+    directory.path().join("data")
+}
+
+async fn assert_has_all_keys(plan: &Plan) {
+    plan.healthy().await;
+    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
+
+    assert_eq!(found.kvs.len(), KEYS);
+    for (number, stored) in found.kvs.iter().enumerate() {
+        let key = format!("key-{number:02}");
+        assert_eq!(stored.key, key);
+        assert_eq!(*stored.bytes().unwrap(), key.repeat(200));
+    }
+}
+
+#[tokio::test]
+async fn state_database_opens() {
+    let directory = Directory::new();
+    let data = unpack(&directory);
+    // The member could rebuild it from these.
+    fs::remove_dir_all(data.join("snapshots")).unwrap();
+    let plan = Plan::new(1, "formats");
+
+    let _member = plan.start_with(0, &data, &[]);
+
+    assert_has_all_keys(&plan).await;
+}
+
+#[tokio::test]
+async fn snapshot_and_log_open() {
+    let directory = Directory::new();
+    let data = unpack(&directory);
+    fs::remove_dir_all(data.join("state")).unwrap();
+    let plan = Plan::new(1, "formats");
+
+    let _member = plan.start_with(0, &data, &[]);
+
+    assert_has_all_keys(&plan).await;
+}
+
+#[tokio::test]
+async fn backup_is_restored() {
+    let directory = Directory::new();
+    let plan = Plan::new(1, "formats");
+
+    let _members = restored(&fixture("backup.db"), &plan, &directory).await;
+
+    assert_has_all_keys(&plan).await;
+}
