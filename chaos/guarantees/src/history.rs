@@ -39,7 +39,7 @@ pub struct Call {
     pub method: http::Method,
     /// Path and query.
     pub target: String,
-    /// Body of the request.
+    /// Body of the request, as JSON.
     pub body: Bytes,
     /// Just before it was sent.
     pub begun: Moment,
@@ -125,7 +125,7 @@ pub enum Outcome {
     Response {
         /// HTTP status code.
         code: u16,
-        /// The body without `managedFields`; empty for a watch that has started.
+        /// The body as JSON, without `managedFields` and padding; empty for a watch that has started.
         body: Bytes,
     },
     /// The server has not received the request.
@@ -160,7 +160,7 @@ pub struct Watch {
 pub struct Event {
     /// When the client read it.
     pub received: Moment,
-    /// The JSON of the event, with `type` and `object`, without `managedFields`.
+    /// The JSON of the event, with `type` and `object`, without `managedFields` and padding.
     pub line: Bytes,
 }
 

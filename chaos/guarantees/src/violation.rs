@@ -13,6 +13,11 @@ pub enum Guarantee {
     ConsistentLists,
     /// A watch delivers every event once and in order.
     CompleteWatches,
+    /// An object arrives whole, in each encoding, and in the API version that was asked for.
+    IntactObjects,
+    /// A watch or list gets no 410 for a resourceVersion within
+    /// [`Options::watch_history`](crate::Options::watch_history).
+    NoNeedlessExpiry,
     /// The objects of a namespace never exceed its quota.
     ExactQuotas,
     /// No two Services have the same cluster IP or node port.
@@ -39,11 +44,13 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// All guarantees.
-    pub const ALL: [Guarantee; 14] = [
+    pub const ALL: [Guarantee; 16] = [
         Guarantee::LinearizableWrites,
         Guarantee::WritesApplyOnce,
         Guarantee::ConsistentLists,
         Guarantee::CompleteWatches,
+        Guarantee::IntactObjects,
+        Guarantee::NoNeedlessExpiry,
         Guarantee::ExactQuotas,
         Guarantee::UniqueAllocations,
         Guarantee::NoLostAllocations,
@@ -81,6 +88,8 @@ impl Guarantee {
             Guarantee::WritesApplyOnce => "a write is applied at most once, and a rejected one not at all",
             Guarantee::ConsistentLists => "a list is the state at its resourceVersion",
             Guarantee::CompleteWatches => "a watch delivers every event once and in order",
+            Guarantee::IntactObjects => "an object arrives whole, in each encoding and API version",
+            Guarantee::NoNeedlessExpiry => "a recent resourceVersion does not expire",
             Guarantee::ExactQuotas => "no quota is exceeded",
             Guarantee::UniqueAllocations => "no cluster IP or node port is given twice",
             Guarantee::NoLostAllocations => "no cluster IP or node port is lost",

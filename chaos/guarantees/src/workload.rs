@@ -3,7 +3,7 @@
 use crate::client::{Client, Shared};
 use crate::connection::Connection;
 use crate::history::{Call, History, Recording};
-use crate::scenarios::Scenario;
+use crate::scenarios::{Kind, Scenario};
 use crate::violation::Violation;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -20,7 +20,8 @@ const MAX_VIOLATIONS: usize = 100;
 pub struct Options {
     /// Seed of all random choices.
     pub seed: u64,
-    /// Start of the name of each namespace that the workload creates. It writes nothing outside of them.
+    /// Start of the name of each namespace that the workload creates, and of the group of its CRD. It writes
+    /// nothing else.
     pub prefix: String,
     /// The scenarios to run.
     pub scenarios: Vec<Scenario>,
@@ -34,11 +35,27 @@ pub struct Options {
     /// Whether Leases are in another storage cluster than quotas. A server then enforces a new quota on them
     /// only when its watch cache has it.
     pub has_separate_leases: bool,
+    /// Number of ConfigMaps, of Pods and of custom resources that seldom change, beside the few busy ones. Pintle
+    /// indexes labels only in ranges of more than 128 objects.
+    pub resting_objects: usize,
+    /// Size of the largest of these objects, in bytes. With 0, all are small.
+    pub max_object_bytes: usize,
+    /// Time for which neither a compaction nor the limit of a watch cache drops a change. A 410 within it is a
+    /// violation. Set it only if each connection leads to one server, and to less than the minute after which
+    /// Pintle gives up a stalled storage watch.
+    pub watch_history: Option<Duration>,
     /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
     pub settle_timeout: Duration,
 }
 
 impl Options {
+    /// A [`max_object_bytes`](Options::max_object_bytes) with which objects take each of Pintle's paths for large
+    /// values.
+    pub const LARGE_OBJECT_BYTES: usize = 320 << 10;
+
+    /// A [`watch_history`](Options::watch_history) that servers with default flags keep, if this is their only load.
+    pub const WATCH_HISTORY: Duration = Duration::from_secs(20);
+
     /// Default settings, with all scenarios.
     pub fn new(seed: u64, prefix: String) -> Options {
         Options {
@@ -49,8 +66,20 @@ impl Options {
             request_timeout: Duration::from_secs(5),
             revocation_bound: Duration::from_secs(20),
             has_separate_leases: false,
+            resting_objects: 0,
+            max_object_bytes: 0,
+            watch_history: None,
             settle_timeout: Duration::from_secs(120),
         }
+    }
+
+    /// Name of the CRD of [`Scenario::CustomResources`].
+    pub fn crd_name(&self) -> String {
+        format!("{}.{}", Kind::Custom.plural(), self.crd_group())
+    }
+
+    pub(crate) fn crd_group(&self) -> String {
+        format!("{}.chaos.pintle.dev", self.prefix)
     }
 
     /// The scenarios to run, each once.
@@ -185,7 +214,11 @@ impl Workload {
         self.shared.stop();
 
         let mut client = Client::new(self.shared.clone(), Scenario::Namespaces, self.shared.options.seed);
-        client.delete_namespaces().await
+        let mut crd_client = client.fork();
+
+        // Both wait for the deletion of many objects, and an error of one must not stop the other.
+        let (namespaces, crds) = tokio::join!(client.delete_namespaces(), crd_client.delete_crds());
+        namespaces.and(crds)
     }
 }
 

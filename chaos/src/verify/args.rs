@@ -6,15 +6,20 @@ use pintle_transport::KubeconfigChoice;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// Scenarios that run only on request, because a cluster's policies and controllers react to Pods and CRDs.
+const ON_REQUEST: [Scenario; 2] = [Scenario::Pods, Scenario::CustomResources];
+
 const AFTER_HELP: &str = "\
 The test needs the permissions of cluster-admin. It writes only to new namespaces named pintle-verify-*, and \
-deletes them at the end. Ctrl-C ends the load early; the checks and the cleanup still run.
+deletes them at the end. The scenario `custom-resources` also creates and deletes a CRD. The Pods of `pods` can't \
+run. Ctrl-C ends the load early; the checks and the cleanup still run.
 
 Exit status: 0 no violation, 1 a guarantee is violated, 2 an error, or nothing was checked.
 
 Examples:
   pintle-chaos verify --kubeconfig admin.conf --duration 10m
   pintle-chaos verify --scenarios objects --pause 20ms
+  pintle-chaos verify --scenarios objects,pods,custom-resources --objects 2000
   pintle-chaos verify --server https://10.0.0.1:6443 --server https://10.0.0.2:6443";
 
 /// Check the guarantees of the Kubernetes API on any cluster, while you inject faults
@@ -33,12 +38,21 @@ pub(crate) struct Args {
     /// Duration of the load, such as 90s or 1h30m
     #[arg(long, default_value = "1m", value_parser = duration)]
     pub(super) duration: Duration,
-    /// Parts of the workload to run, separated by commas [default: all]
+    /// Parts of the workload to run, separated by commas [default: all but pods and custom-resources]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = scenario())]
     scenarios: Vec<Scenario>,
     /// Mean pause of each client between two requests; a shorter one means more load
     #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = duration)]
     pause: Duration,
+    /// Number of ConfigMaps, of Pods and of custom resources that seldom change, beside a few busy ones
+    #[arg(long, value_name = "COUNT", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=10_000))]
+    objects: u16,
+    /// Make one in 100 writes of these objects 20 to 320 KiB large
+    #[arg(long)]
+    large_objects: bool,
+    /// Time within which a resourceVersion must not get 410 Gone, below 1m; not for a load balancer [default: not checked]
+    #[arg(long, value_name = "DURATION", value_parser = watch_history)]
+    watch_history: Option<Duration>,
     /// Seed of the clients' random choices [default: random]
     #[arg(long)]
     seed: Option<u64>,
@@ -74,7 +88,15 @@ impl Args {
         options.request_timeout = self.request_timeout;
         options.settle_timeout = self.settle_timeout;
         options.revocation_bound = self.revocation_bound;
-        if !self.scenarios.is_empty() {
+        options.resting_objects = self.objects.into();
+        options.watch_history = self.watch_history;
+        if self.large_objects {
+            options.max_object_bytes = Options::LARGE_OBJECT_BYTES;
+        }
+
+        if self.scenarios.is_empty() {
+            options.scenarios.retain(|scenario| !ON_REQUEST.contains(scenario));
+        } else {
             options.scenarios.retain(|scenario| self.scenarios.contains(scenario));
         }
         options
@@ -87,6 +109,13 @@ fn duration(text: &str) -> Result<Duration, &'static str> {
         Ok(duration) if duration.nanos() > 0 => Ok(Duration::from_nanos(duration.nanos().unsigned_abs())),
         _ => Err("expected a positive duration with a unit, such as 500ms, 90s or 10m"),
     }
+}
+
+/// kube-apiserver keeps 75 s, and Pintle lists again when its storage watch has stalled for a minute.
+fn watch_history(text: &str) -> Result<Duration, &'static str> {
+    let history = duration(text)?;
+
+    if history < Duration::from_secs(60) { Ok(history) } else { Err("expected less than 1m") }
 }
 
 fn scenario() -> impl TypedValueParser<Value = Scenario> {

@@ -18,7 +18,7 @@ mod terminal;
 pub(crate) use args::Args;
 
 use error::Error;
-use pintle_guarantees::{Options, Workload};
+use pintle_guarantees::{Options, Scenario, Workload};
 use progress::Progress;
 use report::{Conclusion, Report};
 use signals::Signals;
@@ -85,8 +85,16 @@ fn announce(target: &Target, options: &Options) {
         terminal::note(&format!("server      {} ({})", server.url, server.version));
     }
     terminal::note(&format!("writes to   new namespaces {}-*", options.prefix));
+    if let Some(crd) = crd_of(options) {
+        terminal::note(&format!("and to      the new CRD {crd}"));
+    }
     terminal::note(&format!("seed        {}", options.seed));
     terminal::note("the load is running: inject faults now; Ctrl-C ends it early");
+}
+
+/// Name of the CRD, if the workload creates one.
+fn crd_of(options: &Options) -> Option<String> {
+    if options.scenarios.contains(&Scenario::CustomResources) { Some(options.crd_name()) } else { None }
 }
 
 /// Runs the clients until the time is over, a scenario gives up, or the user interrupts.
@@ -141,7 +149,7 @@ fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> io::Result<()>)
     written.map_err(|source| Error::Output { path: path.to_owned(), source })
 }
 
-/// Deletes the namespaces of the workload. Returns whether they are gone.
+/// Deletes the namespaces and the CRD of the workload. Returns whether they are gone.
 async fn clean_up(workload: Workload, options: &Options, signals: &mut Signals) -> bool {
     let step = progress::step("deleting the namespaces");
     let result = tokio::select! {
@@ -156,6 +164,9 @@ async fn clean_up(workload: Workload, options: &Options, signals: &mut Signals) 
          help: delete the namespaces {}-*, and remove the finalizers chaos.pintle.dev/* from their objects",
         options.prefix
     ));
+    if let Some(crd) = crd_of(options) {
+        terminal::note(&format!("help: delete the CRD {crd}"));
+    }
     false
 }
 

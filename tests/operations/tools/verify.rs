@@ -14,7 +14,9 @@ fn page(directory: &Directory) -> String {
 async fn assert_nothing_is_left(server: &Server) {
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
 
-    for path in ["/api/v1/namespaces", "/api/v1/configmaps", "/api/v1/services"] {
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+
+    for path in ["/api/v1/namespaces", "/api/v1/configmaps", "/api/v1/services", "/api/v1/pods", crds] {
         let list = connection.get(path, &[]).await;
         assert!(list.status == 200 && !list.text().contains("pintle-verify"), "{}", list.text());
     }
@@ -32,6 +34,28 @@ async fn correct_server_has_no_violation_and_nothing_is_left() {
     assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
     assert!(ended.stderr.contains(&format!("https://{}", server.address)), "{}", ended.stderr);
     assert!(page(&directory).contains("<h1 class=good>Passed"));
+    assert!(!ended.stdout.contains("Pods") && !ended.stderr.contains("CRD"), "{}", ended.stdout);
+    assert_nothing_is_left(&server).await;
+}
+
+#[tokio::test]
+async fn pods_and_custom_resources_are_checked_on_request_and_removed() {
+    let server = start_server();
+    let directory = Directory::new();
+    let flags =
+        "--duration=1s --scenarios=pods,custom-resources --objects=20 --large-objects --watch-history=20s";
+    let mut command = verify(&directory, flags);
+    command.arg("--kubeconfig").arg(server.kubeconfig());
+
+    let ended = program::run(command, "", RUN_MAX).await;
+
+    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+    assert!(ended.stderr.contains("the new CRD"), "{}", ended.stderr);
+    for unit in [" events of Pods", " events of custom resources", " objects in protobuf"] {
+        let (before, _) = ended.stdout.split_once(unit).unwrap();
+        let count: usize = before.rsplit([' ', '(']).next().unwrap().parse().unwrap();
+        assert!(count > 0, "{}", ended.stdout);
+    }
     assert_nothing_is_left(&server).await;
 }
 

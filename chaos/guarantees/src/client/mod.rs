@@ -1,12 +1,17 @@
 //! The client of a scenario: it sends requests, and records each with its outcome.
 
+mod crds;
 mod namespaces;
+mod padding;
+pub(crate) mod protobuf;
 mod request;
 mod response;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use crds::CRDS;
 pub(crate) use namespaces::{DOMAIN, name_of};
+pub(crate) use padding::padding;
 pub(crate) use request::Request;
 pub(crate) use response::Events;
 
@@ -147,7 +152,7 @@ impl Client {
         let exchange = async {
             let response = sending.await?;
             if response.status() == http::StatusCode::OK {
-                Ok(response.into_body())
+                Ok(response)
             } else {
                 Err(response::read(response).await)
             }
@@ -155,9 +160,9 @@ impl Client {
 
         let history = &self.shared.history;
         match timeout(self.options().request_timeout, exchange).await.unwrap_or_else(|_| Err(timed_out())) {
-            Ok(body) => {
+            Ok(response) => {
                 let call = history.end(id, Outcome::Response { code: 200, body: Bytes::new() });
-                (call, Some(Events::new(history.clone(), history.begin_watch(id), body)))
+                (call, Some(Events::new(history.clone(), history.begin_watch(id), response)))
             }
             Err(outcome) => (history.end(id, outcome), None),
         }
@@ -171,10 +176,13 @@ impl Client {
         let servers = self.servers();
         let server = request.server.unwrap_or_else(|| self.random.random_range(0..servers));
         let connection = self.shared.servers[server].clone();
-        let body = request.encoded_body();
-        let encoded = request.to_http(body.clone());
+        let body = request.recorded_body();
+        let encoded = request.to_http().map_err(|error| Outcome::NotSent(error.to_string()));
 
-        self.shared.created.lock().note(request);
+        // The cleanup lists each noted collection again and again, and some have thousands of objects.
+        if self.scenario.may_add_finalizers() {
+            self.shared.created.lock().note(request);
+        }
         let id = self.shared.history.begin(
             self.scenario,
             server,
@@ -184,8 +192,7 @@ impl Client {
         );
 
         let sending = async move {
-            let encoded = encoded.map_err(|error| Outcome::NotSent(error.to_string()))?;
-            connection.send(encoded).await.map_err(|error| match error {
+            connection.send(encoded?).await.map_err(|error| match error {
                 SendError::NotSent(reason) => Outcome::NotSent(reason),
                 SendError::NoResponse(reason) => Outcome::NoResponse(reason),
             })

@@ -9,15 +9,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Start of the names of the workload's finalizers. `clean_up` removes no others.
 pub(crate) const DOMAIN: &str = "chaos.pintle.dev/";
 
-/// Label of each namespace that a workload creates. Its value is the seed.
+/// Label of each namespace and CRD that a workload creates. Its value is the seed.
 const SEED_LABEL: &str = "chaos.pintle.dev/seed";
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 
-/// The namespaces that the workload has tried to create, each with the collections to which it has sent a
-/// create.
+/// What the workload has tried to create.
 #[derive(Debug, Default)]
-pub(super) struct Created(BTreeMap<String, BTreeSet<String>>);
+pub(super) struct Created {
+    /// Each with the collections in which objects may have finalizers of the workload.
+    namespaces: BTreeMap<String, BTreeSet<String>>,
+    pub(super) crds: BTreeSet<String>,
+}
 
 impl Created {
     pub(super) fn note(&mut self, request: &Request) {
@@ -29,7 +32,7 @@ impl Created {
         let Some((namespace, resource)) = rest.split_once('/') else { return };
 
         let is_collection = !resource.contains('/') && resource != "localsubjectaccessreviews";
-        if is_collection && let Some(collections) = self.0.get_mut(namespace) {
+        if is_collection && let Some(collections) = self.namespaces.get_mut(namespace) {
             collections.insert(path.to_owned());
         }
     }
@@ -40,32 +43,55 @@ impl Client {
     /// name.
     pub(crate) async fn create_namespace(&mut self, suffix: &str) -> Result<String, Error> {
         let name = format!("{}-{suffix}", self.options().prefix);
-        let seed = self.options().seed.to_string();
-        let get = Request::get(format!("{NAMESPACES}/{name}"));
 
-        // The label alone would not tell a create with a lost response from an earlier run with the same
-        // seed.
-        if self.require(get.clone(), &[404]).await?.is_acknowledged() {
-            return Err(already_exists(&name));
-        }
-        self.shared.created.lock().0.entry(name.clone()).or_default();
+        self.require_unused(NAMESPACES, &name).await?;
+        self.shared.created.lock().namespaces.entry(name.clone()).or_default();
 
-        let metadata = json!({"name": name, "labels": {SEED_LABEL: seed}});
-        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
-        if self.require(Request::create(NAMESPACES, namespace), &[409]).await?.is_acknowledged() {
-            return Ok(name);
-        }
-
-        let existing = self.require(get, &[]).await?.response();
-        if existing["metadata"]["labels"][SEED_LABEL] != seed {
-            return Err(already_exists(&name));
-        }
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+        self.create_labeled(NAMESPACES, namespace).await?;
         Ok(name)
+    }
+
+    /// Fails if the object exists. The label alone would not tell a create with a lost response from an earlier
+    /// run with the same seed.
+    pub(super) async fn require_unused(&mut self, collection: &str, name: &str) -> Result<(), Error> {
+        let get = Request::get(format!("{collection}/{name}"));
+
+        if self.require(get, &[404]).await?.is_acknowledged() {
+            return Err(already_exists(collection, name));
+        }
+        Ok(())
+    }
+
+    /// Creates an object outside of all namespaces, with the label of the seed.
+    pub(super) async fn create_labeled(&mut self, collection: &str, mut object: Value) -> Result<(), Error> {
+        let name = name_of(&object).to_owned();
+        let seed = self.options().seed.to_string();
+        object["metadata"]["labels"][SEED_LABEL] = seed.as_str().into();
+
+        if self.require(Request::create(collection, object), &[409]).await?.is_acknowledged() {
+            return Ok(());
+        }
+
+        let existing = self.require(Request::get(format!("{collection}/{name}")), &[]).await?.response();
+        if existing["metadata"]["labels"][SEED_LABEL] != seed {
+            return Err(already_exists(collection, &name));
+        }
+        Ok(())
+    }
+
+    /// The objects with the label of the seed. Some may be of another run.
+    pub(super) async fn list_labeled(&mut self, collection: &str) -> Result<Vec<Value>, Error> {
+        let selector = format!("{SEED_LABEL}={}", self.options().seed);
+        let list =
+            self.require(Request::get(collection).with_parameter("labelSelector", &selector), &[]).await?;
+
+        list.response()["items"].as_array().cloned().ok_or_else(|| Error::rejected(&list))
     }
 
     /// Deletes the namespaces of the workload, and waits until they are gone.
     pub(crate) async fn delete_namespaces(&mut self) -> Result<(), Error> {
-        if self.shared.created.lock().0.is_empty() {
+        if self.shared.created.lock().namespaces.is_empty() {
             return Ok(());
         }
 
@@ -92,14 +118,10 @@ impl Client {
     }
 
     async fn remaining_namespaces(&mut self) -> Result<Vec<Value>, Error> {
-        let selector = format!("{SEED_LABEL}={}", self.options().seed);
-        let list =
-            self.require(Request::get(NAMESPACES).with_parameter("labelSelector", &selector), &[]).await?;
-        let mut namespaces =
-            list.response()["items"].as_array().cloned().ok_or_else(|| Error::rejected(&list))?;
+        let mut namespaces = self.list_labeled(NAMESPACES).await?;
 
         let created = self.shared.created.lock();
-        namespaces.retain(|namespace| created.0.contains_key(name_of(namespace)));
+        namespaces.retain(|namespace| created.namespaces.contains_key(name_of(namespace)));
         Ok(namespaces)
     }
 
@@ -113,7 +135,7 @@ impl Client {
         }
         self.remove_finalizers(NAMESPACES, namespace).await?;
 
-        let collections = self.shared.created.lock().0.get(name).cloned().unwrap_or_default();
+        let collections = self.shared.created.lock().namespaces.get(name).cloned().unwrap_or_default();
         for collection in collections {
             // A scenario may have failed because the resource is forbidden or not served.
             let list = self.require(Request::get(&collection), &[403, 404]).await?.response();
@@ -145,10 +167,10 @@ pub(crate) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-fn already_exists(name: &str) -> Error {
+fn already_exists(collection: &str, name: &str) -> Error {
     Error::Rejected {
-        request: format!("POST {NAMESPACES}"),
+        request: format!("POST {collection}"),
         code: 409,
-        message: format!("the namespace {name} exists already; choose another prefix"),
+        message: format!("{name} exists already; choose another prefix"),
     }
 }

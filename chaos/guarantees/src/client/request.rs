@@ -1,5 +1,6 @@
 //! A request of a scenario.
 
+use super::{padding, protobuf};
 use bytes::Bytes;
 use http::Method;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
@@ -19,12 +20,14 @@ pub(crate) struct Request {
     pub(crate) user: Option<String>,
     /// Index of the connection; by default a random one.
     pub(crate) server: Option<usize>,
+    /// Whether the body is sent as protobuf, unless it is a patch, and the response is asked for as such.
+    pub(crate) uses_protobuf: bool,
 }
 
 #[expect(clippy::wrong_self_convention, reason = "`as_user` and `to_server` are no conversions")]
 impl Request {
     fn new(method: Method, target: String, content_type: &'static str, body: Option<Value>) -> Request {
-        Request { method, target, content_type, body, user: None, server: None }
+        Request { method, target, content_type, body, user: None, server: None, uses_protobuf: false }
     }
 
     pub(crate) fn get(target: impl Into<String>) -> Request {
@@ -79,24 +82,45 @@ impl Request {
         Request { server: Some(server), ..self }
     }
 
-    /// The body in an allocation without spare capacity, because the history keeps it.
-    pub(super) fn encoded_body(&self) -> Bytes {
-        match &self.body {
-            None | Some(Value::Null) => Bytes::new(),
-            Some(body) => Bytes::copy_from_slice(body.to_string().as_bytes()),
-        }
+    pub(crate) fn in_protobuf(self) -> Request {
+        Request { uses_protobuf: true, ..self }
     }
 
-    pub(super) fn to_http(&self, body: Bytes) -> http::Result<http::Request<Bytes>> {
-        let mut builder = http::Request::builder().method(&self.method).uri(&self.target);
-        builder = builder.header(ACCEPT, JSON).header(USER_AGENT, "pintle-chaos");
-
-        if !body.is_empty() {
-            builder = builder.header(CONTENT_TYPE, self.content_type);
+    /// The body for the history: always JSON, in an allocation without spare capacity.
+    pub(super) fn recorded_body(&self) -> Bytes {
+        let Some(mut body) = self.body().cloned() else { return Bytes::new() };
+        if self.has_protobuf_body() {
+            protobuf::mark(&mut body);
         }
+
+        Bytes::copy_from_slice(padding::summarize(&body.to_string()).as_bytes())
+    }
+
+    pub(super) fn to_http(&self) -> Result<http::Request<Bytes>, Box<dyn std::error::Error>> {
+        // As in client-go, a server or proxy without protobuf may respond with JSON.
+        let accept =
+            if self.uses_protobuf { format!("{}, {JSON}", protobuf::MEDIA_TYPE) } else { JSON.to_owned() };
+        let mut builder = http::Request::builder().method(&self.method).uri(&self.target);
+        builder = builder.header(ACCEPT, accept).header(USER_AGENT, "pintle-chaos");
+
         if let Some(user) = &self.user {
             builder = builder.header("impersonate-user", user);
         }
-        builder.body(body)
+
+        let Some(body) = self.body() else { return Ok(builder.body(Bytes::new())?) };
+        let (content_type, body) = if self.has_protobuf_body() {
+            (protobuf::MEDIA_TYPE, protobuf::encode(body)?)
+        } else {
+            (self.content_type, body.to_string().into_bytes())
+        };
+        Ok(builder.header(CONTENT_TYPE, content_type).body(body.into())?)
+    }
+
+    fn body(&self) -> Option<&Value> {
+        self.body.as_ref().filter(|body| !body.is_null())
+    }
+
+    fn has_protobuf_body(&self) -> bool {
+        self.uses_protobuf && self.content_type == JSON
     }
 }

@@ -30,7 +30,7 @@ fn client(responses: &[(u16, &dyn ToString)]) -> Client {
     let server: Arc<dyn Connection> = Arc::new(Prepared(Mutex::new(responses)));
     let shared = Shared::new(vec![server], Options::new(7, "test".to_owned()));
 
-    Client::new(Arc::new(shared), Scenario::Objects, 0)
+    Client::new(Arc::new(shared), Scenario::Finalizers, 0)
 }
 
 fn writes(client: &Client) -> Vec<Call> {
@@ -137,6 +137,38 @@ async fn a_watch_records_whole_events_only() {
     let watches = client.shared.history.recording(client.options().clone()).watches;
     assert_eq!(watches[0].events.len(), 2);
     assert_eq!(watches[0].end, WatchEnd::Ended);
+}
+
+#[tokio::test]
+async fn a_watch_in_protobuf_is_recorded_as_json() {
+    let event = b"\0\0\0\x1c\x0a\x05ADDED\x12\x13\x0a\x11k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x00";
+    let bytes = [&event[..], b"\0\0\0\x01\xff", &event[..9]].concat();
+    let body = stream::iter(bytes).map(|byte| Ok(Bytes::from(vec![byte]))).boxed();
+    let content_type = format!("{};stream=watch", protobuf::MEDIA_TYPE);
+    let response = http::Response::builder().header("content-type", content_type).body(body).unwrap();
+
+    let history = Arc::new(History::new());
+    let mut events = Events::new(history.clone(), history.begin_watch(CallId(0)), response);
+
+    let added = events.next().await.unwrap();
+    assert!(added["type"] == "ADDED" && protobuf::is_marked(&added["object"]), "{added}");
+    assert_eq!(events.next().await, Some(Value::Null));
+    assert_eq!(events.next().await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cleaning_up_removes_only_own_crds() {
+    let both = json!({"items": [namespace("earlier", "7"), namespace("own", "7")]});
+    let remaining = json!({"items": [namespace("earlier", "7")]});
+    let mut client =
+        client(&[(200, &""), (404, &""), (201, &""), (200, &both), (200, &""), (200, &remaining)]);
+
+    client.create_crd(json!({"metadata": {"name": "earlier"}})).await.unwrap_err();
+    client.create_crd(json!({"metadata": {"name": "own"}})).await.unwrap();
+    client.delete_crds().await.unwrap();
+
+    let [_, delete] = &writes(&client)[..] else { panic!("{:?}", writes(&client)) };
+    assert_eq!(delete.target, format!("{CRDS}/own"));
 }
 
 #[test]

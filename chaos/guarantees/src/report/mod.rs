@@ -29,7 +29,7 @@ pub struct Summary {
     pub events: usize,
     /// Number of watches that were rejected or ended with 410 Gone, so that the client had to list again.
     pub relists: usize,
-    /// One entry for each guarantee of the scenarios that ran.
+    /// One entry for each guarantee of the scenarios that ran, and each unit in which it is counted.
     pub evidence: Vec<Evidence>,
 }
 
@@ -77,21 +77,18 @@ impl Summary {
             watches: recording.watches.len(),
             events: recording.watches.iter().map(|watch| watch.events.len()).sum(),
             relists: rejected_watches.count() + expired_watches.count(),
-            evidence: recording
-                .options
-                .selected()
-                .flat_map(|scenario| scenario.evidence(recording))
-                .collect(),
+            evidence: evidence(recording),
         }
     }
 
     /// The guarantees whose scenario ran, but never put them to the test. A run with one of them is no
     /// success.
     pub fn unchecked(&self) -> Vec<Guarantee> {
-        self.evidence
-            .iter()
-            .filter(|evidence| evidence.count == 0)
-            .map(|evidence| evidence.guarantee)
+        let of_guarantees = self.evidence.chunk_by(|one, other| one.guarantee == other.guarantee);
+
+        of_guarantees
+            .filter(|entries| entries.iter().all(|evidence| evidence.count == 0))
+            .map(|entries| entries[0].guarantee)
             .collect()
     }
 }
@@ -122,6 +119,21 @@ impl Outcomes {
     pub fn errors(&self) -> usize {
         self.throttled + self.server_errors + self.no_response + self.not_sent
     }
+}
+
+/// The sums of all scenarios, in the order of the guarantees.
+fn evidence(recording: &Recording) -> Vec<Evidence> {
+    let mut sums: Vec<Evidence> = Vec::new();
+
+    for evidence in recording.options.selected().flat_map(|scenario| scenario.evidence(recording)) {
+        match sums.iter_mut().find(|sum| sum.guarantee == evidence.guarantee && sum.unit == evidence.unit) {
+            Some(sum) => sum.count += evidence.count,
+            None => sums.push(evidence),
+        }
+    }
+
+    sums.sort_by_key(|sum| sum.guarantee);
+    sums
 }
 
 fn seconds(calls: &[Call]) -> Vec<Second> {

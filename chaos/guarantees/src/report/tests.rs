@@ -118,12 +118,15 @@ fn only_watches_count_as_relists() {
 fn an_empty_run_has_checked_nothing() {
     let mut recording = recording(Vec::new());
     recording.options.scenarios = Scenario::ALL.to_vec();
+    recording.options.watch_history = Some(Duration::from_secs(20));
 
     let mut unchecked = Summary::of(&recording).unchecked();
     unchecked.sort();
     assert_eq!(unchecked, Guarantee::ALL);
 
-    let guarantees: Vec<Guarantee> =
+    let mut guarantees: Vec<Guarantee> =
         Scenario::ALL.into_iter().flat_map(Scenario::guarantees).copied().collect();
+    guarantees.sort();
+    guarantees.dedup();
     assert_eq!(guarantees, Guarantee::ALL);
 }

@@ -20,10 +20,12 @@ use crate::history::Recording;
 use crate::violation::{Evidence, Guarantee, Violation};
 use crate::workload::Error;
 
+pub(crate) use objects::Kind;
+
 /// A part of the workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scenario {
-    /// Writes, reads, lists and watches of a few objects.
+    /// Writes, reads, lists and watches of ConfigMaps.
     Objects,
     /// Creates and deletes at the limit of a quota.
     Quotas,
@@ -37,11 +39,15 @@ pub enum Scenario {
     Namespaces,
     /// RoleBindings that come and go. It needs RBAC.
     Access,
+    /// Like `Objects`, with Pods that get bound to nodes which don't exist.
+    Pods,
+    /// Like `Objects`, with custom resources whose CRD changes.
+    CustomResources,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 7] = [
+    pub const ALL: [Scenario; 9] = [
         Scenario::Objects,
         Scenario::Quotas,
         Scenario::Services,
@@ -49,6 +55,8 @@ impl Scenario {
         Scenario::Owners,
         Scenario::Namespaces,
         Scenario::Access,
+        Scenario::Pods,
+        Scenario::CustomResources,
     ];
 
     /// Its name in flags and reports.
@@ -61,17 +69,21 @@ impl Scenario {
             Scenario::Owners => "owners",
             Scenario::Namespaces => "namespaces",
             Scenario::Access => "access",
+            Scenario::Pods => "pods",
+            Scenario::CustomResources => "custom-resources",
         }
     }
 
     /// The guarantees that it checks.
     pub fn guarantees(self) -> &'static [Guarantee] {
         match self {
-            Scenario::Objects => &[
+            Scenario::Objects | Scenario::Pods | Scenario::CustomResources => &[
                 Guarantee::LinearizableWrites,
                 Guarantee::WritesApplyOnce,
                 Guarantee::ConsistentLists,
                 Guarantee::CompleteWatches,
+                Guarantee::IntactObjects,
+                Guarantee::NoNeedlessExpiry,
             ],
             Scenario::Quotas => &[Guarantee::ExactQuotas],
             Scenario::Services => &[
@@ -86,10 +98,17 @@ impl Scenario {
         }
     }
 
+    /// Whether the cleanup has to look for finalizers on its objects.
+    pub(crate) fn may_add_finalizers(self) -> bool {
+        !matches!(self, Scenario::Objects | Scenario::Pods | Scenario::CustomResources)
+    }
+
     /// Creates what the scenario needs, sends requests until the load is to stop, and reads the final state.
     pub(crate) async fn run(self, client: Client) -> Result<(), Error> {
         match self {
-            Scenario::Objects => objects::run(client).await,
+            Scenario::Objects => objects::run(client, Kind::ConfigMap).await,
+            Scenario::Pods => objects::run(client, Kind::Pod).await,
+            Scenario::CustomResources => objects::run(client, Kind::Custom).await,
             Scenario::Quotas => quotas::run(client).await,
             Scenario::Services => services::run(client).await,
             Scenario::Finalizers => finalizers::run(client).await,
@@ -102,7 +121,9 @@ impl Scenario {
     /// Checks the calls and watches of this scenario.
     pub(crate) fn check(self, recording: &Recording) -> Vec<Violation> {
         match self {
-            Scenario::Objects => objects::check(recording),
+            Scenario::Objects => objects::check(recording, Kind::ConfigMap),
+            Scenario::Pods => objects::check(recording, Kind::Pod),
+            Scenario::CustomResources => objects::check(recording, Kind::Custom),
             Scenario::Quotas => quotas::check(recording),
             Scenario::Services => services::check(recording),
             Scenario::Finalizers => finalizers::check(recording),
@@ -115,7 +136,9 @@ impl Scenario {
     /// How often the recording has put each guarantee of this scenario to the test.
     pub(crate) fn evidence(self, recording: &Recording) -> Vec<Evidence> {
         match self {
-            Scenario::Objects => objects::evidence(recording),
+            Scenario::Objects => objects::evidence(recording, Kind::ConfigMap),
+            Scenario::Pods => objects::evidence(recording, Kind::Pod),
+            Scenario::CustomResources => objects::evidence(recording, Kind::Custom),
             Scenario::Quotas => quotas::evidence(recording),
             Scenario::Services => services::evidence(recording),
             Scenario::Finalizers => finalizers::evidence(recording),

@@ -1,40 +1,59 @@
-//! The ConfigMaps of the scenario, and the selectors of its lists and watches.
+//! The objects of the scenario, reduced to what the checks compare.
 
-use crate::client::Request;
-use crate::history::Call;
+use super::kind::Kind;
 use serde_json::Value;
 
 /// Values of the label `color`, which every write sets.
 pub(super) const COLORS: [&str; 2] = ["red", "blue"];
 
-/// One version of a ConfigMap.
+/// Value of that label for the objects that seldom change.
+pub(super) const RESTING_COLOR: &str = "gray";
+
+const RESTING_PREFIX: &str = "resting-";
+
+/// One version of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Object {
     pub(super) version: u64,
-    /// `roundN-SUFFIX`.
+    /// `roundN-SUFFIX` or `resting-N`.
     pub(super) name: String,
     pub(super) uid: String,
     pub(super) color: String,
-    /// `data.write`: the token of the write that made this version.
+    /// The token of the write that made this version.
     pub(super) write: String,
-    /// `data.before`: the token that the latest JSON patch has replaced. All other writes keep it.
+    /// The token that the latest JSON patch has replaced. All other writes keep it.
     pub(super) before: String,
+    /// Length and hash of the padding; empty in a small object.
+    pub(super) padding: String,
+    /// Empty unless it is a bound Pod.
+    pub(super) node: String,
+    /// Whether it is a Pod that is terminating, or that kube-controller-manager has marked as failed because its
+    /// node does not exist. Such a version may have the token of the one before it.
+    pub(super) is_ending: bool,
 }
 
 impl Object {
     /// `None` for anything else, such as a `Status` or the ConfigMap `kube-root-ca.crt`.
-    pub(super) fn parse(object: &Value) -> Option<Object> {
+    pub(super) fn parse(kind: Kind, object: &Value) -> Option<Object> {
         let metadata = &object["metadata"];
         let name = text(&metadata["name"]);
-        round_of(&name)?;
+        if !is_own(&name) {
+            return None;
+        }
+
+        let content = kind.content_path().iter().fold(object, |parent, key| &parent[key]);
+        let has_failed = object["status"]["phase"] == "Failed";
 
         Some(Object {
             version: version_of(object)?,
             name,
             uid: text(&metadata["uid"]),
             color: text(&metadata["labels"]["color"]),
-            write: text(&object["data"]["write"]),
-            before: text(&object["data"]["before"]),
+            write: text(&content["write"]),
+            before: text(&content["before"]),
+            padding: text(&content["padding"]),
+            node: text(&object["spec"]["nodeName"]),
+            is_ending: kind == Kind::Pod && (is_terminating(object) || has_failed),
         })
     }
 }
@@ -49,6 +68,10 @@ pub(super) fn version_of(object: &Value) -> Option<u64> {
     object["metadata"]["resourceVersion"].as_str()?.parse().ok()
 }
 
+pub(super) fn is_terminating(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
+}
+
 /// Whether the object of a bookmark ends the initial events of a streaming list.
 pub(super) fn ends_initial_events(bookmark: &Value) -> bool {
     bookmark["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true"
@@ -60,68 +83,15 @@ pub(super) fn round_of(name: &str) -> Option<u64> {
     round.parse().ok()
 }
 
-/// A label selector on `color`, and a field selector on `metadata.name`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Selector {
-    pub(super) color: Option<Requirement>,
-    pub(super) name: Option<Requirement>,
+pub(super) fn resting_name(index: usize) -> String {
+    format!("{RESTING_PREFIX}{index}")
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Requirement {
-    Is(String),
-    IsNot(String),
+pub(super) fn is_resting(name: &str) -> bool {
+    name.starts_with(RESTING_PREFIX)
 }
 
-impl Selector {
-    pub(super) fn of(call: &Call) -> Selector {
-        let requirement = |parameter| Requirement::parse(&call.parameter(parameter)?);
-
-        Selector { color: requirement("labelSelector"), name: requirement("fieldSelector") }
-    }
-
-    pub(super) fn add_to(&self, mut request: Request) -> Request {
-        if let Some(color) = &self.color {
-            request = request.with_parameter("labelSelector", &color.format("color"));
-        }
-        if let Some(name) = &self.name {
-            request = request.with_parameter("fieldSelector", &name.format("metadata.name"));
-        }
-        request
-    }
-
-    pub(super) fn matches(&self, object: &Object) -> bool {
-        self.matches_name(&object.name) && self.matches_color(&object.color)
-    }
-
-    pub(super) fn matches_name(&self, name: &str) -> bool {
-        self.name.as_ref().is_none_or(|requirement| requirement.matches(name))
-    }
-
-    pub(super) fn matches_color(&self, color: &str) -> bool {
-        self.color.as_ref().is_none_or(|requirement| requirement.matches(color))
-    }
-}
-
-impl Requirement {
-    fn parse(selector: &str) -> Option<Requirement> {
-        let (key, value) = selector.split_once('=')?;
-        let value = value.to_owned();
-
-        Some(if key.ends_with('!') { Requirement::IsNot(value) } else { Requirement::Is(value) })
-    }
-
-    fn format(&self, key: &str) -> String {
-        match self {
-            Requirement::Is(value) => format!("{key}={value}"),
-            Requirement::IsNot(value) => format!("{key}!={value}"),
-        }
-    }
-
-    fn matches(&self, actual: &str) -> bool {
-        match self {
-            Requirement::Is(value) => actual == value,
-            Requirement::IsNot(value) => actual != value,
-        }
-    }
+/// Whether the name is one of the scenario's.
+pub(super) fn is_own(name: &str) -> bool {
+    is_resting(name) || round_of(name).is_some()
 }

@@ -62,7 +62,7 @@ pub(super) struct Timeline<'a> {
     pub(super) collisions: Vec<[Change<'a>; 2]>,
     /// By UID.
     pub(super) lives: BTreeMap<&'a str, Life<'a>>,
-    /// The first version that has each token.
+    /// The first version that has each token, apart from those of Pods that are ending.
     pub(super) by_token: BTreeMap<&'a str, Change<'a>>,
     by_name: BTreeMap<&'a str, Vec<Change<'a>>>,
     /// For each name, the start of the first write that may be applied, but whose version nobody has seen.
@@ -157,7 +157,7 @@ impl<'a> Timeline<'a> {
         life.exists_at = exists_at;
 
         self.by_name.entry(&object.name).or_default().push(change);
-        if !change.is_deletion {
+        if !change.is_deletion && !object.is_ending {
             self.by_token.entry(&object.write).or_insert(change);
         }
     }
@@ -232,8 +232,8 @@ fn sightings<'a>(operations: &'a Operations<'a>) -> Vec<Change<'a>> {
             let is_deletion = *event_type == EventType::Deleted;
             let seen = Witness { at: event.received, call: watch.call.id };
 
-            // With a label selector, DELETED may also stand for a change of the label.
-            if !is_deletion || watch.selector.color.is_none() {
+            // DELETED may also stand for a write that moves the object out of the selection.
+            if !is_deletion || !watch.selector.depends_on_content() {
                 sightings.push(Change { object, is_deletion, seen });
             }
         }

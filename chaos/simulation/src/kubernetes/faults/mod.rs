@@ -84,6 +84,7 @@ impl Fault {
             Scenario::Owners | Scenario::Namespaces => Fault::PartialWatchStall,
             Scenario::Services | Scenario::Quotas => Fault::ResetAtCommit,
             Scenario::Objects | Scenario::Finalizers | Scenario::Access => Fault::WatchStall,
+            Scenario::Pods | Scenario::CustomResources => Fault::WatchStall,
         }
     }
 

@@ -24,6 +24,7 @@ struct Name<'a> {
 
 pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> {
     let operations = timeline.operations;
+    let is_atomic = operations.kind.has_atomic_deletes();
     let lists: BTreeSet<CallId> = operations.lists.iter().map(|list| list.pages[0].id).collect();
     let mut names: BTreeMap<&str, Name<'_>> = BTreeMap::new();
     let mut acknowledged = BTreeMap::new();
@@ -33,7 +34,7 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
     for delete in &operations.deletes {
         names.entry(name_in(delete.call)).or_default().deletes.push(delete);
         if let Some(uid) = delete.deleted_uid.as_deref() {
-            let earlier = acknowledged.insert(uid, delete.call.id);
+            let earlier = acknowledged.insert(uid, delete.call.id).filter(|_| is_atomic);
             violations.extend(check_acknowledged(timeline, delete, uid, earlier));
         }
     }
@@ -55,7 +56,7 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
             let message =
                 format!("{name} with the UID {uid} was found by a request that began after it was gone.");
             violations.push(violation(guarantee, message, [end.call, later.call]));
-        } else if !acknowledged.contains_key(uid) {
+        } else if is_atomic && !acknowledged.contains_key(uid) {
             names.entry(name).or_default().unexplained.push((life, *end));
         }
     }
@@ -88,12 +89,18 @@ fn check_acknowledged(
 }
 
 fn meets_preconditions(timeline: &Timeline<'_>, delete: &Delete<'_>, life: &Life<'_>) -> bool {
-    // The client has seen the version that it requires, so that must be the last known one.
-    let last = if life.last.is_deletion { timeline.previous(life.last.object) } else { Some(&life.last) };
-    let last_version = last.map(|change| change.object.version);
+    let uid = &life.first.object.uid;
 
-    delete.required_uid.as_ref().is_none_or(|uid| *uid == life.first.object.uid)
-        && delete.required_version.is_none_or(|version| Some(version) == last_version)
+    // The client has seen the version that it requires, so only the steps of the deletion may follow that.
+    let is_last = |version| {
+        let Some(required) = timeline.changes.get(&version) else { return false };
+        let mut later = timeline.later(required.object).iter().filter(|change| change.object.uid == *uid);
+
+        required.object.uid == *uid && later.all(|change| change.is_deletion || change.object.is_ending)
+    };
+
+    delete.required_uid.as_ref().is_none_or(|required| required == uid)
+        && delete.required_version.is_none_or(is_last)
 }
 
 impl Name<'_> {
@@ -120,7 +127,9 @@ impl Name<'_> {
         life: &Life<'_>,
         end: Witness,
     ) -> Vec<CallId> {
-        let round = round_of(&life.first.object.name).unwrap_or_default();
+        let round = round_of(&life.first.object.name);
+        let is_selected =
+            |delete: &CollectionDelete<'_>| round.is_some_and(|round| delete.rounds.contains(&round));
         let unknown =
             self.deletes.iter().filter(|delete| delete.deleted_uid.is_none() && may_be_applied(delete.call));
         let mut causes: Vec<&Call> = Vec::new();
@@ -128,8 +137,7 @@ impl Name<'_> {
         causes.extend(
             unknown.filter(|delete| meets_preconditions(timeline, delete, life)).map(|delete| delete.call),
         );
-        causes
-            .extend(failed.iter().filter(|delete| delete.rounds.contains(&round)).map(|delete| delete.call));
+        causes.extend(failed.iter().filter(|delete| is_selected(delete)).map(|delete| delete.call));
         causes.extend(self.collection_deletes.iter().filter(|call| ends_late_enough(call, life)));
 
         causes.into_iter().filter(|call| call.begun < end.at).map(|call| call.id).collect()

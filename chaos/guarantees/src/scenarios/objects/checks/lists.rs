@@ -110,7 +110,7 @@ fn check_missing<'a>(
 
     for change in missing {
         let Object { name, uid, version, .. } = change.object;
-        if list.selector.color.is_some() && timeline.may_have_gap(name, list.ended) {
+        if list.selector.depends_on_content() && timeline.may_have_gap(name, list.ended) {
             continue;
         }
 

@@ -1,8 +1,11 @@
 //! The checks of the scenario. Each reports only what no change that is missing from the timeline can
 //! explain.
 
+mod bindings;
+mod contents;
 mod deletes;
 mod ends;
+mod expiry;
 mod lists;
 mod reads;
 mod watches;
@@ -11,11 +14,16 @@ mod writes;
 use super::timeline::Timeline;
 use crate::history::CallId;
 use crate::violation::{Guarantee, Violation};
+use crate::workload::Options;
 use ends::Ends;
 
-pub(super) fn all(timeline: &Timeline<'_>) -> Vec<Violation> {
+pub(super) use expiry::recent_reads;
+
+pub(super) fn all(timeline: &Timeline<'_>, options: &Options) -> Vec<Violation> {
     let mut ends = Ends::of(timeline);
     let mut violations = writes::check(timeline);
+    violations.extend(bindings::check(timeline));
+    violations.extend(contents::check(timeline));
 
     // These two add the ends of objects that were missing from a response. The others need all ends.
     violations.extend(lists::check(timeline, &mut ends));
@@ -23,6 +31,10 @@ pub(super) fn all(timeline: &Timeline<'_>) -> Vec<Violation> {
 
     violations.extend(deletes::check(timeline, &ends));
     violations.extend(watches::check(timeline, &ends));
+
+    if let Some(history) = options.watch_history {
+        violations.extend(expiry::check(timeline, history));
+    }
     violations
 }
 

@@ -6,8 +6,9 @@
 use super::ends::Ends;
 use super::violation;
 use crate::history::CallId;
-use crate::scenarios::objects::object::{Object, Selector};
+use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Event, EventType, Verb, Watch};
+use crate::scenarios::objects::selector::Selector;
 use crate::scenarios::objects::timeline::{Change, Life, Timeline, VersionWitness};
 use crate::violation::{Guarantee, Violation};
 use std::ops::Bound::{Excluded, Included};
@@ -104,7 +105,7 @@ fn check_event(
     if !watch.selector.matches(object) {
         return Err(report(watch, &format!("{}, which its selectors don't match", sent()), &[]));
     }
-    // Only a DELETED event of a watch with a label selector can be missing from the timeline.
+    // Only a DELETED event of a watch that selects by content can be missing from the timeline.
     let Some(change) = timeline.changes.get(&object.version) else { return Ok(()) };
 
     let allowed = allowed_events(timeline, &watch.selector, change);
@@ -141,13 +142,18 @@ fn was_selected(timeline: &Timeline<'_>, selector: &Selector, change: &Change<'_
         return Some(selector.matches(object));
     }
 
+    // The server has marked the version with this token, unless the token is new.
+    if object.is_ending {
+        return if timeline.is_unseen(&object.write) { None } else { Some(selector.matches(object)) };
+    }
+
     let write = timeline.operations.writes.get(&object.write);
     if !selector.matches_name(&object.name) || write.is_some_and(|write| write.verb == Verb::Create) {
         return Some(false);
     }
 
     let previous = timeline.previous(object).filter(|previous| previous.object.uid == object.uid);
-    if previous.is_some() && selector.color.is_none() {
+    if previous.is_some() && !selector.depends_on_content() {
         return Some(true);
     }
     if timeline.may_have_gap(&object.name, change.seen.at) {
@@ -162,7 +168,7 @@ fn check_unseen_deletions(
     watch: &Watch<'_>,
     end: u64,
 ) -> Result<(), Violation> {
-    if watch.selector.color.is_some() {
+    if watch.selector.depends_on_content() {
         return Ok(());
     }
     let first = unseen.partition_point(|deletion| deletion.life.exists_at.version < watch.start);

@@ -45,6 +45,10 @@ fn check_change(timeline: &Timeline<'_>, change: &Change<'_>) -> Result<(), Viol
         return check_deleted_content(timeline, change);
     }
 
+    if change.object.is_ending {
+        return check_real_time(timeline, change, write);
+    }
+
     check_applied_once(timeline, change, write)?;
     check_real_time(timeline, change, write)?;
     check_predecessor(timeline, change, write)
@@ -52,7 +56,7 @@ fn check_change(timeline: &Timeline<'_>, change: &Change<'_>) -> Result<(), Viol
 
 /// Returns the write whose content the object has.
 fn check_origin<'a>(timeline: &Timeline<'a>, change: &Change<'_>) -> Result<&'a Write<'a>, Violation> {
-    let Object { name, version, color, write: token, before, .. } = change.object;
+    let Object { name, version, color, node, write: token, before, .. } = change.object;
     let writes = &timeline.operations.writes;
 
     for token in [token, before] {
@@ -71,9 +75,11 @@ fn check_origin<'a>(timeline: &Timeline<'a>, change: &Change<'_>) -> Result<&'a 
         }
     }
 
-    let write = writes
-        .get(token)
-        .filter(|write| write.color == *color && (write.name == *name || write.name.is_empty()));
+    let write = writes.get(token).filter(|write| {
+        (write.name == *name || write.name.is_empty())
+            && write.color.as_ref().is_none_or(|written| written == color)
+            && write.node.as_ref().is_none_or(|written| written == node)
+    });
     write.ok_or_else(|| {
         let message = format!("No request wrote the content that {name} has at resourceVersion {version}.");
         violation(LinearizableWrites, message, [change.seen.call])

@@ -1,10 +1,11 @@
 //! The clients that list and watch as a reflector does, but change servers every few seconds.
 
-use super::{Pool, lists};
+use super::lists;
+use super::pool::Pool;
 use crate::client::{Client, Events, Request};
-use crate::scenarios::objects::object::{
-    COLORS, Object, Requirement, Selector, ends_initial_events, version_of,
-};
+use crate::scenarios::objects::draft::Draft;
+use crate::scenarios::objects::object::{COLORS, Object, ends_initial_events, version_of};
+use crate::scenarios::objects::selector::{Requirement, Selector};
 use crate::workload::Error;
 use rand::Rng;
 use serde_json::Value;
@@ -18,10 +19,13 @@ const TIMEOUT_SECONDS: Range<u64> = 4..12;
 /// Longest wait for an event before the watcher looks whether it has something else to do.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Chooses the selector of a watcher each time that it lists.
+pub(super) type Choice = fn(&Pool, &mut Client) -> Selector;
+
 pub(super) struct Watcher<'a> {
     client: Client,
     pool: &'a Pool,
-    has_selector: bool,
+    choose: Choice,
     selector: Selector,
     /// resourceVersion up to which it has the state; `None` if it has to list.
     position: Option<u64>,
@@ -31,6 +35,8 @@ pub(super) struct Watcher<'a> {
 
 struct Stream {
     events: Events,
+    /// resourceVersion after which it has started; `None` for a streaming list.
+    start: Option<u64>,
     /// The first event after this time is the last. If the watcher left between events, a lost one would be
     /// sent again.
     leave_after: Instant,
@@ -39,10 +45,10 @@ struct Stream {
 }
 
 impl<'a> Watcher<'a> {
-    pub(super) fn new(client: Client, pool: &'a Pool, has_selector: bool) -> Watcher<'a> {
+    pub(super) fn new(client: Client, pool: &'a Pool, choose: Choice) -> Watcher<'a> {
         let selector = Selector::default();
 
-        Watcher { client, pool, has_selector, selector, position: None, stream: None, may_stream_lists: true }
+        Watcher { client, pool, choose, selector, position: None, stream: None, may_stream_lists: true }
     }
 
     /// Watches until the load is to stop. The watch stays open.
@@ -72,18 +78,24 @@ impl<'a> Watcher<'a> {
         }
 
         let awaited = if goal.is_some() { "a watch of" } else { "a last write to" };
-        Err(Error::Timeout(format!("{awaited} {}", self.pool.collection)))
+        Err(Error::Timeout(format!("{awaited} {}", self.pool.served_endpoint().collection())))
     }
 
     async fn write_selected_object(&mut self) -> Option<u64> {
-        let name = match &self.selector.name {
-            Some(Requirement::Is(name)) => name.clone(),
-            _ => format!("round{}-last", self.pool.round()),
-        };
         let color = COLORS.into_iter().find(|color| self.selector.matches_color(color))?;
-        let call = self.client.send(self.pool.draft(name, color).apply()).await;
+        let mut draft = |name| Draft {
+            endpoint: self.pool.served_endpoint().clone(),
+            ..self.pool.draft(&mut self.client, name, color)
+        };
 
-        Some(Object::parse(&call.response())?.version)
+        let request = match &self.selector.name {
+            Some(Requirement::Is(name)) => draft(name.clone()).apply(),
+            _ => draft(format!("round{}-last", self.pool.round()))
+                .create_with_generated_name(self.selector.only_node().unwrap_or_default()),
+        };
+        let call = self.client.send(request).await;
+
+        Some(Object::parse(self.pool.kind, &call.response())?.version)
     }
 
     /// Connects, or reads one event. Returns whether it has succeeded.
@@ -125,24 +137,30 @@ impl<'a> Watcher<'a> {
             return;
         }
 
-        self.stream = None;
-        if self.client.random.random_ratio(1, 3) {
-            self.position = None;
+        let start = self.stream.take().and_then(|stream| stream.start);
+        match self.client.random.random_range(0..6) {
+            0 | 1 => self.position = None,
+            // As after a long disconnection, the next server has to replay its history.
+            2 => self.position = start,
+            _ => {}
         }
     }
 
     async fn connect(&mut self) {
-        let get = Request::get(&self.pool.collection);
+        if self.position.is_none() {
+            self.selector = (self.choose)(self.pool, &mut self.client);
+        }
+        let get = Request::get(self.pool.path_for(&mut self.client, &self.selector));
 
         if self.position.is_none() {
-            if self.has_selector {
-                self.selector = self.pool.random_selector(&mut self.client);
-            }
-            if self.may_stream_lists && self.client.random.random() {
+            // Each watch is checked alone, so a list with another selector can give it its start.
+            let listed = self.pool.affordable(&mut self.client, &self.selector);
+
+            if self.may_stream_lists && listed == self.selector && self.client.random.random() {
                 let request = get.with_parameter("sendInitialEvents", "true");
                 return self.open(request.with_parameter("resourceVersionMatch", "NotOlderThan")).await;
             }
-            self.position = lists::list(&mut self.client, self.pool, get.clone(), &self.selector).await;
+            self.position = lists::list(&mut self.client, self.pool, get.clone(), &listed).await;
         }
 
         if let Some(position) = self.position {
@@ -157,6 +175,7 @@ impl<'a> Watcher<'a> {
             .with_parameter("allowWatchBookmarks", "true")
             .with_parameter("timeoutSeconds", &seconds.to_string());
 
+        let request = self.pool.encode(&mut self.client, request);
         let (call, events) = self.client.watch(request).await;
         match call.code() {
             Some(410) => self.position = None,
@@ -167,6 +186,6 @@ impl<'a> Watcher<'a> {
         let lifetime = Duration::from_secs(seconds);
         let leave_after = Instant::now() + lifetime.mul_f64(self.client.random.random());
         let deadline = Instant::now() + lifetime + self.client.options().request_timeout;
-        self.stream = events.map(|events| Stream { events, leave_after, deadline });
+        self.stream = events.map(|events| Stream { events, start: self.position, leave_after, deadline });
     }
 }

@@ -1,9 +1,10 @@
 //! The clients that write and get single objects, and delete collections.
 
-use super::{Pool, random_color};
+use super::pool::{Pool, random_color};
 use crate::client::{Client, Request};
 use crate::scenarios::objects::draft::Draft;
-use crate::scenarios::objects::object::Object;
+use crate::scenarios::objects::kind::Kind;
+use crate::scenarios::objects::object::{Object, is_resting};
 use futures_util::future::join_all;
 use rand::Rng;
 use serde_json::{Value, json};
@@ -38,7 +39,8 @@ pub(super) async fn race(mut clients: Vec<Client>, pool: &Pool) {
 /// Deletes the objects of past rounds, and about once in a round some of those that the others are writing.
 pub(super) async fn sweep(mut client: Client, pool: &Pool) {
     let delete = |selector: String| {
-        Request::delete(&pool.collection, Value::Null).with_parameter("labelSelector", &selector)
+        Request::delete(pool.served_endpoint().collection(), Value::Null)
+            .with_parameter("labelSelector", &selector)
     };
     let mut swept = 0;
 
@@ -46,40 +48,50 @@ pub(super) async fn sweep(mut client: Client, pool: &Pool) {
         let round = pool.round();
 
         if swept < round {
-            if client.send(delete(format!("round<{round}"))).await.is_acknowledged() {
+            if pool.send(&mut client, delete(format!("round<{round}"))).await.is_acknowledged() {
                 swept = round;
             } else {
                 client.back_off().await;
             }
         } else if client.random.random_ratio(1, 100) {
             let color = random_color(&mut client);
-            client.send(delete(format!("round={round},color={color}"))).await;
+            pool.send(&mut client, delete(format!("round={round},color={color}"))).await;
         }
     }
 }
 
 async fn send_random_request(client: &mut Client, pool: &Pool, name: String, server: usize) {
     let current = pool.last_seen(&name);
-    let draft = pool.draft(name.clone(), random_color(client));
-    let request = random_request(client.random.random_range(0..100), draft, current);
+    let color = random_color(client);
+    let draft = pool.draft(client, name.clone(), color);
+    let request = random_request(client, pool, draft, current);
 
-    let call = client.send(request.to_server(server)).await;
+    let call = pool.send(client, request.to_server(server)).await;
     let is_deleted = call.method == http::Method::DELETE && call.is_acknowledged();
 
     if is_deleted || call.code() == Some(404) {
         pool.forget(&name);
     } else if call.parameter("dryRun").is_none()
-        && let Some(object) = Object::parse(&call.response())
+        && let Some(object) = Object::parse(pool.kind, &call.response())
     {
         pool.remember(object);
     }
 }
 
-/// `roll` is below 100.
-fn random_request(roll: u32, draft: Draft<'_>, current: Option<Object>) -> Request {
+/// `current` is the object as it was last seen.
+pub(super) fn random_request(
+    client: &mut Client,
+    pool: &Pool,
+    draft: Draft,
+    current: Option<Object>,
+) -> Request {
+    let roll = client.random.random_range(0..100);
+    let node = pool.random_node(client);
+
     let Some(current) = current else {
         return match roll {
-            0..50 => draft.create(),
+            0..40 => draft.create(),
+            40..50 => draft.create_on(&node),
             50..70 => draft.apply(),
             70..85 => Request::get(draft.path()),
             85..95 => draft.json_patch(),
@@ -87,12 +99,19 @@ fn random_request(roll: u32, draft: Draft<'_>, current: Option<Object>) -> Reque
         };
     };
 
+    // The binding of a bound Pod must fail.
+    let binds_one_in = if current.node.is_empty() { 4 } else { 40 };
+    if pool.kind == Kind::Pod && client.random.random_ratio(1, binds_one_in) {
+        return draft.bind(&current.uid, &node);
+    }
+
     match roll {
-        0..8 => Request::get(draft.path()),
-        8..12 => draft.empty_patch(),
+        0..4 if pool.kind.ignores_empty_patches() => draft.empty_patch(),
+        0..12 => Request::get(draft.path()),
         12..16 => draft.empty_patch().with_parameter("dryRun", "All"),
-        16..20 => draft.create(),
-        20..24 => draft.create_with_generated_name(),
+        // Nothing would delete such an object outside of a round.
+        16..20 if !is_resting(&draft.name) => draft.create_with_generated_name(&node),
+        16..24 => draft.create(),
         24..38 => draft.update(&current),
         38..42 => draft.merge_patch(Some(current.version)),
         42..50 => draft.merge_patch(None),

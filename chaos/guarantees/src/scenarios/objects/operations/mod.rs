@@ -1,13 +1,16 @@
 //! The calls of the scenario, parsed. It judges nothing.
 
 mod reads;
+mod received;
 
-pub(super) use reads::{Event, EventType, Freshness, List, Watch};
+pub(super) use reads::{Event, EventType, Freshness, List, PastRead, Watch};
 
-use super::object::{Object, text, version_of};
+use super::kind::Kind;
+use super::object::{Object, is_terminating, text, version_of};
+use crate::client::CRDS;
 use crate::history::{Call, Recording};
-use crate::scenarios::Scenario;
 use http::Method;
+use received::Received;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -15,7 +18,8 @@ use std::rc::Rc;
 
 #[derive(Debug, Default)]
 pub(super) struct Operations<'a> {
-    /// Creates, updates and patches, by their tokens.
+    pub(super) kind: Kind,
+    /// Creates, updates, patches and bindings, by their tokens.
     pub(super) writes: BTreeMap<String, Write<'a>>,
     pub(super) deletes: Vec<Delete<'a>>,
     pub(super) collection_deletes: Vec<CollectionDelete<'a>>,
@@ -25,6 +29,10 @@ pub(super) struct Operations<'a> {
     pub(super) not_found: Vec<&'a Call>,
     pub(super) lists: Vec<List<'a>>,
     pub(super) watches: Vec<Watch<'a>>,
+    pub(super) past_reads: Vec<PastRead<'a>>,
+    pub(super) received: Received<'a>,
+    /// Number of acknowledged changes of the CRD.
+    pub(super) crd_changes: usize,
     /// Most versions are seen many times, but kept once.
     objects: BTreeSet<Rc<Object>>,
 }
@@ -35,10 +43,13 @@ pub(super) struct Write<'a> {
     pub(super) verb: Verb,
     /// Empty if the server generates it.
     pub(super) name: String,
-    pub(super) color: String,
+    /// `None` if it keeps the one of the object, as do `padding` and `node`.
+    pub(super) color: Option<String>,
+    pub(super) padding: Option<String>,
+    pub(super) node: Option<String>,
     /// The resourceVersion that the object must have.
     pub(super) precondition: Option<u64>,
-    /// The stored object, if the write was acknowledged.
+    /// The stored object, if the response has it.
     pub(super) result: Option<Rc<Object>>,
 }
 
@@ -49,6 +60,7 @@ pub(super) enum Verb {
     JsonPatch,
     /// An update or a merge patch.
     Update,
+    Bind,
 }
 
 #[derive(Debug)]
@@ -76,9 +88,9 @@ pub(super) struct Get<'a> {
     pub(super) object: Rc<Object>,
 }
 
-/// The last segment of the path: the name of an object, or `configmaps`.
+/// The name of the object in the path, or the plural of a collection.
 pub(super) fn name_in(call: &Call) -> &str {
-    call.path().rsplit('/').next().unwrap_or_default()
+    call.path().trim_end_matches("/binding").rsplit('/').next().unwrap_or_default()
 }
 
 /// Whether the outcome allows that the call has changed something.
@@ -87,14 +99,21 @@ pub(super) fn may_be_applied(call: &Call) -> bool {
 }
 
 impl<'a> Operations<'a> {
-    pub(super) fn of(recording: &'a Recording) -> Operations<'a> {
-        let mut operations = Operations::default();
+    pub(super) fn of(recording: &'a Recording, kind: Kind) -> Operations<'a> {
+        let mut operations = Operations { kind, ..Operations::default() };
         let mut pages = Vec::new();
 
-        for call in recording.calls_of(Scenario::Objects).filter(|call| call.path().contains("/configmaps")) {
-            let is_collection = name_in(call) == "configmaps";
+        for call in recording.calls_of(kind.scenario()) {
+            if call.path().starts_with(CRDS) && call.method == Method::PATCH && call.is_acknowledged() {
+                operations.crd_changes += 1;
+            }
+            if !call.path().split('/').any(|segment| segment == kind.plural()) {
+                continue;
+            }
 
+            let is_collection = name_in(call) == kind.plural();
             match call.method {
+                Method::GET if call.parameter("watch").is_some() => operations.add_rejected_watch(call),
                 Method::GET if is_collection => pages.push(call),
                 Method::GET => operations.add_get(call),
                 Method::PATCH if call.is_empty_patch() => operations.add_get(call),
@@ -102,21 +121,30 @@ impl<'a> Operations<'a> {
                 Method::DELETE => operations.add_delete(call),
                 _ => operations.add_write(call),
             }
-            // A missing namespace, and a server that is starting, also give a 404.
-            if call.code() == Some(404) && call.response()["details"]["kind"] == "configmaps" {
+            // A missing namespace, a version that is not served, and a server that is starting also give a 404.
+            if call.code() == Some(404) && call.response()["details"]["kind"] == kind.plural() {
                 operations.not_found.push(call);
             }
         }
 
         operations.add_lists(pages);
-        for (call, watch) in recording.watches_of(Scenario::Objects) {
+        for (call, watch) in recording.watches_of(kind.scenario()) {
             operations.add_watch(call, &watch.events);
         }
         operations
     }
 
+    /// Parses a response, and notes the form of a successful one.
+    fn response(&mut self, call: &'a Call) -> Value {
+        let response = call.response();
+        if call.is_acknowledged() {
+            self.received.add(call, &response);
+        }
+        response
+    }
+
     fn object(&mut self, object: &Value) -> Option<Rc<Object>> {
-        let object = Object::parse(object)?;
+        let object = Object::parse(self.kind, object)?;
         if let Some(known) = self.objects.get(&object) {
             return Some(known.clone());
         }
@@ -131,7 +159,8 @@ impl<'a> Operations<'a> {
     }
 
     fn add_get(&mut self, call: &'a Call) {
-        if let Some(object) = self.object(&call.response()) {
+        let response = self.response(call);
+        if let Some(object) = self.object(&response) {
             self.gets.push(Get { call, object });
         }
     }
@@ -139,6 +168,7 @@ impl<'a> Operations<'a> {
     fn add_write(&mut self, call: &'a Call) {
         let request = call.request();
         let verb = match call.method {
+            Method::POST if request["kind"] == "Binding" => Verb::Bind,
             Method::POST => Verb::Create,
             _ if request.is_array() => Verb::JsonPatch,
             _ if call.parameter("force").is_some() => Verb::Apply,
@@ -152,20 +182,33 @@ impl<'a> Operations<'a> {
                 .map(|operation| text(&operation["value"])),
             None => request.pointer(path).map(text),
         };
-        let token = field("/data/write").unwrap_or_default();
-        let color = field("/metadata/labels/color").unwrap_or_default();
+        let token = field(&self.kind.pointer("write")).unwrap_or_default();
+        let color = field("/metadata/labels/color");
+        let padding = field(&self.kind.pointer("padding"));
+        let node = match verb {
+            Verb::Create => Some(text(&request["spec"]["nodeName"])),
+            Verb::Bind => Some(text(&request["target"]["name"])),
+            Verb::Apply | Verb::JsonPatch | Verb::Update => None,
+        };
         let name =
             if verb == Verb::Create { text(&request["metadata"]["name"]) } else { name_in(call).to_owned() };
-        let result = if may_be_applied(call) { self.object(&call.response()) } else { None };
 
-        self.writes
-            .insert(token, Write { call, verb, name, color, precondition: version_of(&request), result });
+        // A write to a terminating Pod removes it, and returns an object that was never stored.
+        let response = self.response(call);
+        let is_stored = may_be_applied(call) && !is_terminating(&response);
+        let result = if is_stored { self.object(&response) } else { None };
+
+        let precondition = version_of(&request);
+        self.writes.insert(token, Write { call, verb, name, color, padding, node, precondition, result });
     }
 
     fn add_delete(&mut self, call: &'a Call) {
         let preconditions = &call.request()["preconditions"];
-        let response = call.response();
-        let deleted_uid = if call.is_acknowledged() { response["details"]["uid"].as_str() } else { None };
+
+        // The response is a `Status`, or the deleted Pod.
+        let response = self.response(call);
+        let uid = response["details"]["uid"].as_str().or(response["metadata"]["uid"].as_str());
+        let deleted_uid = if call.is_acknowledged() { uid } else { None };
 
         self.deletes.push(Delete {
             call,
@@ -183,7 +226,8 @@ impl<'a> Operations<'a> {
         }
 
         let rounds = selected_rounds(call).unwrap_or(0..u64::MAX);
-        let listed = self.items(&call.response());
+        let response = self.response(call);
+        let listed = self.items(&response);
         self.collection_deletes.push(CollectionDelete { call, rounds, listed });
     }
 }

@@ -2,7 +2,8 @@
 
 use super::Operations;
 use crate::history::{self, Call, Moment};
-use crate::scenarios::objects::object::{Object, Selector, ends_initial_events, text, version_of};
+use crate::scenarios::objects::object::{Object, ends_initial_events, text, version_of};
+use crate::scenarios::objects::selector::Selector;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -39,6 +40,15 @@ pub(crate) struct Watch<'a> {
     /// resourceVersion after which it starts.
     pub(crate) start: u64,
     pub(crate) events: Vec<Event>,
+    /// When it got a 410, as its response or as its last event.
+    pub(crate) expired: Option<Moment>,
+}
+
+/// A list at an exact resourceVersion, or a later page, that was served or got a 410.
+#[derive(Debug)]
+pub(crate) struct PastRead<'a> {
+    pub(crate) call: &'a Call,
+    pub(crate) version: u64,
 }
 
 #[derive(Debug)]
@@ -68,21 +78,32 @@ impl EventType {
     }
 }
 
-impl<'a> List<'a> {
-    fn new(call: &'a Call, version: u64) -> List<'a> {
-        let freshness = match requested_version(call) {
+impl Watch<'_> {
+    /// The resourceVersion that it has reached.
+    pub(crate) fn position(&self) -> u64 {
+        self.events.last().map_or(self.start, |event| event.version)
+    }
+}
+
+impl Freshness {
+    fn of(call: &Call) -> Freshness {
+        match requested_version(call) {
             None => Freshness::Latest,
             Some(version) if call.parameter("resourceVersionMatch").as_deref() == Some("Exact") => {
                 Freshness::Exact(version)
             }
             Some(version) => Freshness::NotOlderThan(version),
-        };
+        }
+    }
+}
 
+impl<'a> List<'a> {
+    fn new(call: &'a Call, version: u64) -> List<'a> {
         List {
             pages: Vec::new(),
             ended: call.ended,
             selector: Selector::of(call),
-            freshness,
+            freshness: Freshness::of(call),
             version,
             other_version: None,
             items: Vec::new(),
@@ -98,13 +119,17 @@ impl<'a> Operations<'a> {
         let mut unfinished: BTreeMap<(String, Selector), Vec<List<'a>>> = BTreeMap::new();
 
         for call in pages {
-            let page = call.response();
+            let continued = call.parameter("continue").map(|token| (token, Selector::of(call)));
+            let earlier_pages = continued.as_ref().and_then(|key| unfinished.get(key)?.last());
+            self.add_past_read(call, earlier_pages.map(|list| list.version));
+
+            let page = self.response(call);
             let Some(version) = version_of(&page) else { continue };
             let Some(items) = self.items(&page) else { continue };
 
-            let list = match call.parameter("continue") {
+            let list = match continued {
                 None => Some(List::new(call, version)),
-                Some(token) => unfinished.get_mut(&(token, Selector::of(call))).and_then(Vec::pop),
+                Some(key) => unfinished.get_mut(&key).and_then(Vec::pop),
             };
             let Some(mut list) = list else { continue };
 
@@ -125,12 +150,40 @@ impl<'a> Operations<'a> {
         self.lists.extend(unfinished.into_values().flatten());
     }
 
+    /// `continued` is the resourceVersion of the list that the call continues.
+    fn add_past_read(&mut self, call: &'a Call, continued: Option<u64>) {
+        let version = match (continued, Freshness::of(call)) {
+            (Some(version), _) | (None, Freshness::Exact(version)) => version,
+            (None, Freshness::Latest | Freshness::NotOlderThan(_)) => return,
+        };
+
+        if matches!(call.code(), Some(200 | 410)) {
+            self.past_reads.push(PastRead { call, version });
+        }
+    }
+
+    /// Adds the watch if its response was a 410.
+    pub(super) fn add_rejected_watch(&mut self, call: &'a Call) {
+        if call.code() == Some(410)
+            && let Some(start) = requested_version(call)
+        {
+            let selector = Selector::of(call);
+            self.watches.push(Watch { call, selector, start, events: Vec::new(), expired: Some(call.ended) });
+        }
+    }
+
     pub(super) fn add_watch(&mut self, call: &'a Call, recorded: &[history::Event]) {
         let mut start = requested_version(call);
         let mut events = Vec::new();
+        let mut expired = None;
 
         for history::Event { received, line } in recorded {
             let event: Value = serde_json::from_slice(line).unwrap_or_default();
+            self.received.add(call, &event["object"]);
+            if event["type"] == "ERROR" && event["object"]["code"] == 410 {
+                expired = Some(*received);
+            }
+
             // An error has no resourceVersion, and is the last event.
             let Some(version) = version_of(&event["object"]) else { break };
 
@@ -154,7 +207,7 @@ impl<'a> Operations<'a> {
         }
 
         if let Some(start) = start {
-            self.watches.push(Watch { call, selector: Selector::of(call), start, events });
+            self.watches.push(Watch { call, selector: Selector::of(call), start, events, expired });
         }
     }
 }

@@ -1,20 +1,26 @@
 //! Hand-written recordings: for each check one that a correct cluster can produce, and one that it can't.
 
+mod contents;
 mod deletes;
+mod expiry;
 mod lists;
 mod model;
+mod pods;
 mod runs;
 mod watches;
 mod writes;
 
 use super::draft::Draft;
-use super::object::{Object, Requirement, Selector};
+use super::kind::{Endpoint, Kind};
+use super::object::Object;
+use super::selector::{Requirement, Selector};
 use crate::client::Request;
 use crate::history::{CallId, History, Outcome, Recording};
 use crate::scenarios::Scenario;
 use crate::violation::{Guarantee, Violation};
 use crate::workload::Options;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 const COLLECTION: &str = "/api/v1/namespaces/test/configmaps";
 
@@ -27,6 +33,9 @@ fn at(version: u64) -> Object {
         color: "red".to_owned(),
         write: format!("w{version}"),
         before: String::new(),
+        padding: String::new(),
+        node: String::new(),
+        is_ending: false,
     }
 }
 
@@ -53,22 +62,41 @@ impl Object {
         Object { version, ..self }
     }
 
-    fn draft(&self) -> Draft<'static> {
-        let color = if self.color == "red" { "red" } else { "blue" };
-
-        Draft { collection: COLLECTION, name: self.name.clone(), color, token: self.write.clone() }
+    fn draft(&self) -> Draft {
+        self.draft_of(Kind::ConfigMap)
     }
 
+    fn draft_of(&self, kind: Kind) -> Draft {
+        let color = if self.color == "red" { "red" } else { "blue" };
+        let padding = Some(self.padding.clone());
+
+        Draft { endpoint: endpoint(kind), name: self.name.clone(), color, token: self.write.clone(), padding }
+    }
+
+    /// It has the content where each kind has it.
     fn json(&self) -> Value {
-        let Object { version, name, uid, color, write, before } = self;
+        let Object { version, name, uid, color, write, before, padding, node, is_ending } = self;
+        let content = json!({"write": write, "before": before, "padding": padding});
         let metadata = json!({"name": name, "uid": uid, "resourceVersion": version.to_string(), "labels": {"color": color}});
 
-        json!({"metadata": metadata, "data": {"write": write, "before": before}})
+        let mut object = json!({"metadata": metadata, "data": content, "spec": content});
+        object["metadata"]["annotations"] = content;
+        object["spec"]["nodeName"] = node.as_str().into();
+        if *is_ending {
+            object["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
+        }
+        object
     }
 }
 
+fn endpoint(kind: Kind) -> Endpoint {
+    let api_version = if kind == Kind::Custom { "example.com/v1" } else { "v1" };
+
+    Endpoint { kind, api_version: api_version.to_owned(), namespace: "test".to_owned() }
+}
+
 fn red() -> Selector {
-    Selector { color: Some(Requirement::Is("red".to_owned())), name: None }
+    Selector { color: Some(Requirement::Is("red".to_owned())), ..Selector::default() }
 }
 
 fn response(code: u16, body: Value) -> Outcome {
@@ -105,12 +133,20 @@ fn bookmark(version: u64) -> Value {
 }
 
 /// Calls that follow each other, unless a test uses `begin` and `end`.
-struct Script(History);
+struct Script {
+    history: History,
+    kind: Kind,
+    watch_history: Option<Duration>,
+}
 
 impl Script {
     /// Starts with the create of `at(1)`.
     fn new() -> Script {
-        let script = Script(History::new());
+        Script::of(Kind::ConfigMap)
+    }
+
+    fn of(kind: Kind) -> Script {
+        let script = Script { history: History::new(), kind, watch_history: None };
         script.create(at(1));
         script
     }
@@ -118,11 +154,17 @@ impl Script {
     fn begin(&self, request: Request) -> CallId {
         let body = request.body.map(|body| body.to_string()).unwrap_or_default();
 
-        self.0.begin(Scenario::Objects, 0, request.method, request.target, body.into())
+        self.history.begin(
+            self.kind.scenario(),
+            request.server.unwrap_or_default(),
+            request.method,
+            request.target,
+            body.into(),
+        )
     }
 
     fn end(&self, call: CallId, outcome: Outcome) -> &Script {
-        self.0.end(call, outcome);
+        self.history.end(call, outcome);
         self
     }
 
@@ -131,19 +173,19 @@ impl Script {
     }
 
     fn create(&self, object: Object) -> &Script {
-        self.call(object.draft().create(), stored(&object))
+        self.call(object.draft_of(self.kind).create_on(&object.node), stored(&object))
     }
 
     fn merge(&self, object: Object) -> &Script {
-        self.call(object.draft().merge_patch(None), stored(&object))
+        self.call(object.draft_of(self.kind).merge_patch(None), stored(&object))
     }
 
     fn patch(&self, object: Object) -> &Script {
-        self.call(object.draft().json_patch(), stored(&object))
+        self.call(object.draft_of(self.kind).json_patch(), stored(&object))
     }
 
     fn get(&self, object: Object) -> &Script {
-        self.call(Request::get(object.draft().path()), stored(&object))
+        self.call(Request::get(object.draft_of(self.kind).path()), stored(&object))
     }
 
     fn get_nothing(&self) -> &Script {
@@ -151,7 +193,7 @@ impl Script {
     }
 
     fn try_delete(&self, preconditions: Value, outcome: Outcome) -> &Script {
-        self.call(at(1).draft().delete(preconditions), outcome)
+        self.call(at(1).draft_of(self.kind).delete(preconditions), outcome)
     }
 
     fn delete(&self, uid: &str) -> &Script {
@@ -159,31 +201,47 @@ impl Script {
     }
 
     fn list(&self, query: &str, version: u64, items: &[Object]) -> &Script {
-        self.call(Request::get(format!("{COLLECTION}?{query}")), page(version, items, ""))
+        self.call(
+            Request::get(format!("{}?{query}", endpoint(self.kind).collection())),
+            page(version, items, ""),
+        )
     }
 
     fn stream(&self, request: Request, events: &[Value]) -> &Script {
         let call = self.begin(request.with_parameter("watch", "true"));
         self.end(call, Outcome::Response { code: 200, body: Default::default() });
 
-        let watch = self.0.begin_watch(call);
+        let watch = self.history.begin_watch(call);
         for event in events {
-            self.0.add_event(watch, event.to_string().into());
+            self.history.add_event(watch, event.to_string().into());
         }
         self
     }
 
     fn watch(&self, selector: &Selector, start: u64, events: &[Value]) -> &Script {
-        self.stream(selector.add_to(Request::get(format!("{COLLECTION}?resourceVersion={start}"))), events)
+        self.stream(selector.add_to(self.watch_from(start)), events)
+    }
+
+    fn watch_from(&self, start: u64) -> Request {
+        Request::get(format!("{}?resourceVersion={start}", endpoint(self.kind).collection()))
     }
 
     fn recording(&self) -> Recording {
-        self.0.recording(Options::new(0, "test".to_owned()))
+        let options = Options::new(0, "test".to_owned());
+
+        self.history.recording(Options { watch_history: self.watch_history, ..options })
+    }
+
+    /// The number of observations with this unit.
+    fn count(&self, unit: &str) -> usize {
+        let evidence = super::evidence(&self.recording(), self.kind);
+
+        evidence.iter().find(|evidence| evidence.unit == unit).unwrap().count
     }
 
     #[track_caller]
     fn is_correct(&self) -> &Script {
-        let violations = super::check(&self.recording());
+        let violations = super::check(&self.recording(), self.kind);
 
         assert!(violations.is_empty(), "{violations:#?}");
         self
@@ -191,7 +249,7 @@ impl Script {
 
     #[track_caller]
     fn violates(&self, guarantee: Guarantee, words: &str) -> Violation {
-        let violations = super::check(&self.recording());
+        let violations = super::check(&self.recording(), self.kind);
         let found =
             violations.iter().find(|found| found.guarantee == guarantee && found.message.contains(words));
 
@@ -204,19 +262,22 @@ impl Script {
 #[test]
 fn failed_requests_are_no_evidence() {
     let counts = |script: &Script| {
-        super::evidence(&script.recording()).iter().map(|evidence| evidence.count).collect::<Vec<_>>()
+        super::evidence(&script.recording(), script.kind)
+            .iter()
+            .map(|evidence| evidence.count)
+            .collect::<Vec<_>>()
     };
 
-    let script = Script(History::new());
+    let script = Script { history: History::new(), kind: Kind::ConfigMap, watch_history: None };
     script.call(at(1).draft().create(), failure(403, "Forbidden")).list("", 1, &[]).watch(
         &red(),
         1,
         &[bookmark(1)],
     );
-    assert_eq!(counts(&script), [0, 0, 0, 0]);
+    assert_eq!(counts(&script), [0, 0, 0, 0, 0, 0]);
 
     script.create(at(2)).get(at(2)).list("", 2, &[at(2)]).watch(&red(), 1, &[event("ADDED", at(2))]);
-    assert_eq!(counts(&script), [2, 2, 1, 1]);
+    assert_eq!(counts(&script), [2, 2, 1, 1, 4, 0]);
 }
 
 #[test]

@@ -2,8 +2,9 @@
 
 use super::{bookmark, event, failure, page, response, stored};
 use crate::history::{Call, Outcome};
-use crate::scenarios::objects::object::{Object, Selector, round_of, text, version_of};
+use crate::scenarios::objects::object::{Object, round_of, text, version_of};
 use crate::scenarios::objects::operations::name_in;
+use crate::scenarios::objects::selector::Selector;
 use http::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -42,7 +43,7 @@ impl Model {
     pub(super) fn list_for_deletion(&self, call: &Call) -> (Vec<String>, Outcome) {
         let selector = call.parameter("labelSelector").unwrap();
         let is_selected = |object: &&Object| {
-            let round = round_of(&object.name).unwrap();
+            let Some(round) = round_of(&object.name) else { return false };
             match selector.strip_prefix("round<") {
                 Some(end) => round < end.parse().unwrap(),
                 None => selector == format!("round={round},color={}", object.color),

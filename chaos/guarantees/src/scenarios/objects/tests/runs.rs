@@ -2,6 +2,7 @@
 
 use super::model::Model;
 use super::*;
+use crate::client::protobuf;
 use crate::connection::{Body, Connection, SendError};
 use crate::history::{Call, Moment};
 use crate::report::Summary;
@@ -15,7 +16,6 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +163,12 @@ impl Connection for Server {
 
 fn as_call(request: http::Request<Bytes>) -> Call {
     let moment = Moment { order: 0, elapsed: Duration::ZERO };
+    let is_protobuf = request.headers().get("content-type").is_some_and(|name| name == protobuf::MEDIA_TYPE);
+    let body = if is_protobuf {
+        protobuf::decode(request.body()).unwrap().to_string().into()
+    } else {
+        request.body().clone()
+    };
 
     Call {
         id: CallId(0),
@@ -170,7 +176,7 @@ fn as_call(request: http::Request<Bytes>) -> Call {
         server: 0,
         method: request.method().clone(),
         target: request.uri().to_string(),
-        body: request.into_body(),
+        body,
         begun: moment,
         ended: moment,
         outcome: lost(),
@@ -182,7 +188,11 @@ async fn run(seed: u64, fault: Fault, seconds: u64) -> Recording {
     let state = State { model: Model::default(), random, late_writes: Vec::new(), events: 0, patches: 0 };
     let server: Arc<dyn Connection> =
         Arc::new(Server { fault, start: Instant::now(), state: Arc::new(Mutex::new(state)) });
-    let options = Options { scenarios: vec![Scenario::Objects], ..Options::new(seed, "test".to_owned()) };
+    let options = Options {
+        scenarios: vec![Scenario::Objects],
+        resting_objects: 10,
+        ..Options::new(seed, "test".to_owned())
+    };
 
     let mut workload = Workload::start(vec![server], options);
     sleep(Duration::from_secs(seconds)).await;

@@ -62,7 +62,7 @@ fn a_watch_may_start_and_end_anywhere() {
     script.watch(&Selector::default(), 1, &events[..2]).watch(&Selector::default(), 3, &events[2..]);
     script.watch(&Selector::default(), 2, &[bookmark(2), error]).watch(&Selector::default(), 7, &[foreign]);
 
-    let other_name = Selector { color: None, name: Some(Requirement::Is("round0-1".to_owned())) };
+    let other_name = Selector { name: Some(Requirement::Is("round0-1".to_owned())), ..Selector::default() };
     script.watch(&other_name, 1, &[bookmark(9)]).is_correct();
 }
 

@@ -34,7 +34,7 @@ fn a_write_that_is_applied_twice() {
 
     let script = Script::new();
     let second = Object { name: "round0-x".to_owned(), ..at(2).with_uid("x").again_at(3) };
-    script.call(at(2).draft().create_with_generated_name(), lost()).get(at(2).other()).is_correct();
+    script.call(at(2).draft().create_with_generated_name(""), lost()).get(at(2).other()).is_correct();
     script.get(second).violates(WritesApplyOnce, "twice");
 }
 
