@@ -52,6 +52,9 @@ pub(crate) struct Args {
     /// Number of API servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
     pub(super) apiservers: u8,
+    /// Number of ConfigMaps, of Pods and of custom resources that seldom change [default: 2000; 200 in less than a minute]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=10_000))]
+    objects: Option<u16>,
     /// Time after which the history is checked and dropped, and a new workload starts
     #[arg(long = "round-minutes", value_name = "MINUTES", default_value = "2", value_parser = minutes)]
     pub(super) round: Duration,
@@ -70,6 +73,12 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    pub(super) fn resting_objects(&self) -> usize {
+        let default = if self.duration < Duration::from_secs(60) { 200 } else { 2000 };
+
+        self.objects.unwrap_or(default).into()
+    }
+
     /// Whether the fault with this name is selected.
     pub(super) fn wants(&self, fault: &str) -> bool {
         if !self.only.is_empty() {

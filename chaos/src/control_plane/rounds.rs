@@ -154,6 +154,9 @@ impl Run<'_> {
         let round = self.findings.rounds;
         let mut options = Options::new(self.seed.wrapping_add(round), format!("round-{round}"));
         options.has_separate_leases = self.args.second_storage;
+        options.resting_objects = self.args.resting_objects();
+        options.max_object_bytes = Options::LARGE_OBJECT_BYTES;
+        options.watch_history = Some(Options::WATCH_HISTORY);
         let connections = self.plane.servers.iter().map(|server| Arc::clone(&server.api.0)).collect();
         Ok(Workload::start(connections, options))
     }

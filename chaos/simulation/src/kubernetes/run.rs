@@ -6,7 +6,7 @@ use super::control_plane::ControlPlane;
 use super::faults::Fault;
 use super::installation;
 use super::process::ApiSeed;
-use super::settings::STORAGE_PREFIX;
+use super::settings::{STORAGE_PREFIX, keeps_history};
 use crate::random::Random;
 use crate::simulation::{Outcome, SECOND};
 use pintle_guarantees::{Call, Options, Recording, Scenario, Workload, check};
@@ -20,6 +20,10 @@ const LONG_STALL_DURATION: u64 = 41 * SECOND;
 /// Shorter runs leave out what takes long whatever their duration: a takeover, a long stall, and the first start
 /// under faults.
 const FULL_RUN_MIN: u64 = 5 * SECOND;
+/// Number of objects of each kind in a seed with many: just enough for the index of labels.
+const RESTING_OBJECTS: usize = 140;
+/// Size of the largest objects in such a seed.
+const MAX_OBJECT_BYTES: usize = 80 << 10;
 /// Time without progress after which the faults stay as they are, so that a stall can't go unnoticed because
 /// its fault ends or another one excuses it.
 const SUSPECT_AFTER: u64 = 3 * SECOND;
@@ -49,6 +53,11 @@ impl Plan {
 
         let mut faults_duration = seed.fault_seconds * SECOND;
         let is_full_run = faults_duration >= FULL_RUN_MIN;
+        if is_full_run && random.one_in(4) {
+            workload.resting_objects = RESTING_OBJECTS;
+            workload.max_object_bytes = MAX_OBJECT_BYTES;
+        }
+
         let mut fault_interval = random.within(SECOND / 4, 3 * SECOND / 2);
         let first_fault = match random.below(16) {
             0 | 1 if is_full_run => Some(Fault::LeaderAway),
@@ -192,11 +201,16 @@ impl ControlPlane {
         if self.storage.restores() > 0 {
             return None;
         }
-        let Some((recording, errors)) = self.complete(PHASE_MAX, async move { workload.finish().await })
+        let Some((mut recording, errors)) = self.complete(PHASE_MAX, async move { workload.finish().await })
         else {
             self.report_timeout("the workload to end");
             return None;
         };
+
+        let has_compacted = self.faults.counts.contains_key(&Fault::CompactionOvertakes);
+        if keeps_history(&self.servers[0].config) && !has_compacted {
+            recording.options.watch_history = Some(Options::WATCH_HISTORY);
+        }
 
         let violations = check(&recording).into_iter().map(|violation| violation.render(&recording));
         self.storage.broken.extend(violations);

@@ -65,6 +65,14 @@ pub(super) fn draw(directory: &Path, random: &mut Random) -> Config {
     }
 }
 
+/// Whether a server keeps as much history as by default.
+pub(super) fn keeps_history(config: &Config) -> bool {
+    let defaults = defaults(Path::new(""));
+
+    config.watch_history_bytes >= defaults.watch_history_bytes
+        && config.compaction_interval >= defaults.compaction_interval
+}
+
 /// The defaults of `pintle apiserver`, with RBAC and the controllers.
 pub(super) fn defaults(directory: &Path) -> Config {
     let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
