@@ -15,6 +15,12 @@ fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("operations/releases/formats/3").join(name)
 }
 
+/// Text that shrinks by about half, so that its blocks are long enough for a value file.
+fn value(number: usize) -> String {
+    let word = |position| format!("{:08x}", (position as u32).wrapping_mul(2_654_435_761));
+    (200 * number..200 * (number + 1)).map(word).collect()
+}
+
 /// Returns the path of the data directory.
 fn unpack(directory: &Directory) -> PathBuf {
     let archive = File::open(fixture("directory.tar.gz")).unwrap();
@@ -30,7 +36,7 @@ async fn assert_has_all_keys(plan: &Plan) {
     for (number, stored) in found.kvs.iter().enumerate() {
         let key = format!("key-{number:02}");
         assert_eq!(stored.key, key);
-        assert_eq!(*stored.bytes().unwrap(), key.repeat(200));
+        assert_eq!(*stored.bytes().unwrap(), value(number));
     }
 }
 
@@ -38,6 +44,7 @@ async fn assert_has_all_keys(plan: &Plan) {
 async fn state_database_opens() {
     let directory = Directory::new();
     let data = unpack(&directory);
+    assert!(data.join("state/state-2/values-0").is_file());
     // The member could rebuild it from these.
     fs::remove_dir_all(data.join("snapshots")).unwrap();
     let plan = Plan::new(1, "formats");

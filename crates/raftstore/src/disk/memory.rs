@@ -98,7 +98,7 @@ impl MemoryDisk {
         content.now = now;
     }
 
-    /// Makes writes fail after `batches` more.
+    /// Makes writes and syncs fail after `batches` more.
     pub fn fail_after(&self, batches: u64) {
         self.0.lock().fails_after = Some(batches);
     }
@@ -155,6 +155,13 @@ impl Disk for MemoryDisk {
             apply(&mut content.flushed, batch);
         }
         Ok(())
+    }
+
+    fn sync(&self) -> Result<(), DiskError> {
+        if self.0.lock().fails_after == Some(0) {
+            return Err(DiskError::system("can't be synced", "the disk failed"));
+        }
+        self.flush()
     }
 
     fn size(&self) -> Result<u64, DiskError> {

@@ -243,6 +243,18 @@ mod tests {
     }
 
     #[test]
+    fn only_values_without_a_lease_are_kept() {
+        let mut index = KeyIndex::new(true);
+        for (revision, key, lease) in [(2, "event", 7), (3, "pod", 0)] {
+            let version = Version { at: ChangeId { revision, sub: 0 }, created: revision, version: 1, lease };
+            index.push(&Record { key: bytes(key), value: bytes("value"), version }).unwrap();
+            assert_eq!(index.get(key.as_bytes()), Some(version));
+        }
+
+        assert_eq!([index.value(b"event"), index.value(b"pod")], [None, Some(&bytes("value"))]);
+    }
+
+    #[test]
     fn keys_are_compacted_in_steps() {
         let mut index = KeyIndex::default();
         for (revision, key) in (2..).zip(["a", "b", "c", "a", "b"]) {

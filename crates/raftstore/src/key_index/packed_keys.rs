@@ -40,7 +40,8 @@ struct Cursor {
 impl PackedKey<'_> {
     /// Copies the key.
     pub fn to_bytes(self) -> Bytes {
-        self.keys.cursor(self.position + 1).key.into()
+        // Without the capacity that a longer key before it has needed.
+        self.keys.cursor(self.position + 1).key.into_boxed_slice().into()
     }
 }
 

@@ -18,11 +18,11 @@ use crate::key_index::{ChangeId, Record};
 use bytes::{Buf, BufMut, Bytes};
 use std::ops::Range;
 
-/// Size at which a block is complete. A longer record has a block of its own, so a block of several records is always
-/// one piece.
+/// Size at which a block is complete. A block of several records is always one piece.
 pub(super) const BLOCK_BYTES: usize = 15 << 10;
 /// The same for records that compression makes fit into one piece. Longer blocks compress better, and there are fewer
-/// of them: an Event keeps its block, and an entry in the index of blocks, for an hour.
+/// of them: an Event keeps its block, and an entry in the index of blocks, for an hour. The price is that
+/// the read of a single record decompresses more.
 pub(super) const COMPRESSIBLE_BLOCK_BYTES: usize = 4 * BLOCK_BYTES;
 // A block is written again when less than half of it is left, and may then no longer shrink.
 const _: () =

@@ -18,6 +18,8 @@ pub(super) struct BlockPacker {
     /// The block that is being filled.
     pub(super) open: Option<Block>,
     compressor: Option<Compressor>,
+    /// Whether a long block has not shrunk enough. The next ones would be compressed twice, too.
+    has_split: bool,
 }
 
 impl BlockPacker {
@@ -26,7 +28,7 @@ impl BlockPacker {
         let compressor = compresses.then(Compressor::default);
         // Both came with the same cluster version.
         let batch = Batch { separates_values: compresses, ..Batch::default() };
-        BlockPacker { batch, blocks: Vec::new(), bytes: 0, open: None, compressor }
+        BlockPacker { batch, blocks: Vec::new(), bytes: 0, open: None, compressor, has_split: false }
     }
 
     /// Adds a record, also to the checksum.
@@ -34,7 +36,7 @@ impl BlockPacker {
         let at = record.version.at;
         set_checksum.add(set_checksum::of_record(at));
 
-        let is_compressible = self.compressor.is_some_and(Compressor::expects_gain);
+        let is_compressible = !self.has_split && self.compressor.is_some_and(Compressor::expects_gain);
         let limit = if is_compressible { COMPRESSIBLE_BLOCK_BYTES } else { BLOCK_BYTES };
         if self.open.as_ref().is_some_and(|block| block.is_full_for(record.encoded_len(), limit)) {
             self.close();
@@ -58,6 +60,7 @@ impl BlockPacker {
         // A reader could see pieces from before and after the removal of a record.
         let length = compressed.as_ref().map_or(bytes, |content| content.len() as u64);
         if count > 1 && pieces(length) > 1 {
+            self.has_split = true;
             block.split().into_iter().for_each(|part| self.put(part));
             return;
         }

@@ -84,7 +84,7 @@ impl DiskBuilder {
         Ok(records)
     }
 
-    /// As [`DiskBuilder::finish`], without the flush.
+    /// As [`DiskBuilder::finish`], without the flush. Shortly after one, it does not wait for the disk.
     pub(crate) fn complete(
         mut self,
         metadata: StateMetadata,
@@ -92,8 +92,11 @@ impl DiskBuilder {
         limits: RecordLimits,
         counters: Arc<Counters>,
     ) -> Result<Records, DiskError> {
+        // A value file would have to be synced before the last batch.
+        self.packing.batch.separates_values = false;
         self.packing.close();
         self.write_provisional()?;
+
         let mut checksums = LeaseChecksums::default();
         leases.iter().for_each(|lease| checksums.add(lease, &mut self.packing.batch));
         let meta = DiskMetadata { metadata: metadata.clone(), records: self.records, leases: checksums };

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Memory overhead of an item in bytes.
 const OVERHEAD: usize = 128;
 /// Bytes counted for removing a record: a part of its block, which the database reads and may rewrite.
-const CLEARED: usize = 4 << 10;
+const CLEARED: usize = 1 << 10;
 /// Maximum bytes of a batch, unless a single item is larger.
 const BATCH_BYTES: usize = 4 << 20;
 

@@ -1,5 +1,5 @@
-//! Reads neighbouring blocks in one scan: sled stores several values together, and reads all of them for each single
-//! lookup.
+//! Reads neighbouring blocks in one scan. Where sled holds the blocks itself, it stores several together, and reads all
+//! of them for each single lookup.
 
 use super::Shared;
 use super::block::{Frames, block_key, pieces, read_block_key, read_first_piece};

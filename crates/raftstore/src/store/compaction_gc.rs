@@ -21,8 +21,8 @@ use tokio::time::Instant;
 
 /// Keys visited per step, while the state is locked.
 const STEP: usize = 256;
-/// Records removed from the state database per batch.
-const BATCH: usize = 256;
+/// Records removed from the state database per batch. Each batch may cost a sync.
+const BATCH: usize = 1024;
 /// Removals wait while more bytes than this are unwritten, so that requests go first.
 const UNWRITTEN_BYTES: usize = 1 << 20;
 /// Retry interval while removals wait for the writer...

@@ -106,7 +106,7 @@ fn visible_changes(shared: &Shared) -> Vec<SizedChange> {
         let state = &inner.state;
         from = state
             .index
-            .walk(&key, STEP, |_, versions| changes.extend(versions.visible_changes(state.compacted)));
+            .walk(&key, STEP, |versions| changes.extend(versions.visible_changes(state.compacted)));
     }
 
     changes.sort_unstable_by_key(|change| change.at);

@@ -1,5 +1,5 @@
 //! Defragmentation: copies the state database without compacted revisions and removes the old one. The file of sled
-//! never shrinks, and removing most of its content would first need as much space again. Requests are served meanwhile.
+//! never shrinks, and a value file stays as long as one of its blocks does. Requests are served meanwhile.
 //!
 //! ```text
 //! pin compacted revisions: copy visible revisions --> copy newer revisions
@@ -79,14 +79,21 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
         return Ok(false);
     }
 
-    let copy = copy_size(visible_bytes(shared, &records));
+    let copy = database_size(shared, visible_bytes(shared, &records));
     let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
     let has_purpose = is_temporary || frees_enough(size, copy, is_space_short);
     Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(FREE_MIN))
 }
 
-/// Whether a copy frees half of the file, or a quarter when space is short. Otherwise it is cheaper to remove single
-/// records, whose space sled uses again.
+/// Expected size of a new database with this many bytes of records. If it were too high, the removal of single records
+/// would be chosen instead, which appends to the value files and could take the space of the copy.
+fn database_size(shared: &Shared, bytes: u64) -> u64 {
+    let has_value_files = shared.options.compression.is_on();
+    if has_value_files { bytes.saturating_add(bytes / 8) } else { copy_size(bytes) }
+}
+
+/// Whether a copy frees half of the database, or a quarter when space is short. Otherwise it is cheaper to remove single
+/// records.
 fn frees_enough(file: u64, copy: u64, is_space_short: bool) -> bool {
     let freed_min = if is_space_short { file / 4 } else { file / 2 };
     file.saturating_sub(copy) >= freed_min
@@ -98,7 +105,7 @@ fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
 
 /// Fails unless `bytes` more can be copied.
 fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
-    let needed = copy_size(bytes).saturating_add(FREE_MIN);
+    let needed = database_size(shared, bytes).saturating_add(FREE_MIN);
     let free = free_bytes(shared)?;
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }

@@ -8,7 +8,8 @@ use crate::snapshots::SnapshotError;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Size of a new state database with this many bytes of records. A snapshot of them is smaller.
+/// Size of a new state database with this many bytes of records in sled. With value files it is smaller, and so is a
+/// snapshot.
 pub(super) fn copy_size(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 2)
 }

@@ -4,11 +4,14 @@ use super::model::{Model, key};
 use super::rng::Rng;
 use super::world::{World, everything};
 use bytes::Bytes;
-use pintle_raftstore::compression::Compression;
+use pintle_raftstore::compression::{self, Compression};
 use pintle_raftstore::disk::{Disk, SledVolume};
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::store::{EntryContent, MemoryLimits, OpenError, Options, Store};
+use pintle_wire::pintle::command::command::Command as Body;
+use pintle_wire::pintle::command::{ClusterVersion, Command};
+use prost::Message;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -69,6 +72,38 @@ fn compacting_most_revisions_frees_disk_space() {
         assert_eq!(store.revision(), model.revision());
         assert_eq!(everything(&store, 0).unwrap(), *model.now());
         assert_eq!(everything(&store, revision).unwrap(), *model.revisions[revision as usize]);
+    }
+}
+
+#[test]
+fn value_files_are_removed_after_a_compaction_unless_a_few_records_keep_them() {
+    // The second case is large enough for a defragmentation.
+    for (count, lasting_one_in, copies) in [(40, u64::MAX, 0), (80, 4, 1)] {
+        let directory = Directory::new(&format!("value-files-{count}"));
+        let store = open(&directory.0);
+        let mut model = Model::new();
+        let raise = Body::ClusterVersion(ClusterVersion { version: compression::CLUSTER_VERSION });
+        apply(&store, Command { command: Some(raise) }.encode_to_vec().into());
+        store.flush().unwrap();
+
+        let value = Rng::new(1).bytes(MEBIBYTE as usize);
+        for number in 1..=count {
+            let is_lasting = number % lasting_one_in == 0;
+            apply(&store, model.put(key(if is_lasting { number } else { 0 }), value.clone()));
+        }
+        store.flush().unwrap();
+        let size_before = store.size().unwrap();
+
+        apply(&store, model.compact_at(model.revision()));
+        store.wait_for_compaction_gc();
+        store.flush().unwrap();
+
+        let size = store.size().unwrap();
+        assert!(size < size_before / 2, "{size} of {size_before} bytes");
+        assert!(directory.0.join(format!("state-{}", 1 + copies)).is_dir());
+
+        drop(store);
+        assert!(everything(&open(&directory.0), 0).unwrap() == *model.now());
     }
 }
 

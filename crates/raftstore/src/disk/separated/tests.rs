@@ -79,7 +79,9 @@ fn a_power_loss_leaves_the_content_after_some_batch_and_unused_files_go() {
         states.push(state);
 
         if random(10) % 40 == 0 {
-            medium.index().lose_power(|| random(11) % 2 == 0);
+            let mut kept_batches = 0..random(11) % 20;
+            medium.index().lose_power(|| kept_batches.next().is_some());
+            medium.files.sync().unwrap();
             medium.files.lose_power(|| false);
             disk = medium.open();
 
@@ -89,6 +91,50 @@ fn a_power_loss_leaves_the_content_after_some_batch_and_unused_files_go() {
         }
         assert!(medium.files.list().unwrap().len() <= 3, "step {step}");
     }
+}
+
+#[test]
+fn the_index_has_a_locator_only_when_its_value_is_durable() {
+    for operations in 0.. {
+        let medium = Medium::new();
+        let disk = medium.open();
+        medium.files.fail_after(operations);
+        let written = disk.write(batch([(1, Some(large(1))), (2, Some(large(2)))]));
+
+        medium.files.lose_power(|| false);
+        let found = content(&medium.open()).unwrap();
+        if written.is_ok() {
+            assert!(operations > 2 && found == [(key(1), large(1)), (key(2), large(2))].into());
+            return;
+        }
+        assert!(found.is_empty(), "after {operations} operations");
+    }
+}
+
+#[test]
+fn a_file_is_removed_only_when_the_index_is_durable() {
+    let medium = Medium::new();
+    let disk = medium.open();
+    disk.write(batch((0..=FILE_VALUES).map(|number| (number, Some(large(1)))))).unwrap();
+
+    medium.index().fail_after(1);
+    let error = disk.write(batch((0..FILE_VALUES).map(|number| (number, None)))).unwrap_err();
+
+    assert_eq!(error.doing, "can't be synced");
+    assert_eq!(medium.files.list().unwrap(), ["values-0", "values-1"]);
+}
+
+#[test]
+fn provisional_values_are_synced_by_the_next_other_batch() {
+    let medium = Medium::new();
+    let disk = medium.open();
+    let durable = || medium.files.after_power_loss(|| false).bytes("values-0");
+
+    disk.write(Batch { is_provisional: true, ..batch([(1, Some(large(1)))]) }).unwrap();
+    assert!(durable() != large(1));
+
+    disk.write(batch([(2, Some(vec![2]))])).unwrap();
+    assert!(durable() == large(1));
 }
 
 #[test]

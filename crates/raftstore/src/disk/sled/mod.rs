@@ -198,8 +198,9 @@ impl Disk for SledDisk {
         let began = Instant::now();
         let value = catch_panics("can't be read", || self.db().get(key))?;
 
-        // sled reads the whole node, unless it has cached it.
-        self.note_cached(NODE_BYTES.min(readable_in(began.elapsed())))?;
+        // sled reads the whole node, unless it has cached it. The neighbours of a value are about as long.
+        let node_bytes = value.as_ref().map_or(0, |value| NODE_BYTES.min(2 * NODE_VALUES * value.len()));
+        self.note_cached(node_bytes.min(readable_in(began.elapsed())))?;
         Ok(value.filter(|value| *value != PLACEHOLDER).map(|value| value.to_vec()))
     }
 
