@@ -23,8 +23,9 @@ use tokio::time::Instant;
 const STEP: usize = 256;
 /// Records removed from the state database per batch. Each batch may cost a sync.
 const BATCH: usize = 1024;
-/// Removals wait while more bytes than this are unwritten, so that requests go first.
-const UNWRITTEN_BYTES: usize = 1 << 20;
+/// Removals wait while more bytes than this are unwritten, so that requests go first. The writer then has enough to
+/// begin at once.
+const UNWRITTEN_BYTES: usize = 2 << 20;
 /// Retry interval while removals wait for the writer...
 const WRITER_RETRY: Duration = Duration::from_millis(5);
 /// ...and for a pin.

@@ -1,5 +1,5 @@
 //! Defragmentation: copies the state database without compacted revisions and removes the old one. The file of sled
-//! never shrinks, and a value file stays as long as one of its blocks does. Requests are served meanwhile.
+//! never shrinks, and value files do so only in the course of later writes. Requests are served meanwhile.
 //!
 //! ```text
 //! pin compacted revisions: copy visible revisions --> copy newer revisions
@@ -79,14 +79,15 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
         return Ok(false);
     }
 
-    let copy = database_size(shared, visible_bytes(shared, &records));
+    let visible = visible_bytes(shared, &records);
     let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
+    let copy = if is_space_short { database_size(shared, visible) } else { copy_size(visible) };
     let has_purpose = is_temporary || frees_enough(size, copy, is_space_short);
     Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(FREE_MIN))
 }
 
-/// Expected size of a new database with this many bytes of records. If it were too high, the removal of single records
-/// would be chosen instead, which appends to the value files and could take the space of the copy.
+/// Expected size of a new database with this many bytes of records. While space is short it must not be too high: the
+/// removal of single records would be chosen, which first appends to the value files, and takes the space of the copy.
 fn database_size(shared: &Shared, bytes: u64) -> u64 {
     let has_value_files = shared.options.compression.is_on();
     if has_value_files { bytes.saturating_add(bytes / 8) } else { copy_size(bytes) }

@@ -339,7 +339,7 @@ impl Default for MemoryLimits {
             unwritten_bytes: 16 << 20,
             cached_bytes: 16 << 20,
             write_after: Duration::from_millis(500),
-            write_bytes: 1 << 20,
+            write_bytes: 2 << 20,
             shares_values: false,
         }
     }

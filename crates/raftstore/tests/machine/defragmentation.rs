@@ -76,7 +76,7 @@ fn compacting_most_revisions_frees_disk_space() {
 }
 
 #[test]
-fn value_files_are_removed_after_a_compaction_unless_a_few_records_keep_them() {
+fn value_files_are_removed_or_copied_after_a_compaction() {
     // The second case is large enough for a defragmentation.
     for (count, lasting_one_in, copies) in [(40, u64::MAX, 0), (80, 4, 1)] {
         let directory = Directory::new(&format!("value-files-{count}"));

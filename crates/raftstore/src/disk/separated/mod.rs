@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Two orders keep a power loss harmless: a value is durable before the index has its locator, and the index is durable
-//! before a file is removed. A file is removed when none of its values is left; a defragmentation frees the others.
+//! before a file is removed. A file is removed when none of its values is left. While much space is unused, batches
+//! also move a few values out of the emptiest file.
 
 mod value_files;
 
@@ -27,10 +28,16 @@ use value_files::{Extent, Writer};
 
 /// Shorter values stay in the index: a file would cost them a sync.
 const SEPARATED_MIN: usize = 1 << 10;
+/// Most values, and bytes of them, that one batch moves.
+const MOVED_VALUES: usize = 256;
+const MOVED_BYTES: usize = 1 << 20;
 /// Key of the marker, after all others.
 const MARKER_KEY: &[u8] = b"\xff";
 /// Length of a locator in bytes.
 const LOCATOR_BYTES: usize = 8 + 8 + 8 + 2;
+
+/// New values by key; `None` for a removed one.
+type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
 /// An index with its value files.
 #[derive(Debug)]
@@ -66,7 +73,7 @@ impl SeparatedDisk {
             key.clone_into(&mut previous);
 
             if let Some(extent) = self.extent(stored) {
-                writer.reference(extent);
+                writer.reference(key, extent);
             }
             if is_sorted { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
@@ -98,10 +105,10 @@ impl SeparatedDisk {
 
     /// Appends the large values of a batch to the files, and replaces them by their locators.
     fn separate(&self, batch: &mut Batch, writer: &mut Writer<'_>) -> io::Result<()> {
-        let values = batch.changes.iter_mut().filter_map(|(_, value)| value.as_mut());
         let mut begins_file = false;
-        for value in values.filter(|value| value.len() >= SEPARATED_MIN) {
-            let extent = writer.append(value)?;
+        for (key, value) in &mut batch.changes {
+            let Some(value) = value.as_mut().filter(|value| value.len() >= SEPARATED_MIN) else { continue };
+            let extent = writer.append(key, value)?;
             begins_file |= extent.offset == 0;
             *value = self.locator(extent);
         }
@@ -112,13 +119,33 @@ impl SeparatedDisk {
         Ok(())
     }
 
-    /// The values in files that a batch replaces or removes.
-    fn replaced_by(&self, batch: &Batch) -> Result<Vec<Extent>, DiskError> {
-        let mut replaced = Vec::new();
-        for (key, _) in &batch.changes {
-            replaced.extend(self.index.get(key)?.and_then(|stored| self.extent(&stored)));
+    /// Values that keep a file from being removed. Writing them again moves them.
+    fn values_to_move(&self, writer: &Writer<'_>) -> Result<Changes, DiskError> {
+        let missing = || DiskError::damage("can't be written", "a value is missing in the index");
+        let mut moved = Changes::new();
+        let mut bytes = 0;
+
+        for key in writer.keys_to_move(MOVED_VALUES) {
+            let value = self.get(&key)?.ok_or_else(missing)?;
+            bytes += value.len();
+            moved.insert(key.into(), Some(value));
+            if bytes >= MOVED_BYTES {
+                break;
+            }
         }
-        Ok(replaced)
+        Ok(moved)
+    }
+
+    /// Notes the values in files that the changes replace or remove. Returns whether there are any.
+    fn release_replaced(&self, changes: &Changes, writer: &mut Writer<'_>) -> Result<bool, DiskError> {
+        let mut has_released = false;
+        for key in changes.keys() {
+            if let Some(extent) = self.index.get(key)?.and_then(|stored| self.extent(&stored)) {
+                writer.release(key, extent);
+                has_released = true;
+            }
+        }
+        Ok(has_released)
     }
 
     fn remove_unused_files(&self, writer: &mut Writer<'_>) -> Result<(), DiskError> {
@@ -180,9 +207,16 @@ impl Disk for SeparatedDisk {
         };
 
         // Only the last change of a key counts, also for the references.
-        let last_changes: BTreeMap<_, _> = batch.changes.drain(..).collect();
-        batch.changes.extend(last_changes);
-        let replaced = self.replaced_by(&batch)?;
+        let mut changes: Changes = batch.changes.drain(..).collect();
+        let has_released = self.release_replaced(&changes, &mut writer)?;
+
+        // A compaction that is under way may empty the file by itself. And so no moved value is one that changes.
+        if batch.separates_values && !has_released {
+            let moved = self.values_to_move(&writer)?;
+            self.release_replaced(&moved, &mut writer)?;
+            changes.extend(moved);
+        }
+        batch.changes.extend(changes);
 
         if batch.separates_values {
             self.separate(&mut batch, &mut writer).map_err(|error| unwritable(&error))?;
@@ -192,7 +226,6 @@ impl Disk for SeparatedDisk {
         }
         self.index.write(batch)?;
 
-        replaced.into_iter().for_each(|extent| writer.release(extent));
         self.remove_unused_files(&mut writer)
     }
 

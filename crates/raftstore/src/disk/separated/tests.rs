@@ -166,6 +166,25 @@ fn a_reader_follows_values_that_are_replaced_under_it() {
 }
 
 #[test]
+fn values_that_last_are_moved_out_of_files_that_are_mostly_unused() {
+    let medium = Medium::new();
+    let disk = medium.open();
+    let numbers = 0..=2 * FILE_VALUES;
+    disk.write(batch(numbers.clone().map(|number| (number, Some(large(number as u8)))))).unwrap();
+
+    // A quarter of the first file lasts, and three quarters of the second.
+    let is_removed = |number: &u64| number.is_multiple_of(4) == (*number >= FILE_VALUES);
+    disk.write(batch(numbers.filter(is_removed).map(|number| (number, None)))).unwrap();
+    let before = content(&disk).unwrap();
+
+    for _ in 0..4 {
+        disk.write(batch([])).unwrap();
+    }
+    assert_eq!(medium.files.list().unwrap(), ["values-1", "values-2"]);
+    assert!(content(&medium.open()).unwrap() == before);
+}
+
+#[test]
 fn a_lost_file_is_damage() {
     let medium = Medium::new();
     medium.open().write(batch([(1, Some(large(1)))])).unwrap();

@@ -2,6 +2,8 @@
 //! has its own checksum.
 
 use crate::files::{File, Files};
+use crate::key_index::{KeyMap, PackedKey};
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::BTreeMap;
 use std::io;
@@ -14,6 +16,8 @@ const PREFIX: &str = "values-";
 const FILE_BYTES_MIN: u64 = 8 << 20;
 /// ...or with this part of all files, if that is more: each file stays open.
 const FILES: u64 = 64;
+/// Files are cleaned while more than one in this many of their bytes is unused.
+const UNUSED_ONE_IN: u64 = 5;
 
 /// Position of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,12 +40,20 @@ pub(in crate::disk) struct ValueFiles {
 
 #[derive(Debug, Default)]
 struct WriterState {
-    /// Number of values that the index has in each file.
-    references: BTreeMap<u64, u64>,
+    /// By number.
+    usage: BTreeMap<u64, Usage>,
     /// The file that grows. After a start it is a new one, because the end of the last may be torn.
     newest: Option<NewestFile>,
     next_number: u64,
     is_frozen: bool,
+}
+
+/// What the index has in one file.
+#[derive(Debug, Default)]
+struct Usage {
+    file_bytes: u64,
+    used_bytes: u64,
+    keys: KeyMap<()>,
 }
 
 #[derive(Debug)]
@@ -62,18 +74,19 @@ impl ValueFiles {
     /// Opens the files in a directory. They count as unused until [`Writer::reference`] is called.
     pub(in crate::disk) fn open(directory: Arc<dyn Files>) -> io::Result<ValueFiles> {
         let mut open = BTreeMap::new();
-        let mut bytes = 0;
+        let mut usage = BTreeMap::new();
         for name in directory.list()? {
             let Some(number) = name.strip_prefix(PREFIX).and_then(|digits| digits.parse().ok()) else {
                 continue;
             };
             let file = directory.open(&name)?;
-            bytes += file.size()?;
+            usage.insert(number, Usage { file_bytes: file.size()?, ..Usage::default() });
             open.insert(number, file);
         }
 
+        let bytes: u64 = usage.values().map(|usage| usage.file_bytes).sum();
         let state = WriterState {
-            references: open.keys().map(|number| (*number, 0)).collect(),
+            usage,
             next_number: open.keys().next_back().map_or(0, |last: &u64| last.wrapping_add(1)),
             ..WriterState::default()
         };
@@ -108,8 +121,8 @@ impl ValueFiles {
 }
 
 impl Writer<'_> {
-    /// Appends a value, and counts a reference to it.
-    pub(super) fn append(&mut self, value: &[u8]) -> io::Result<Extent> {
+    /// Appends the value of a key.
+    pub(super) fn append(&mut self, key: &[u8], value: &[u8]) -> io::Result<Extent> {
         let length = u16::try_from(value.len()).map_err(io::Error::other)?;
         let complete_bytes = FILE_BYTES_MIN.max(self.files.bytes() / FILES);
         if self.state.newest.as_ref().is_none_or(|newest| newest.bytes >= complete_bytes) {
@@ -122,7 +135,8 @@ impl Writer<'_> {
         newest.bytes += u64::from(length);
 
         self.files.bytes.fetch_add(length.into(), Ordering::Relaxed);
-        self.reference(extent);
+        self.state.usage.entry(extent.file).or_default().file_bytes += u64::from(length);
+        self.reference(key, extent);
         Ok(extent)
     }
 
@@ -137,33 +151,59 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Counts a value that the index has. If its file is missing, its read reports that.
-    pub(super) fn reference(&mut self, extent: Extent) {
-        if let Some(count) = self.state.references.get_mut(&extent.file) {
-            *count += 1;
+    /// Notes a value that the index has. If its file is missing, its read reports that.
+    pub(super) fn reference(&mut self, key: &[u8], extent: Extent) {
+        if let Some(usage) = self.state.usage.get_mut(&extent.file) {
+            usage.used_bytes += u64::from(extent.length);
+            usage.keys.insert(key, ());
         }
     }
 
-    /// Counts a value that the index no longer has.
-    pub(super) fn release(&mut self, extent: Extent) {
-        if let Some(count) = self.state.references.get_mut(&extent.file) {
-            *count = count.saturating_sub(1);
+    /// Notes a value that the index loses. Call it before the key gets another one, which may be in the same file.
+    pub(super) fn release(&mut self, key: &[u8], extent: Extent) {
+        if let Some(usage) = self.state.usage.get_mut(&extent.file) {
+            usage.used_bytes = usage.used_bytes.saturating_sub(extent.length.into());
+            usage.keys.remove(key);
         }
     }
 
     /// Numbers of the complete files in which the index has no value.
     pub(super) fn unused(&self) -> Vec<u64> {
-        let newest = self.state.newest.as_ref().map(|newest| newest.number);
-        let empty = self.state.references.iter().filter(|(_, count)| **count == 0);
-        empty.map(|(number, _)| *number).filter(|number| Some(*number) != newest).collect()
+        self.complete().filter(|(_, usage)| usage.keys.is_empty()).map(|(number, _)| number).collect()
+    }
+
+    /// Up to `limit` keys whose values should move, because they keep the emptiest file. A file that is half used is
+    /// left alone, so no more bytes are moved than freed.
+    pub(super) fn keys_to_move(&self, limit: usize) -> Vec<Bytes> {
+        let used_bytes: u64 = self.state.usage.values().map(|usage| usage.used_bytes).sum();
+        let unused_bytes = self.files.bytes().saturating_sub(used_bytes);
+        if unused_bytes * UNUSED_ONE_IN <= self.files.bytes() {
+            return Vec::new();
+        }
+
+        let sparse =
+            self.complete().map(|(_, usage)| usage).filter(|usage| 2 * usage.used_bytes < usage.file_bytes);
+        let emptiest = sparse.min_by_key(|usage| usage.used_bytes * 1000 / usage.file_bytes);
+        emptiest
+            .into_iter()
+            .flat_map(|usage| usage.keys.keys())
+            .take(limit)
+            .map(PackedKey::to_bytes)
+            .collect()
     }
 
     pub(super) fn remove(&mut self, number: u64) -> io::Result<()> {
-        self.state.references.remove(&number);
-        let Some(file) = self.files.open.write().remove(&number) else { return Ok(()) };
+        let usage = self.state.usage.remove(&number).unwrap_or_default();
+        self.files.bytes.fetch_sub(usage.file_bytes, Ordering::Relaxed);
 
-        self.files.bytes.fetch_sub(file.size()?, Ordering::Relaxed);
+        self.files.open.write().remove(&number);
         self.files.directory.remove(&name(number))
+    }
+
+    fn complete(&self) -> impl Iterator<Item = (u64, &Usage)> {
+        let newest = self.state.newest.as_ref().map(|newest| newest.number);
+        let all = self.state.usage.iter().map(|(number, usage)| (*number, usage));
+        all.filter(move |(number, _)| Some(*number) != newest)
     }
 
     fn begin_file(&mut self) -> io::Result<()> {
@@ -174,7 +214,6 @@ impl Writer<'_> {
         self.files.directory.sync()?;
 
         self.files.open.write().insert(number, Arc::clone(&file));
-        self.state.references.insert(number, 0);
         self.state.newest = Some(NewestFile { number, file, bytes: 0, synced_bytes: 0 });
         self.state.next_number = number.wrapping_add(1);
         Ok(())
