@@ -44,6 +44,8 @@ pub struct Options {
     /// violation. Set it only if each connection leads to one server, and to less than the minute after which
     /// Pintle gives up a stalled storage watch.
     pub watch_history: Option<Duration>,
+    /// Whether objects may be stored again without a change, as during the rotation of an encryption key.
+    pub has_rewrites: bool,
     /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
     pub settle_timeout: Duration,
 }
@@ -69,6 +71,7 @@ impl Options {
             resting_objects: 0,
             max_object_bytes: 0,
             watch_history: None,
+            has_rewrites: false,
             settle_timeout: Duration::from_secs(120),
         }
     }

@@ -11,8 +11,7 @@
 //! Limits:
 //! - resourceVersions are compared as numbers, so a restore of the storage is reported as lost writes.
 //! - Nothing else may write to the objects. An annotation by a controller looks like a write that was
-//!   applied twice. So does an empty patch that stores the object again, as after a change of the encryption
-//!   key.
+//!   applied twice. So does a rewrite after a change of the encryption key, unless `Options::has_rewrites` is set.
 //! - A Pod that is terminating or has failed may change without a write, and any Pod may be deleted.
 //! - A repeat that changes nothing can't be seen, such as a merge patch twice in a row.
 //! - These lost events are not reported: a bookmark, an event of a foreign object, and the last event before

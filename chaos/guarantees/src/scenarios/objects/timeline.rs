@@ -107,6 +107,15 @@ impl<'a> Timeline<'a> {
         changes[..changes.partition_point(|change| change.object.version < object.version)].last()
     }
 
+    /// Whether a new version may have the content of the one before it, and has.
+    pub(super) fn is_rewrite(&self, object: &Object) -> bool {
+        let has_same_content = |previous: &Change<'_>| {
+            !previous.is_deletion && *object == Object { version: object.version, ..previous.object.clone() }
+        };
+
+        self.operations.has_rewrites && self.previous(object).is_some_and(has_same_content)
+    }
+
     /// The known changes of the same name after this version.
     pub(super) fn later(&self, object: &Object) -> &[Change<'a>] {
         let changes = self.changes_of(&object.name);
@@ -197,7 +206,10 @@ impl<'a> Timeline<'a> {
 
     fn find_unseen_writes(&mut self) {
         for (token, write) in &self.operations.writes {
-            if self.is_unseen(token) {
+            // The only known version with this token may be a rewrite of the one that the write has made.
+            let may_be_rewritten = self.operations.has_rewrites && write.call.is_unknown();
+
+            if self.is_unseen(token) || may_be_rewritten {
                 let begun = self.unseen_writes.entry(&write.name).or_insert(write.call.begun);
                 *begun = write.call.begun.min(*begun);
             }

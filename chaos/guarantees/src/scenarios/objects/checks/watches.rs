@@ -138,7 +138,7 @@ fn allowed_events(
 /// Whether the selector matched the object just before the change, if that is known.
 fn was_selected(timeline: &Timeline<'_>, selector: &Selector, change: &Change<'_>) -> Option<bool> {
     let object = change.object;
-    if change.is_deletion {
+    if change.is_deletion || timeline.is_rewrite(object) {
         return Some(selector.matches(object));
     }
 

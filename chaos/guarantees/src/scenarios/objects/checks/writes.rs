@@ -44,6 +44,9 @@ fn check_change(timeline: &Timeline<'_>, change: &Change<'_>) -> Result<(), Viol
     if change.is_deletion {
         return check_deleted_content(timeline, change);
     }
+    if timeline.is_rewrite(change.object) {
+        return Ok(());
+    }
 
     if change.object.is_ending {
         return check_real_time(timeline, change, write);

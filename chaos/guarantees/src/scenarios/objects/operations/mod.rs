@@ -33,6 +33,8 @@ pub(super) struct Operations<'a> {
     pub(super) received: Received<'a>,
     /// Number of acknowledged changes of the CRD.
     pub(super) crd_changes: usize,
+    /// Whether objects may be stored again without a change.
+    pub(super) has_rewrites: bool,
     /// Most versions are seen many times, but kept once.
     objects: BTreeSet<Rc<Object>>,
 }
@@ -100,7 +102,8 @@ pub(super) fn may_be_applied(call: &Call) -> bool {
 
 impl<'a> Operations<'a> {
     pub(super) fn of(recording: &'a Recording, kind: Kind) -> Operations<'a> {
-        let mut operations = Operations { kind, ..Operations::default() };
+        let has_rewrites = recording.options.has_rewrites;
+        let mut operations = Operations { kind, has_rewrites, ..Operations::default() };
         let mut pages = Vec::new();
 
         for call in recording.calls_of(kind.scenario()) {

@@ -39,6 +39,23 @@ fn a_write_that_is_applied_twice() {
 }
 
 #[test]
+fn a_rewrite_is_correct_only_where_it_is_expected() {
+    let violations_with_rewrites = |script: &Script| {
+        let mut recording = script.recording();
+        recording.options.has_rewrites = true;
+        crate::scenarios::objects::check(&recording)
+    };
+
+    let script = Script::new();
+    script.watch(&red(), 1, &[event("MODIFIED", at(1).again_at(2))]).violates(WritesApplyOnce, "twice");
+    assert!(violations_with_rewrites(&script).is_empty());
+
+    // This rewrite undoes a write.
+    script.merge(at(3)).get(at(1).again_at(4));
+    assert!(violations_with_rewrites(&script).iter().any(|violation| violation.message.contains("twice")));
+}
+
+#[test]
 fn a_write_that_must_not_be_applied() {
     for outcome in [failure(409, "Conflict"), failure(429, ""), Outcome::NotSent(String::new())] {
         let write = at(2).draft().merge_patch(None);
