@@ -59,6 +59,9 @@ pub(crate) enum Failure {
         "none of the selected faults is possible\nhelp: see what was skipped; some faults need three members"
     )]
     NoFault,
+    /// --small-disks without devices.
+    #[error("--small-disks needs loop devices\nhelp: run as root and without --plain, and install e2fsprogs")]
+    NoDevices,
     /// Interrupted by a signal.
     #[error("interrupted")]
     Stopped,

@@ -5,6 +5,7 @@ use crate::clients::{
     Holders, Outages, Readers, SlowWatchers, Watcher, Workload, compact, compactable, put_until_acknowledged,
 };
 use crate::cluster::{Cluster, Settings, find_binary};
+use crate::environment::DEVICE_BYTES;
 use crate::failure::Failure;
 use crate::nemesis::{FAULTS, NO_FAULT, Nemesis, should_grow};
 use crate::observations::{Observations, hashes, reversions};
@@ -38,20 +39,22 @@ pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, 
     let seed = args.seed.unwrap_or_else(rand::random);
     let (nodes, clients, minutes) = (args.nodes, args.clients, args.minutes);
     println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
-    let mut cluster = Cluster::start(Settings {
+    let mut cluster = Cluster::prepare(Settings {
         members: nodes.into(),
         apiservers: 0,
         binary: &find_binary(args.binary.as_deref())?,
         directory: args.directory.as_deref(),
-        grows: should_grow(seed, &faults),
+        device_bytes: DEVICE_BYTES,
+        has_default_reserve: false,
         why_not,
-    })
-    .await?;
+    })?;
+    cluster.start(should_grow(seed, &faults)).await?;
     for left_out in &cluster.environment.left_out {
         println!("skipped: {left_out}");
     }
     let clients = Clients::start(args, seed, &cluster).await?;
-    let mut nemesis = Nemesis::new(seed, &cluster, &faults, &clients.outages);
+    let mut nemesis = Nemesis::new(seed, &clients.outages);
+    nemesis.select(&cluster, |fault| faults.contains(&fault));
     let begun = Instant::now();
     let done = match inject(args, &mut nemesis, &mut cluster, &clients).await {
         Ok(()) => clients.end(&mut cluster, &mut nemesis).await,

@@ -17,6 +17,11 @@ impl Cluster {
         Ok(backup)
     }
 
+    /// What `pintle ctl snapshot status` says of a backup, in JSON.
+    pub(crate) fn backup_status(&self, backup: &Path) -> Result<String, Failure> {
+        self.run_snapshot_command("status", backup, &["--write-out=json".to_owned()])
+    }
+
     /// Replaces the data directories of all members, which must be stopped. The same token gives the same
     /// cluster ID. Without `bumps_revision`, revisions are used again.
     pub(crate) fn restore(
@@ -41,12 +46,17 @@ impl Cluster {
         Ok(())
     }
 
-    fn run_snapshot_command(&self, command: &str, backup: &Path, flags: &[String]) -> Result<(), Failure> {
+    fn run_snapshot_command(
+        &self,
+        command: &str,
+        backup: &Path,
+        flags: &[String],
+    ) -> Result<String, Failure> {
         let binary = self.members[0].process.binary.to_string_lossy();
         let backup = backup.to_string_lossy();
         let mut argv = vec![&*binary, "ctl", "snapshot", command, &*backup];
         argv.extend(flags.iter().map(String::as_str));
 
-        tool::run(&argv).map(drop)
+        tool::run(&argv)
     }
 }

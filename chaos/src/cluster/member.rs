@@ -1,12 +1,14 @@
-//! Process of `pintle storage` with its data directory.
+//! Process of `pintle storage`, or of an API server with embedded storage, with its data directory.
 
 use super::Process;
 use crate::environment::Certificates;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-/// Value of --disk-reserve-bytes.
-pub(crate) const RESERVE_BYTES: u64 = 24 << 20;
+/// Value of --disk-reserve-bytes: small, so that the disks can be small.
+const SMALL_RESERVE_BYTES: u64 = 24 << 20;
+/// Its default.
+const DEFAULT_RESERVE_BYTES: u64 = 192 << 20;
 /// Value of --log-segment-bytes: small, so that there are many segments.
 const SEGMENT_BYTES: u64 = 256 << 10;
 /// Value of --snapshot-log-bytes: small, so that snapshots are frequent.
@@ -35,9 +37,20 @@ pub(crate) struct Member {
     /// Number of lost data directories.
     pub(crate) directories: usize,
     pub(crate) bootstrap: Bootstrap,
+    /// Whether its disk reserve is that of a real installation. Embedded storage has no other.
+    pub(crate) has_default_reserve: bool,
+    /// Limit of the cluster version.
+    pub(crate) max_cluster_version: Option<u32>,
+    /// Command line of the API server in which it is embedded, without the flags of storage.
+    pub(crate) embedded_in: Option<Vec<String>>,
 }
 
 impl Member {
+    /// Free space below which it rejects writes.
+    pub(crate) fn reserve_bytes(&self) -> u64 {
+        if self.has_default_reserve { DEFAULT_RESERVE_BYTES } else { SMALL_RESERVE_BYTES }
+    }
+
     pub(crate) fn directory(&self) -> PathBuf {
         self.disk.join(format!("directory.{}", self.directories))
     }
@@ -52,13 +65,18 @@ impl Member {
 
     /// The flags that `pintle storage` and `pintle ctl snapshot restore` have in common.
     pub(super) fn identity_flags(&self, all: &[Member], token: &str) -> Vec<String> {
+        let data_dir = format!("--data-dir={}", self.directory().display());
+        if self.embedded_in.is_some() {
+            return vec![data_dir];
+        }
+
         let listed = if self.bootstrap == Bootstrap::Alone { std::slice::from_ref(self) } else { all };
         let entry = |member: &Member| format!("{}={}", member.process.name, member.peer_url());
         let entries: Vec<String> = listed.iter().map(entry).collect();
 
         vec![
             format!("--name={}", self.process.name),
-            format!("--data-dir={}", self.directory().display()),
+            data_dir,
             format!("--initial-advertise-peer-urls={}", self.peer_url()),
             format!("--initial-cluster={}", entries.join(",")),
             format!("--initial-cluster-token={token}"),
@@ -67,6 +85,10 @@ impl Member {
 
     /// Its command line.
     pub(crate) fn arguments(&self, all: &[Member], token: &str, certificates: &Certificates) -> Vec<String> {
+        if let Some(apiserver) = &self.embedded_in {
+            return [apiserver.clone(), self.embedded_flags(certificates)].concat();
+        }
+
         let state = if self.bootstrap == Bootstrap::Added { "existing" } else { "new" };
         let mut arguments = vec![
             "storage".to_owned(),
@@ -74,7 +96,7 @@ impl Member {
             format!("--advertise-client-urls={}", self.client_url()),
             format!("--listen-peer-urls={}", self.peer_url()),
             format!("--initial-cluster-state={state}"),
-            format!("--disk-reserve-bytes={RESERVE_BYTES}"),
+            format!("--disk-reserve-bytes={}", self.reserve_bytes()),
             format!("--log-segment-bytes={SEGMENT_BYTES}"),
             format!("--snapshot-log-bytes={SNAPSHOT_LOG_BYTES}"),
             "--client-cert-auth".to_owned(),
@@ -84,6 +106,24 @@ impl Member {
         arguments.extend(self.identity_flags(all, token));
         arguments.extend(certificates.flags("trusted-ca-file", "cert-file", "key-file"));
         arguments.extend(certificates.flags("peer-trusted-ca-file", "peer-cert-file", "peer-key-file"));
+        arguments.extend(self.max_cluster_version.map(|limit| format!("--max-cluster-version={limit}")));
         arguments
+    }
+
+    fn embedded_flags(&self, certificates: &Certificates) -> Vec<String> {
+        let mut flags = vec![
+            format!("--embedded-storage={}", self.directory().display()),
+            format!("--embedded-storage-listen-client-urls={}", self.client_url()),
+        ];
+
+        flags.extend(certificates.flags(
+            "embedded-storage-trusted-ca-file",
+            "embedded-storage-cert-file",
+            "embedded-storage-key-file",
+        ));
+        if let Some(limit) = self.max_cluster_version {
+            flags.push(format!("--embedded-storage-max-cluster-version={limit}"));
+        }
+        flags
     }
 }

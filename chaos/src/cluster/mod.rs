@@ -7,7 +7,7 @@ mod process;
 mod start;
 
 pub(crate) use admin::Admin;
-pub(crate) use member::{Bootstrap, Member, RESERVE_BYTES};
+pub(crate) use member::{Bootstrap, Member};
 pub(crate) use process::{Log, Process};
 pub(crate) use start::{Settings, find_binary};
 
@@ -47,6 +47,11 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn len(&self) -> usize {
         self.members.len()
+    }
+
+    /// Whether its only member runs inside of an API server.
+    pub(crate) fn is_embedded(&self) -> bool {
+        self.members.iter().any(|member| member.embedded_in.is_some())
     }
 
     /// Client of all members.

@@ -17,15 +17,17 @@ pub(crate) struct Settings<'a> {
     pub(crate) binary: &'a Path,
     /// Directory for logs and data; by default a temporary one.
     pub(crate) directory: Option<&'a Path>,
-    /// Whether the first member starts alone.
-    pub(crate) grows: bool,
+    /// Size of the disk of each member.
+    pub(crate) device_bytes: u64,
+    /// Whether members keep as much disk space free as by default.
+    pub(crate) has_default_reserve: bool,
     /// The reason if there are no namespaces.
     pub(crate) why_not: Option<String>,
 }
 
 impl Cluster {
-    /// Starts a new cluster, and waits until it is healthy.
-    pub(crate) async fn start(settings: Settings<'_>) -> Result<Cluster, Failure> {
+    /// A new cluster, whose members wait for [`start`](Self::start).
+    pub(crate) fn prepare(settings: Settings<'_>) -> Result<Cluster, Failure> {
         // Process IDs are not unique across PID namespaces.
         let temporary = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
         let directory = std::path::absolute(settings.directory.map_or_else(temporary, Path::to_owned))?;
@@ -33,7 +35,13 @@ impl Cluster {
 
         let why_not = settings.why_not.clone();
         let mut cluster = Cluster {
-            environment: Environment::prepare(settings.members, settings.apiservers, &directory, why_not)?,
+            environment: Environment::prepare(
+                settings.members,
+                settings.apiservers,
+                settings.device_bytes,
+                &directory,
+                why_not,
+            )?,
             directory,
             is_temporary: settings.directory.is_none(),
             token: "chaos".to_owned(),
@@ -44,12 +52,19 @@ impl Cluster {
         for index in 0..settings.members {
             let member = cluster.new_member(index, &settings)?;
             cluster.members.push(member);
-            if settings.grows {
-                cluster.grow(index).await?;
+        }
+        Ok(cluster)
+    }
+
+    /// Starts the members, and waits until they are healthy. If the cluster `grows`, the first one starts alone.
+    pub(crate) async fn start(&mut self, grows: bool) -> Result<(), Failure> {
+        if grows {
+            for (index, member) in std::mem::take(&mut self.members).into_iter().enumerate() {
+                self.members.push(member);
+                self.grow(index).await?;
             }
         }
-        cluster.heal().await?;
-        Ok(cluster)
+        self.heal().await
     }
 
     fn new_member(&self, index: usize, settings: &Settings<'_>) -> Result<Member, Failure> {
@@ -69,6 +84,9 @@ impl Cluster {
             disk: self.environment.disks[index].path(),
             directories: 0,
             bootstrap: Bootstrap::Together,
+            has_default_reserve: settings.has_default_reserve,
+            max_cluster_version: None,
+            embedded_in: None,
         })
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request};
-use pintle_guarantees::Connection;
+use pintle_guarantees::{Body, Connection};
 use serde_json::{Value, json};
 use std::error::Error;
 use std::sync::Arc;
@@ -37,6 +37,13 @@ impl Response {
     pub(super) fn is_not_found(&self) -> bool {
         self.code == Some(404)
     }
+
+    /// Whether storage has rejected the write for lack of space.
+    pub(super) fn is_no_space(&self) -> bool {
+        let no_space = pintle_storage::Error::NoSpace.to_string();
+
+        self.body["message"].as_str().is_some_and(|message| message.contains(&no_space))
+    }
 }
 
 impl Api {
@@ -54,6 +61,14 @@ impl Api {
         let target = format!("{collection}/{name}?fieldManager=pintle-chaos&force=true");
 
         self.send(Method::PATCH, &target, Some(object)).await
+    }
+
+    /// Starts a watch. Returns the status code and the body; `None` without a response.
+    pub(super) async fn watch(&self, target: &str) -> Option<(u16, Body)> {
+        let request = Request::get(target).body(Bytes::new()).ok()?;
+        let response = tokio::time::timeout(REQUEST_TIMEOUT, self.0.send(request)).await.ok()?.ok()?;
+
+        Some((response.status().as_u16(), response.into_body()))
     }
 
     async fn send(&self, method: Method, target: &str, applied: Option<&Value>) -> Response {
@@ -88,6 +103,11 @@ impl Api {
 
         Ok(Response { code: Some(code), body })
     }
+}
+
+/// The resourceVersion of an object or a list.
+pub(super) fn version_of(object: &Value) -> Option<u64> {
+    object["metadata"]["resourceVersion"].as_str()?.parse().ok()
 }
 
 /// A ConfigMap with one value.

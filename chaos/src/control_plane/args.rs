@@ -1,5 +1,6 @@
 //! Flags of `pintle-chaos control-plane`.
 
+use super::encryption::ROTATION;
 use super::faults::API_FAULTS;
 use crate::nemesis::FAULTS;
 use clap::builder::PossibleValuesParser;
@@ -24,8 +25,10 @@ Examples:
   pintle-chaos control-plane --minutes 10
   pintle-chaos control-plane --kills 1000
   pintle-chaos control-plane --second-storage
+  pintle-chaos control-plane --embedded --encryption --small-disks
   pintle-chaos control-plane --seed 42 --only hung-disk,lose-responses
-  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --binary target/release/pintle";
+  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --binary target/release/pintle
+  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --max-cluster-version 2";
 
 /// Inject faults into API servers and their storage cluster under load, and check the guarantees of the Kubernetes API
 #[derive(Debug, clap::Args)]
@@ -45,25 +48,37 @@ pub(crate) struct Args {
     pub(super) only: Vec<String>,
     /// Number of storage members
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=7))]
-    pub(super) nodes: u8,
+    nodes: u8,
     /// Keep Events and Leases in a second storage cluster of as many members, and kill and pause those too
     #[arg(long, conflicts_with = "upgrade_from")]
     pub(super) second_storage: bool,
     /// Number of API servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
-    pub(super) apiservers: u8,
-    /// Number of ConfigMaps, of Pods and of custom resources that seldom change [default: 2000; 200 in less than a minute]
+    apiservers: u8,
+    /// Number of ConfigMaps, of Pods and of custom resources that seldom change [default: 2000; 200 on small disks or in less than a minute]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(..=10_000))]
     objects: Option<u16>,
+    /// Run one API server with embedded storage, in place of members and API servers
+    #[arg(long, conflicts_with_all = ["nodes", "apiservers", "second_storage"])]
+    pub(super) embedded: bool,
+    /// Encrypt all resources, and rotate the key under load and faults
+    #[arg(long)]
+    pub(super) encryption: bool,
+    /// Use small disks, let history fill them, and leave all compactions to the API servers
+    #[arg(long, conflicts_with = "plain")]
+    pub(super) small_disks: bool,
     /// Time after which the history is checked and dropped, and a new workload starts
     #[arg(long = "round-minutes", value_name = "MINUTES", default_value = "2", value_parser = minutes)]
     pub(super) round: Duration,
     /// Program to test; by default the `pintle` beside this command
     #[arg(long, value_name = "FILE")]
     pub(super) binary: Option<PathBuf>,
-    /// Start with this older program, and upgrade one process after the other under load before the faults begin
+    /// Start with this older program, and upgrade one process after the other under load and faults
     #[arg(long, value_name = "FILE")]
     pub(super) upgrade_from: Option<PathBuf>,
+    /// Hold the cluster at this version during the upgrade, go back to the older program, and upgrade again
+    #[arg(long, value_name = "VERSION", requires = "upgrade_from", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) max_cluster_version: Option<u32>,
     /// Do not create namespaces; disables faults of networks and devices
     #[arg(long)]
     pub(super) plain: bool,
@@ -74,9 +89,19 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn resting_objects(&self) -> usize {
-        let default = if self.duration < Duration::from_secs(60) { 200 } else { 2000 };
+        let default = if self.small_disks || self.duration < Duration::from_secs(60) { 200 } else { 2000 };
 
         self.objects.unwrap_or(default).into()
+    }
+
+    /// Number of storage members.
+    pub(super) fn members(&self) -> usize {
+        if self.embedded { 1 } else { self.nodes.into() }
+    }
+
+    /// Number of API servers with external storage.
+    pub(super) fn separate_servers(&self) -> usize {
+        if self.embedded { 0 } else { self.apiservers.into() }
     }
 
     /// Whether the fault with this name is selected.
@@ -90,7 +115,11 @@ impl Args {
 
 /// Names of the faults of both tiers.
 fn names() -> impl Iterator<Item = &'static str> {
-    API_FAULTS.iter().map(|(_, name, _)| *name).chain(FAULTS.iter().map(|(_, name, _)| *name))
+    API_FAULTS
+        .iter()
+        .map(|(_, name, _)| *name)
+        .chain(FAULTS.iter().map(|(_, name, _)| *name))
+        .chain([ROTATION])
 }
 
 fn minutes(text: &str) -> Result<Duration, String> {
@@ -120,14 +149,21 @@ mod tests {
 
     #[test]
     fn flags_select_faults_of_both_tiers() {
-        assert_eq!(selected("").unwrap().len(), FAULTS.len() + API_FAULTS.len());
+        assert_eq!(selected("").unwrap().len(), FAULTS.len() + API_FAULTS.len() + 1);
         assert_eq!(selected("--kills 5").unwrap(), KILL_FAULTS.into());
         assert_eq!(selected("--kills 5 --only hold,restore").unwrap(), ["hold", "restore"].into());
     }
 
     #[test]
     fn invalid_flags_are_rejected() {
-        for flags in ["--only flood", "--minutes=-1", "--minutes NaN", "--apiservers 1"] {
+        for flags in [
+            "--only flood",
+            "--minutes=-1",
+            "--minutes NaN",
+            "--apiservers 1",
+            "--embedded --nodes 3",
+            "--max-cluster-version 2",
+        ] {
             assert!(selected(flags).is_err(), "{flags}");
         }
     }

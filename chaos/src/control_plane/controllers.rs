@@ -3,8 +3,10 @@
 use super::api::{CONFIG_MAPS, Response, config_map};
 use super::plane::ControlPlane;
 use crate::failure::Failure;
+use pintle_chaos::bounds::Bound;
 use rand::Rng;
 use serde_json::json;
+use tokio::time::Instant;
 
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-controllers";
 
@@ -16,11 +18,12 @@ impl ControlPlane {
         let leader = self.controllers_leader().await?;
         let other = (leader + 1) % self.servers.len();
 
+        let stopped = Instant::now();
         if self.nemesis.random.random_bool(0.5) {
-            self.nemesis.kill_process(&mut self.servers[leader].process).await?;
+            self.nemesis.kill_process(&mut self.processes[leader]).await?;
             self.nemesis.note("killed");
         } else {
-            self.servers[leader].process.hold(true)?;
+            self.processes[leader].hold(true)?;
             self.nemesis.note("paused");
         }
 
@@ -32,9 +35,10 @@ impl ControlPlane {
         let target = format!("{CONFIG_MAPS}/garbage");
         let what = "see the garbage collector of a new leader work";
         self.poll(other, what, async |api| api.get(&target).await, Response::is_not_found).await?;
+        self.nemesis.recovered(Bound::TAKEOVER, stopped);
 
-        self.servers[leader].process.hold(false)?;
-        self.servers[leader].process.start()
+        self.processes[leader].hold(false)?;
+        self.processes[leader].start()
     }
 
     /// Index of the server that holds the Lease. Its identity ends with its address.

@@ -31,12 +31,16 @@ pub(super) enum ApiFault {
     KillSecondAll,
     /// SIGSTOP of all its members.
     HoldSecondAll,
-    /// The storage is restored from a backup. It ends a round, because it loses acknowledged writes.
+    /// The storage is restored from a backup twice, against the manual: revisions are used again.
+    RestoreTwice,
+    /// The storage is restored from a backup as the manual says, while clients write and watch.
     Restore,
+    /// Updates of a few large objects fill the disks with history.
+    FillDisks,
 }
 
 /// All kinds of faults, with their names and frequencies relative to the faults of storage.
-pub(super) const API_FAULTS: [(ApiFault, &str, u32); 13] = [
+pub(super) const API_FAULTS: [(ApiFault, &str, u32); 15] = [
     (ApiFault::Kill, "kill-apiserver", 44),
     (ApiFault::KillAll, "kill-apiservers", 8),
     (ApiFault::KillEverything, "kill-everything", 4),
@@ -49,7 +53,9 @@ pub(super) const API_FAULTS: [(ApiFault, &str, u32); 13] = [
     (ApiFault::KillSecond, "kill-second", 24),
     (ApiFault::KillSecondAll, "kill-second-all", 8),
     (ApiFault::HoldSecondAll, "hold-second-all", 8),
+    (ApiFault::RestoreTwice, "restore-twice", 2),
     (ApiFault::Restore, "restore", 2),
+    (ApiFault::FillDisks, "history-fills-disks", 6),
 ];
 
 impl ApiFault {
@@ -57,10 +63,19 @@ impl ApiFault {
         API_FAULTS.iter().find(|(fault, ..)| *fault == self).map_or("", |(_, name, _)| name)
     }
 
+    /// Whether it loses acknowledged writes, and so can't be a part of a round.
+    pub(super) fn is_restore(self) -> bool {
+        matches!(self, ApiFault::Restore | ApiFault::RestoreTwice)
+    }
+
     /// Whether the fault can be injected into this control plane.
     pub(super) fn is_possible(self, plane: &ControlPlane) -> bool {
         let cluster = &plane.cluster;
         match self {
+            ApiFault::HangingWebhook | ApiFault::RestoreTwice | ApiFault::Restore => true,
+            ApiFault::FillDisks => plane.has_small_disks,
+            // The faults of storage hit this server.
+            _ if cluster.is_embedded() => false,
             ApiFault::Cut => cluster.environment.network.supports_faults(),
             ApiFault::ClockJump => cluster.environment.faketime.is_some(),
             ApiFault::KillSecond | ApiFault::KillSecondAll | ApiFault::HoldSecondAll => {
@@ -72,7 +87,7 @@ impl ApiFault {
 }
 
 impl ControlPlane {
-    /// Injects a fault, and waits until writes continue.
+    /// Injects a fault, and returns at its end.
     pub(super) async fn inject(&mut self, fault: ApiFault) -> Result<(), Failure> {
         self.nemesis.begin(fault.name());
         let injected = match fault {
@@ -88,22 +103,20 @@ impl ControlPlane {
             ApiFault::KillSecond => self.kill_second_member().await,
             ApiFault::KillSecondAll => self.kill_second_cluster().await,
             ApiFault::HoldSecondAll => self.hold_second_cluster().await,
+            ApiFault::RestoreTwice => self.restore_twice().await,
             ApiFault::Restore => self.restore().await,
+            ApiFault::FillDisks => self.fill_disks().await,
         };
-        injected.map_err(|failure| failure.under(fault.name()))?;
-
-        self.nemesis.expect_progress().await;
-        self.nemesis.rest(100..700).await;
-        Ok(())
+        injected.map_err(|failure| failure.under(fault.name()))
     }
 
     async fn kill_one(&mut self) -> Result<(), Failure> {
         let index = self.any_server();
-        self.nemesis.kill_process(&mut self.servers[index].process).await?;
+        self.nemesis.kill_process(&mut self.processes[index]).await?;
         self.nemesis.rest(10..400).await;
         self.nemesis.expect_progress().await;
 
-        self.servers[index].process.start()
+        self.processes[index].start()
     }
 
     /// Kills all API servers, and this number of members.
@@ -111,12 +124,12 @@ impl ControlPlane {
         for index in 0..members {
             self.nemesis.kill(&mut self.cluster, index).await?;
         }
-        for server in &mut self.servers {
-            self.nemesis.kill_process(&mut server.process).await?;
+        for process in &mut self.processes {
+            self.nemesis.kill_process(process).await?;
         }
 
-        for server in &mut self.servers {
-            server.process.start()?;
+        for process in &mut self.processes {
+            process.start()?;
         }
         (0..members).try_for_each(|index| self.cluster.run(index))
     }
@@ -124,11 +137,11 @@ impl ControlPlane {
     /// The server continues with an outdated cache, and with requests that its clients have given up.
     async fn hold(&mut self) -> Result<(), Failure> {
         let index = self.any_server();
-        self.servers[index].process.hold(true)?;
+        self.processes[index].hold(true)?;
         self.nemesis.rest(500..7000).await;
         self.nemesis.expect_progress().await;
 
-        self.servers[index].process.hold(false)
+        self.processes[index].hold(false)
     }
 
     /// Clients still reach the server, and must not get outdated responses.
@@ -159,7 +172,7 @@ impl ControlPlane {
     async fn jump_clock(&mut self) -> Result<(), Failure> {
         let Some(library) = self.cluster.environment.faketime.clone() else { return Ok(()) };
         let index = self.any_server();
-        let clock = self.nemesis.restart_with_clock(&mut self.servers[index].process, &library).await?;
+        let clock = self.nemesis.restart_with_clock(&mut self.processes[index], &library).await?;
         self.heal().await?;
 
         self.nemesis.jump(&clock).await

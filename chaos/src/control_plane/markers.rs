@@ -75,7 +75,7 @@ impl Markers {
             let list = plane.insist(index, "serve a list", async |api| api.get(&consistent).await).await?;
             let listed = versions(&list);
             if listed != self.versions {
-                let name = &plane.servers[index].process.name;
+                let name = &plane.servers[index].name;
                 plane
                     .nemesis
                     .broken(format!("{name} listed {listed:?}, but storage has {:?}", self.versions));

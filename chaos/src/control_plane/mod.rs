@@ -4,7 +4,8 @@
 //! rounds    workload of pintle-guarantees --> each API server --> storage cluster
 //! probes    one write after the other     -->      '--> relay (first server only) --^
 //! faults    of API servers; those of storage come from the nemesis
-//! restore, upgrade    replace the storage or the binaries, and compare markers
+//! steps     of an upgrade or a rotation of keys, with faults between them
+//! restore   between two rounds, with clients and checks of its own
 //! ```
 #![expect(clippy::disallowed_types, reason = "the test must not depend on Pintle's own document type")]
 #![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
@@ -12,7 +13,9 @@
 mod api;
 mod args;
 mod controllers;
+mod encryption;
 mod faults;
+mod full_disks;
 mod markers;
 mod plane;
 mod probes;
@@ -21,6 +24,8 @@ mod report;
 mod restore;
 mod rounds;
 mod second_storage;
+mod servers;
+mod steps;
 mod upgrade;
 mod webhook;
 

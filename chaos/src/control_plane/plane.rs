@@ -1,18 +1,16 @@
 //! The processes of both tiers: their start, their recovery after faults, and their end.
 
 use super::api::{Api, CONFIG_MAPS, Response, config_map};
-use super::probes;
 use super::relay::Relay;
-use super::second_storage;
+use super::servers::{ApiServer, storage_flags};
+use super::{Args, probes, second_storage};
 use crate::clients::Outages;
 use crate::cluster::{Cluster, HEAL_MAX, Member, Process};
 use crate::failure::Failure;
-use crate::https;
 use crate::nemesis::Nemesis;
-use pintle_storage::suite::free_ports;
-use serde_json::json;
+use pintle_chaos::bounds::Bound;
+use rustix::process::Signal;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -21,14 +19,6 @@ use tokio::time::{Instant, sleep};
 /// Delay before a request is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// API server, running or stopped.
-#[derive(Debug)]
-pub(super) struct ApiServer {
-    pub(super) process: Process,
-    pub(super) address: SocketAddr,
-    pub(super) api: Api,
-}
-
 /// A storage cluster with its API servers.
 #[derive(Debug)]
 pub(super) struct ControlPlane {
@@ -36,47 +26,92 @@ pub(super) struct ControlPlane {
     /// Members of the second storage cluster; none without one.
     pub(super) second: Vec<Member>,
     pub(super) servers: Vec<ApiServer>,
+    /// The process of each server. None with embedded storage: that process is the member of the cluster.
+    pub(super) processes: Vec<Process>,
     /// The first API server reaches the members through it. The others connect directly.
     pub(super) relay: Relay,
     pub(super) nemesis: Nemesis,
-    _probes: JoinSet<()>,
+    pub(super) has_small_disks: bool,
+    probes: JoinSet<()>,
 }
 
 impl ControlPlane {
-    /// Prepares API servers for a cluster, with the program of its members. [`heal`](Self::heal) starts them.
+    /// Prepares API servers for a cluster that has not started, with the program of its members.
     pub(super) async fn new(
+        args: &Args,
         cluster: Cluster,
-        second: Vec<Member>,
-        apiservers: usize,
         nemesis: Nemesis,
-        outages: &Arc<Outages>,
     ) -> Result<ControlPlane, Failure> {
         let members: Vec<SocketAddr> = cluster
             .members
             .iter()
             .map(|member| SocketAddr::new(member.address, member.client_port))
             .collect();
-        let relay = Relay::start(cluster.environment.network.own_address(), members.clone()).await?;
+        let mut plane = ControlPlane {
+            second: if args.second_storage { second_storage::members(&cluster)? } else { Vec::new() },
+            servers: Vec::new(),
+            processes: Vec::new(),
+            relay: Relay::start(cluster.environment.network.own_address(), members.clone()).await?,
+            cluster,
+            nemesis,
+            has_small_disks: args.small_disks,
+            probes: JoinSet::new(),
+        };
 
-        let mut servers = Vec::new();
-        for index in 0..apiservers {
-            let storage = if index == 0 { &relay.addresses } else { &members };
-            let mut server = new_server(&cluster, index, storage).await?;
-            server.process.arguments.extend(second_storage::flag(&second));
-            servers.push(server);
+        if args.embedded {
+            plane.embed_storage(args).await?;
         }
-
-        let probes = probes::start(servers.iter().map(|server| server.api.clone()), outages);
-        Ok(ControlPlane { cluster, second, servers, relay, nemesis, _probes: probes })
+        for _ in 0..args.separate_servers() {
+            plane.add_server(args, &members).await?;
+        }
+        Ok(plane)
     }
 
-    /// Starts all stopped processes, and waits until each API server is ready and accepts writes.
+    async fn embed_storage(&mut self, args: &Args) -> Result<(), Failure> {
+        let name = self.cluster.members[0].process.name.clone();
+        let server = ApiServer::new(&self.cluster, name, 0).await?;
+
+        self.cluster.members[0].embedded_in = Some(server.arguments(&self.cluster, args));
+        self.servers.push(server);
+        Ok(())
+    }
+
+    async fn add_server(&mut self, args: &Args, members: &[SocketAddr]) -> Result<(), Failure> {
+        let cluster = &self.cluster;
+        let index = self.servers.len();
+        let namespace = cluster.len() + index;
+        let server = ApiServer::new(cluster, format!("api{index}"), namespace).await?;
+
+        let binary = &cluster.members[0].process.binary;
+        let enter = cluster.environment.network.enter(namespace);
+        let mut process = Process::new(server.name.clone(), binary, &cluster.directory, enter);
+        let storage = if index == 0 { &self.relay.addresses } else { members };
+        process.arguments = server.arguments(cluster, args);
+        process.arguments.extend(storage_flags(cluster, storage));
+        process.arguments.extend(second_storage::flag(&self.second));
+
+        self.servers.push(server);
+        self.processes.push(process);
+        Ok(())
+    }
+
+    /// Starts all processes and the probes. If the storage cluster `grows`, its first member starts alone.
+    pub(super) async fn start(&mut self, grows: bool, outages: &Arc<Outages>) -> Result<(), Failure> {
+        self.cluster.start(grows).await?;
+        self.probes = probes::start(self.servers.iter().map(|server| server.api.clone()), outages);
+
+        self.heal().await
+    }
+
+    /// Ends all faults, and waits until each API server is ready and accepts writes. That must not take longer than
+    /// [`Bound::RECOVERY`].
     pub(super) async fn heal(&mut self) -> Result<(), Failure> {
+        let fault_ended = Instant::now();
         for member in &mut self.second {
             member.process.start()?;
         }
-        for server in &mut self.servers {
-            server.process.start()?;
+        for process in &mut self.processes {
+            process.start()?;
         }
         self.cluster.heal().await?;
 
@@ -87,6 +122,32 @@ impl ControlPlane {
                 api.apply(CONFIG_MAPS, &config_map("healed", &rand::random::<u64>().to_string())).await
             };
             self.insist(index, "accept a write", write).await?;
+        }
+
+        self.nemesis.recovered(Bound::RECOVERY, fault_ended);
+        Ok(())
+    }
+
+    /// The process of a server, which may be that of a member too.
+    pub(super) fn server_process(&mut self, index: usize) -> &mut Process {
+        if self.cluster.is_embedded() {
+            &mut self.cluster.members[0].process
+        } else {
+            &mut self.processes[index]
+        }
+    }
+
+    /// Ends the process that `choose` returns with SIGTERM.
+    pub(super) async fn shut_down(
+        &mut self,
+        choose: impl Fn(&mut ControlPlane) -> &mut Process,
+    ) -> Result<(), Failure> {
+        let process = choose(self);
+        process.signal(Signal::TERM)?;
+
+        if !process.await_end(HEAL_MAX).await? {
+            process.kill().await?;
+            self.nemesis.note("killed, because SIGTERM took too long");
         }
         Ok(())
     }
@@ -109,23 +170,25 @@ impl ControlPlane {
         request: impl AsyncFn(&Api) -> Response,
         is_expected: impl Fn(&Response) -> bool,
     ) -> Result<Response, Failure> {
-        let ApiServer { process, api, .. } = &mut self.servers[index];
-        let deadline = Instant::now() + HEAL_MAX;
+        let api = self.servers[index].api.clone();
+        let limit = Bound::RECOVERY.real();
+        let deadline = Instant::now() + limit;
         loop {
-            let response = request(api).await;
+            let response = request(&api).await;
             if is_expected(&response) {
                 return Ok(response);
             }
 
+            let process = self.server_process(index);
             if process.has_exited() {
-                let log = process.log.tail();
-                return Err(self.cluster.unhealthy(format!("{} stopped by itself:\n{log}", process.name)));
+                let what = format!("{} stopped by itself:\n{}", process.name, process.log.tail());
+                return Err(self.cluster.unhealthy(what));
             }
             if Instant::now() > deadline {
                 return Err(self.cluster.unhealthy(format!(
                     "{} did not {what} within {} s; its last response: {}",
-                    process.name,
-                    HEAL_MAX.as_secs(),
+                    self.servers[index].name,
+                    limit.as_secs(),
                     response.body
                 )));
             }
@@ -137,7 +200,7 @@ impl ControlPlane {
     pub(super) async fn check_for_exits(&mut self) -> Result<(), Failure> {
         let members =
             self.cluster.members.iter_mut().chain(&mut self.second).map(|member| &mut member.process);
-        for process in members.chain(self.servers.iter_mut().map(|server| &mut server.process)) {
+        for process in members.chain(&mut self.processes) {
             self.nemesis.check_for_exit(process).await?;
         }
         Ok(())
@@ -145,72 +208,13 @@ impl ControlPlane {
 
     /// Kills all processes. Their files are kept after a failed run.
     pub(super) async fn stop(mut self, is_good: bool) {
-        for server in &mut self.servers {
+        for process in &mut self.processes {
             // The processes end with this one in any case.
-            let _ = server.process.kill().await;
+            let _ = process.kill().await;
         }
         for member in &mut self.second {
             let _ = member.process.kill().await;
         }
         self.cluster.stop(is_good).await;
     }
-}
-
-async fn new_server(cluster: &Cluster, index: usize, storage: &[SocketAddr]) -> Result<ApiServer, Failure> {
-    let network = &cluster.environment.network;
-    let namespace = cluster.len() + index;
-    let port = if network.supports_faults() { 6443 } else { free_ports(1)?[0] };
-    let address = SocketAddr::new(network.address(namespace), port);
-
-    let binary = &cluster.members[0].process.binary;
-    let mut process =
-        Process::new(format!("api{index}"), binary, &cluster.directory, network.enter(namespace));
-    process.arguments = arguments(cluster, address, storage);
-
-    let kubeconfig = write_kubeconfig(cluster, &process.name, address)?;
-    let connection = https::connection(&kubeconfig, None).await.map_err(Failure::Connection)?;
-    Ok(ApiServer { process, address, api: Api(connection) })
-}
-
-fn arguments(cluster: &Cluster, address: SocketAddr, storage: &[SocketAddr]) -> Vec<String> {
-    let endpoints: Vec<String> = storage.iter().map(|member| format!("https://{member}")).collect();
-    // Endpoints can't have a loopback address.
-    let reconciler = if address.ip().is_loopback() { "none" } else { "lease" };
-    let mut arguments = vec![
-        "apiserver".to_owned(),
-        format!("--etcd-servers={}", endpoints.join(",")),
-        format!("--bind-address={}", address.ip()),
-        format!("--advertise-address={}", address.ip()),
-        format!("--secure-port={}", address.port()),
-        format!("--endpoint-reconciler-type={reconciler}"),
-        "--authorization-mode=RBAC".to_owned(),
-        "--controllers=true".to_owned(),
-    ];
-
-    let certificates = &cluster.environment.certificates;
-    arguments.extend(certificates.flags("etcd-cafile", "etcd-certfile", "etcd-keyfile"));
-    arguments.extend(certificates.flags("client-ca-file", "tls-cert-file", "tls-private-key-file"));
-    arguments
-}
-
-fn write_kubeconfig(cluster: &Cluster, name: &str, address: SocketAddr) -> Result<PathBuf, Failure> {
-    let certificates = &cluster.environment.certificates;
-    let kubeconfig = json!({
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": name,
-        "contexts": [{"name": name, "context": {"cluster": name, "user": "admin"}}],
-        "clusters": [{"name": name, "cluster": {
-            "server": format!("https://{address}"),
-            "certificate-authority": certificates.authority.to_string_lossy(),
-        }}],
-        "users": [{"name": "admin", "user": {
-            "client-certificate": certificates.certificate.to_string_lossy(),
-            "client-key": certificates.key.to_string_lossy(),
-        }}],
-    });
-
-    let path = cluster.directory.join(format!("{name}.kubeconfig"));
-    std::fs::write(&path, kubeconfig.to_string())?;
-    Ok(path)
 }

@@ -3,8 +3,8 @@
 use crate::clients::Outages;
 use crate::failure::Failure;
 use crate::nemesis::Statistics;
-use pintle_guarantees::{Guarantee, Summary};
-use std::collections::BTreeMap;
+use pintle_guarantees::{Evidence, Guarantee, Summary};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,9 +24,9 @@ pub(super) struct Findings {
     relists: usize,
     /// Number of observations that could have shown a violation, by guarantee and unit.
     evidence: BTreeMap<(Guarantee, &'static str), usize>,
+    /// The keys of `evidence` that a round has observed since the last restore.
+    observed: BTreeSet<(Guarantee, &'static str)>,
     pub(super) violations: Vec<String>,
-    /// Violations while processes of the old program were running.
-    pub(super) during_upgrade: Vec<String>,
 }
 
 impl Findings {
@@ -41,8 +41,29 @@ impl Findings {
         self.relists += summary.relists;
 
         for evidence in &summary.evidence {
-            *self.evidence.entry((evidence.guarantee, evidence.unit)).or_default() += evidence.count;
+            self.add_evidence(evidence);
         }
+    }
+
+    fn add_evidence(&mut self, evidence: &Evidence) {
+        let key = (evidence.guarantee, evidence.unit);
+        *self.evidence.entry(key).or_default() += evidence.count;
+
+        if evidence.count > 0 {
+            self.observed.insert(key);
+        }
+    }
+
+    /// After a restore, each guarantee must be observed again.
+    pub(super) fn forget_observations(&mut self) {
+        self.observed.clear();
+    }
+
+    /// The guarantees that nothing has put to the test, each with the observations that it lacks.
+    pub(super) fn unobserved(&self) -> Vec<String> {
+        let unobserved = self.evidence.keys().filter(|key| !self.observed.contains(key));
+
+        unobserved.map(|(guarantee, unit)| format!("{}: no {unit}", guarantee.statement())).collect()
     }
 }
 
@@ -78,6 +99,10 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn is_good(&self) -> bool {
+        self.has_no_errors() && self.findings.unobserved().is_empty()
+    }
+
+    fn has_no_errors(&self) -> bool {
         self.failure.is_none() && self.statistics.broken.is_empty() && self.findings.violations.is_empty()
     }
 }
@@ -85,6 +110,7 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.statistics.write_table(f, &self.outages)?;
+        self.statistics.write_recoveries(f)?;
         writeln!(f, "{}", self.findings)?;
         for left_out in &self.left_out {
             writeln!(f, "skipped: {left_out}")?;
@@ -101,12 +127,13 @@ impl fmt::Display for Report {
             if self.has_grown { "; the storage cluster grew from one member" } else { "" }
         )?;
 
-        let excused =
-            "violations during the upgrade, not counted because the old program may have caused them";
-        write_list(f, excused, &self.findings.during_upgrade)?;
         write_list(f, "VIOLATIONS", &[&self.statistics.broken[..], &self.findings.violations].concat())?;
         if let Some(failure) = &self.failure {
             writeln!(f, "FAILED: {failure}")?;
+        }
+        // An error ends a run early, which explains what it has not observed.
+        if self.has_no_errors() {
+            write_list(f, "NOT CHECKED", &self.findings.unobserved())?;
         }
         if self.is_good() {
             writeln!(f, "no violations")?;
@@ -120,4 +147,40 @@ fn write_list(f: &mut fmt::Formatter<'_>, title: &str, violations: &[String]) ->
         writeln!(f, "{} {title}", violations.len())?;
     }
     violations.iter().take(SHOWN).try_for_each(|violation| writeln!(f, "  {violation}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::nemesis::NO_FAULT;
+
+    #[test]
+    fn a_run_passes_only_with_observations_since_its_last_restore() {
+        let lists = |count| Evidence { guarantee: Guarantee::ConsistentLists, count, unit: "lists" };
+        let mut report = Report {
+            seed: 0,
+            has_grown: false,
+            time: Duration::ZERO,
+            statistics: Statistics::default(),
+            outages: Arc::new(Outages::new(NO_FAULT)),
+            findings: Findings::default(),
+            failure: None,
+            left_out: Vec::new(),
+        };
+
+        report.findings.add_evidence(&lists(0));
+        assert!(!report.is_good());
+        assert!(
+            report
+                .to_string()
+                .contains("1 NOT CHECKED\n  a list is the state at its resourceVersion: no lists")
+        );
+
+        report.findings.add_evidence(&lists(3));
+        report.findings.add_evidence(&lists(0));
+        assert!(report.is_good());
+
+        report.findings.forget_observations();
+        assert!(!report.is_good());
+    }
 }

@@ -1,12 +1,14 @@
 //! A run, in rounds. Each round has a new workload, whose history is checked and dropped at its end.
 
-use super::Args;
+use super::encryption::{self, Key, ROTATION};
 use super::faults::{API_FAULTS, ApiFault};
 use super::plane::ControlPlane;
 use super::report::{Findings, Report};
-use super::second_storage;
+use super::steps::{Step, Steps};
+use super::{Args, full_disks, upgrade};
 use crate::clients::{Outages, compact};
 use crate::cluster::{Cluster, Settings, find_binary};
+use crate::environment::Disk;
 use crate::failure::Failure;
 use crate::nemesis::{FAULTS, Fault, NO_FAULT, Nemesis, should_grow};
 use crate::observations::{hashes, reversions};
@@ -15,40 +17,61 @@ use futures_util::FutureExt;
 use indicatif::ProgressBar;
 use pintle_guarantees::{Options, Summary, Workload, check};
 use pintle_storage::{Revision, Storage};
+use rand::Rng;
 use rand::seq::IndexedRandom;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// Durations by which a run is extended while a guarantee has not been observed, in seconds. They grow, because the
+/// scenarios of each round start again.
+const EXTENSIONS: [u64; 6] = [5, 10, 20, 40, 80, 120];
+/// Share of the faults after which the recovery is measured. After the others, the next fault hits the recovery.
+const MEASURED_SHARE: f64 = 0.75;
+/// Timeout for the last requests of a workload. A debug build on a busy machine needs two minutes for them.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(360);
+/// Time for which a round lasts before a restore may end it.
+const TIME_BEFORE_RESTORE: Duration = Duration::from_secs(10);
+/// Frequency of further rotations, relative to the faults.
+const ROTATION_WEIGHT: u32 = 20;
 
 /// Runs the test, and prints its report. Returns whether it has passed.
 pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Failure> {
     let seed = args.seed.unwrap_or_else(rand::random);
     let binary = find_binary(args.binary.as_deref())?;
     let first_binary = find_binary(args.upgrade_from.as_deref().or(Some(&binary)))?;
-    let faults: Vec<Fault> =
-        FAULTS.iter().filter(|(_, name, _)| args.wants(name)).map(|(fault, ..)| *fault).collect();
-    println!("control plane: seed {seed}, {} members, {} API servers", args.nodes, args.apiservers);
+    if args.embedded {
+        println!("control plane: seed {seed}, one API server with embedded storage");
+    } else {
+        println!(
+            "control plane: seed {seed}, {} members, {} API servers",
+            args.members(),
+            args.separate_servers()
+        );
+    }
 
     let begun = Instant::now();
-    let cluster = Cluster::start(Settings {
-        members: args.nodes.into(),
-        apiservers: args.apiservers.into(),
+    let cluster = Cluster::prepare(Settings {
+        members: args.members(),
+        apiservers: args.separate_servers(),
         binary: &first_binary,
         directory: args.directory.as_deref(),
-        grows: should_grow(seed, &faults),
+        device_bytes: full_disks::device_bytes(args),
+        has_default_reserve: args.embedded || args.small_disks,
         why_not,
-    })
-    .await?;
+    })?;
     let left_out = cluster.environment.left_out.clone();
-    let has_grown = cluster.founder_url.is_some();
     let outages = Arc::new(Outages::new(NO_FAULT));
-    let nemesis = Nemesis::new(seed, &cluster, &faults, &outages);
-    let second = if args.second_storage { second_storage::members(&cluster)? } else { Vec::new() };
-    let plane = ControlPlane::new(cluster, second, args.apiservers.into(), nemesis, &outages).await?;
+    let plane = ControlPlane::new(args, cluster, Nemesis::new(seed, &outages)).await?;
 
     let mut run = Run::new(args, seed, plane);
-    let failure = run.all_rounds(&binary).await.err();
+    if args.upgrade_from.is_some() {
+        run.steps.extend(upgrade::plan(args, &first_binary, &binary));
+    }
+    let faults: Vec<Fault> =
+        FAULTS.iter().filter(|(_, name, _)| args.wants(name)).map(|(fault, ..)| *fault).collect();
+    let has_grown = should_grow(seed, &faults) && !args.embedded;
+    let failure = run.all_rounds(has_grown, &outages).await.err();
     run.progress.finish_and_clear();
 
     let report = Report {
@@ -66,130 +89,243 @@ pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Fa
     Ok(report.is_good())
 }
 
+/// What is injected next.
+#[derive(Clone, Copy, Debug)]
+enum Choice {
+    /// A fault of storage, which the nemesis chooses.
+    Storage,
+    Api(ApiFault),
+    /// The steps of another rotation.
+    Rotation,
+}
+
 struct Run<'a> {
     args: &'a Args,
     seed: u64,
     plane: ControlPlane,
-    /// Faults of API servers, with their usual weights.
-    choice: Vec<(ApiFault, u32)>,
-    /// Time spent on faults.
+    steps: Steps,
+    /// The encryption key after all planned steps.
+    key: Key,
+    /// Time spent on faults and steps.
     elapsed: Duration,
+    /// The same at the end of the run. It exceeds that of the flag after an extension.
+    duration: Duration,
     findings: Findings,
     progress: ProgressBar,
 }
 
 impl Run<'_> {
     fn new(args: &Args, seed: u64, plane: ControlPlane) -> Run<'_> {
-        let possible =
-            API_FAULTS.iter().filter(|(fault, name, _)| args.wants(name) && fault.is_possible(&plane));
-        let choice = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
-
-        let progress = progress(args.duration);
-        Run { args, seed, plane, choice, elapsed: Duration::ZERO, findings: Findings::default(), progress }
+        Run {
+            args,
+            seed,
+            plane,
+            steps: Steps::new(),
+            key: Key::first(seed),
+            elapsed: Duration::ZERO,
+            duration: args.duration,
+            findings: Findings::default(),
+            progress: progress(args.duration),
+        }
     }
 
-    async fn all_rounds(&mut self, binary: &Path) -> Result<(), Failure> {
-        if self.choice.is_empty() && self.plane.nemesis.weight() == 0 {
+    async fn all_rounds(&mut self, grows: bool, outages: &Arc<Outages>) -> Result<(), Failure> {
+        self.prepare_modes()?;
+        self.plane.start(grows, outages).await?;
+        if self.steps.is_empty() && self.choose(true).is_none() {
             return Err(Failure::NoFault);
         }
-        self.plane.heal().await?;
 
-        if self.args.upgrade_from.is_some() {
-            self.upgrade_round(binary).await?;
-        }
-        while !self.is_over() {
-            self.round().await?;
+        let mut extensions = EXTENSIONS.into_iter().map(Duration::from_secs);
+        loop {
+            let mut workload = self.start_round().await?;
+            let restore = self.inject_faults(&workload).await?;
+            self.findings.violations = self.finish(&mut workload).await?;
+            if self.has_violations() {
+                break;
+            }
+
+            if restore.is_none() && self.is_over() {
+                let is_needed = !self.findings.unobserved().is_empty();
+                let Some(extension) = extensions.next().filter(|_| is_needed) else { break };
+                self.duration = self.elapsed + extension;
+            }
+
+            self.clean_up(workload).await?;
+            if let Some(restore) = restore {
+                self.restore(restore).await?;
+            }
+            if self.has_violations() {
+                break;
+            }
         }
 
         reversions(&self.plane.cluster, &mut self.plane.nemesis.statistics);
         Ok(())
     }
 
-    /// Whether enough faults were injected. The first violation ends a run, so that the logs end near its cause.
-    fn is_over(&self) -> bool {
-        let statistics = &self.plane.nemesis.statistics;
-        let is_complete = self.elapsed >= self.args.duration && statistics.kills() >= self.args.kills;
+    /// Plans what a run with these flags must contain, however short it is.
+    fn prepare_modes(&mut self) -> Result<(), Failure> {
+        if self.args.encryption {
+            self.plane.servers.iter().try_for_each(|server| encryption::write_file(server, &[self.key]))?;
+            self.plan_rotation();
+        }
 
-        is_complete || self.has_violations()
+        if self.args.small_disks {
+            if !self.plane.cluster.environment.disks.iter().all(Disk::is_device) {
+                return Err(Failure::NoDevices);
+            }
+            self.steps.extend([Step::Fault(ApiFault::FillDisks)]);
+        }
+        Ok(())
+    }
+
+    fn plan_rotation(&mut self) {
+        self.steps.extend(encryption::plan(self.key, self.plane.servers.len()));
+        self.key = self.key.next();
+    }
+
+    /// Whether all faults and steps are done. The first violation ends a run, so that the logs end near its cause.
+    fn is_over(&self) -> bool {
+        (!self.needs_faults() && self.steps.is_empty()) || self.has_violations()
+    }
+
+    fn needs_faults(&self) -> bool {
+        self.elapsed < self.duration || self.plane.nemesis.statistics.kills() < self.args.kills
     }
 
     fn has_violations(&self) -> bool {
         !self.findings.violations.is_empty() || !self.plane.nemesis.statistics.broken.is_empty()
     }
 
-    /// The history does not show which program caused a violation, so those of this round are reported apart.
-    async fn upgrade_round(&mut self, binary: &Path) -> Result<(), Failure> {
-        self.progress.set_message("upgrading");
-        let mut workload = self.start_workload().await?;
-        self.plane.upgrade(binary).await?;
-
-        self.findings.during_upgrade = self.finish(&mut workload).await?;
-        self.clean_up(workload).await
-    }
-
-    async fn round(&mut self) -> Result<(), Failure> {
-        let mut workload = self.start_workload().await?;
-        let restores = self.inject_faults(&workload).await?;
-
-        self.findings.violations = self.finish(&mut workload).await?;
-        if self.has_violations() {
-            return Ok(());
-        }
-
-        if restores {
-            let begun = Instant::now();
-            self.plane.inject(ApiFault::Restore).await?;
-            self.plane.nemesis.compactable = Revision::ZERO;
-            self.elapsed += begun.elapsed();
-        }
-        self.clean_up(workload).await
-    }
-
     /// Compacts the history before the previous round, and starts the workload of the next one.
-    async fn start_workload(&mut self) -> Result<Workload, Failure> {
-        let storage = self.plane.cluster.client()?;
-        compact(&storage, self.plane.nemesis.compactable, Revision::ZERO).await.map_err(Failure::Ended)?;
+    async fn start_round(&mut self) -> Result<Workload, Failure> {
+        // Small disks must get their space back without an operator.
+        if !self.args.small_disks {
+            let storage = self.plane.cluster.client()?;
+            compact(&storage, self.plane.nemesis.compactable, Revision::ZERO)
+                .await
+                .map_err(Failure::Ended)?;
+        }
         self.plane.nemesis.compactable = self.revision().await?;
 
-        let round = self.findings.rounds;
-        let mut options = Options::new(self.seed.wrapping_add(round), format!("round-{round}"));
-        options.has_separate_leases = self.args.second_storage;
-        options.resting_objects = self.args.resting_objects();
-        options.max_object_bytes = Options::LARGE_OBJECT_BYTES;
-        options.watch_history = Some(Options::WATCH_HISTORY);
-        let connections = self.plane.servers.iter().map(|server| Arc::clone(&server.api.0)).collect();
-        Ok(Workload::start(connections, options))
+        Ok(self.start_workload("round"))
     }
 
-    /// Injects faults until the round is over. Returns whether it ends because the next fault is a restore.
-    async fn inject_faults(&mut self, workload: &Workload) -> Result<bool, Failure> {
-        let end = self.elapsed.saturating_add(self.args.round);
+    fn start_workload(&self, name: &str) -> Workload {
+        let round = self.findings.rounds;
+        let mut options = Options::new(self.seed.wrapping_add(round), format!("{name}-{round}"));
+        options.has_separate_leases = self.args.second_storage;
+        options.has_rewrites = self.args.encryption;
+        options.settle_timeout = SETTLE_TIMEOUT;
+        options.resting_objects = self.args.resting_objects();
+        options.max_object_bytes = Options::LARGE_OBJECT_BYTES;
+
+        // What fills small disks also displaces the history of the watch cache.
+        if !self.args.small_disks {
+            options.watch_history = Some(Options::WATCH_HISTORY);
+        }
+
+        let connections = self.plane.servers.iter().map(|server| Arc::clone(&server.api.0)).collect();
+        Workload::start(connections, options)
+    }
+
+    /// Takes steps and injects faults until the round is over. If it ends because the next fault is a restore, that is
+    /// returned.
+    async fn inject_faults(&mut self, workload: &Workload) -> Result<Option<ApiFault>, Failure> {
+        let start = self.elapsed;
+        let end = start.saturating_add(self.args.round);
         loop {
             let begun = Instant::now();
-            match self.choose() {
-                Some(ApiFault::Restore) => return Ok(true),
-                Some(fault) => self.plane.inject(fault).await?,
-                None => self.plane.nemesis.inject(&mut self.plane.cluster).await?,
+            let may_restore = self.elapsed - start >= TIME_BEFORE_RESTORE.min(self.args.round / 2);
+            let has_steps = !self.steps.is_empty();
+            let choice = if !has_steps || self.needs_faults() || self.steps.has_upgrade() {
+                self.choose(may_restore)
+            } else {
+                None
+            };
+
+            match choice {
+                Some(Choice::Api(fault)) if fault.is_restore() => return Ok(Some(fault)),
+                Some(choice) => self.inject(choice).await?,
+                None if has_steps => {}
+                None => self.plane.nemesis.rest(500..1000).await,
             }
+            self.steps.take_next(&mut self.plane).await?;
             self.plane.check_for_exits().await?;
             self.elapsed += begun.elapsed();
             self.show_progress(workload);
 
             if self.elapsed >= end || self.is_over() || workload.failed().now_or_never().is_some() {
-                return Ok(false);
+                return Ok(None);
             }
         }
     }
 
-    /// The next fault. `None` stands for one of storage.
-    fn choose(&mut self) -> Option<ApiFault> {
-        let nemesis = &mut self.plane.nemesis;
-        let mut weights = vec![(None, nemesis.weight())];
-        for (fault, usual) in &self.choice {
-            weights.push((Some(*fault), nemesis.statistics.weight(fault.name(), *usual)));
+    /// The next fault; `None` if none is possible.
+    fn choose(&mut self, may_restore: bool) -> Option<Choice> {
+        let args = self.args;
+        let is_mixed = self.steps.has_upgrade();
+        let is_suitable = |fault: Fault| {
+            // The copy of a data directory may not fit on a small disk.
+            (!is_mixed || fault.suits_any_release()) && !(args.small_disks && fault == Fault::OldDisk)
+        };
+        self.plane
+            .nemesis
+            .select(&self.plane.cluster, |fault| args.wants(fault.name()) && is_suitable(fault));
+        let mut weights = vec![(Choice::Storage, self.plane.nemesis.weight())];
+
+        // The manual has one procedure at a time, and an extension must not cause the next one.
+        let may_begin_procedure =
+            self.steps.is_empty() && self.duration == args.duration && self.needs_faults();
+        for (fault, name, usual) in API_FAULTS {
+            let is_allowed = match fault {
+                ApiFault::Restore | ApiFault::RestoreTwice => may_begin_procedure && may_restore,
+                ApiFault::FillDisks => may_begin_procedure,
+                _ => true,
+            };
+            if is_allowed && args.wants(name) && fault.is_possible(&self.plane) {
+                weights.push((Choice::Api(fault), self.plane.nemesis.statistics.weight(name, usual)));
+            }
+        }
+        if args.encryption && args.wants(ROTATION) && may_begin_procedure {
+            weights.push((Choice::Rotation, ROTATION_WEIGHT));
         }
 
-        weights.choose_weighted(&mut nemesis.random, |(_, weight)| *weight).ok()?.0
+        let chosen = weights.choose_weighted(&mut self.plane.nemesis.random, |(_, weight)| *weight);
+        chosen.ok().map(|(choice, _)| *choice)
+    }
+
+    async fn inject(&mut self, choice: Choice) -> Result<(), Failure> {
+        match choice {
+            Choice::Storage => self.plane.nemesis.inject_without_pause(&mut self.plane.cluster).await?,
+            Choice::Api(fault) => self.plane.inject(fault).await?,
+            Choice::Rotation => self.plan_rotation(),
+        }
+
+        // A step needs a healthy control plane.
+        if self.plane.nemesis.random.random_bool(MEASURED_SHARE) || !self.steps.is_empty() {
+            self.plane.heal().await?;
+        } else if matches!(choice, Choice::Api(_)) {
+            self.plane.nemesis.expect_progress().await;
+        }
+        self.plane.nemesis.rest(100..700).await;
+        Ok(())
+    }
+
+    /// Restores the storage under a workload whose history is not checked, because it loses acknowledged writes.
+    async fn restore(&mut self, restore: ApiFault) -> Result<(), Failure> {
+        let begun = Instant::now();
+        let workload = self.start_workload("restore");
+        self.plane.inject(restore).await?;
+
+        self.plane.nemesis.compactable = Revision::ZERO;
+        self.findings.forget_observations();
+        self.elapsed += begun.elapsed();
+        if self.has_violations() {
+            return Ok(());
+        }
+        self.clean_up(workload).await
     }
 
     /// Heals the control plane, ends the workload, and returns its violations.
@@ -212,12 +348,8 @@ impl Run<'_> {
         Ok(violations)
     }
 
-    /// Deletes the objects of a round, unless the whole cluster is deleted next.
+    /// Deletes the objects of a workload.
     async fn clean_up(&mut self, workload: Workload) -> Result<(), Failure> {
-        if self.is_over() {
-            return Ok(());
-        }
-
         let cleaned = workload.clean_up().await;
         cleaned
             .map_err(|error| self.plane.cluster.unhealthy(format!("the objects of a round remain: {error}")))

@@ -30,6 +30,9 @@ pub(super) fn members(main: &Cluster) -> Result<Vec<Member>, Failure> {
             disk,
             directories: 0,
             bootstrap: Bootstrap::Together,
+            has_default_reserve: false,
+            max_cluster_version: None,
+            embedded_in: None,
         });
     }
 

@@ -1,56 +1,132 @@
-//! Rolling upgrade, in the order of the manual: first the members, then the API servers, one after the other.
+//! Rolling upgrade and downgrade, in the order of the manual. The members are upgraded first, and downgraded last.
 
+use super::Args;
 use super::markers::Markers;
 use super::plane::ControlPlane;
-use crate::cluster::{HEAL_MAX, Process};
+use super::steps::Step;
+use crate::cluster::HEAL_MAX;
 use crate::failure::Failure;
-use crate::nemesis::Nemesis;
-use rustix::process::Signal;
-use std::path::Path;
+use crate::nemesis::within;
+use std::path::{Path, PathBuf};
 
-/// Name of the upgrade in the table of faults.
-const UPGRADE: &str = "upgrade";
-
-impl ControlPlane {
-    /// Replaces each process by one of `binary`. Writes must continue, and none from any step may be lost.
-    pub(super) async fn upgrade(&mut self, binary: &Path) -> Result<(), Failure> {
-        self.nemesis.begin(UPGRADE);
-        self.restart_each(binary).await.map_err(|failure| failure.under(UPGRADE))
-    }
-
-    async fn restart_each(&mut self, binary: &Path) -> Result<(), Failure> {
-        let mut markers = Markers::new(UPGRADE.to_owned());
-
-        for index in 0..self.cluster.len() {
-            markers.set(self, &format!("member-{index}"), "before its upgrade").await?;
-            shut_down(&mut self.nemesis, &mut self.cluster.members[index].process).await?;
-            self.nemesis.expect_progress_without_one(&self.cluster).await;
-
-            self.cluster.members[index].process.binary = binary.to_owned();
-            self.heal().await?;
-        }
-
-        for index in 0..self.servers.len() {
-            markers.set(self, &format!("apiserver-{index}"), "before its upgrade").await?;
-            shut_down(&mut self.nemesis, &mut self.servers[index].process).await?;
-            self.nemesis.expect_progress().await;
-
-            self.servers[index].process.binary = binary.to_owned();
-            self.heal().await?;
-        }
-
-        markers.expect_everywhere(self).await
-    }
+/// A program, and the limit of the cluster version that its members get.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Release {
+    /// Its name in the report.
+    name: &'static str,
+    binary: PathBuf,
+    max_cluster_version: Option<u32>,
 }
 
-/// Ends a process with SIGTERM, after the workload has used the current mix of versions for a while.
-async fn shut_down(nemesis: &mut Nemesis, process: &mut Process) -> Result<(), Failure> {
-    nemesis.rest(1000..2000).await;
-    process.signal(Signal::TERM)?;
+/// Step of an upgrade or a downgrade.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum UpgradeStep {
+    ReplaceMember(usize, Release),
+    ReplaceServer(usize, Release),
+    /// From one member to another, each with the name of its release.
+    SendSnapshot {
+        from: (usize, &'static str),
+        to: (usize, &'static str),
+    },
+    /// Waits until the cluster has the newest version that its members support.
+    AwaitClusterVersion,
+}
 
-    if !process.await_end(HEAL_MAX).await? {
-        nemesis.note("an old process had to be killed");
-        nemesis.kill_process(process).await?;
+/// The steps from the `earlier` program to the `tested` one. With a limit of the cluster version, they go there, back,
+/// and there again without the limit.
+pub(super) fn plan(args: &Args, earlier: &Path, tested: &Path) -> Vec<Step> {
+    let old = Release { name: "old", binary: earlier.to_owned(), max_cluster_version: None };
+    let new = Release { name: "new", binary: tested.to_owned(), max_cluster_version: None };
+    let servers = |release: &Release| -> Vec<UpgradeStep> {
+        (0..args.separate_servers()).map(|index| UpgradeStep::ReplaceServer(index, release.clone())).collect()
+    };
+    let mut passes = Vec::new();
+
+    if args.max_cluster_version.is_some() {
+        let held = Release { max_cluster_version: args.max_cluster_version, ..new.clone() };
+        passes.push(("upgrade-held-back", [members(args.members(), &old, &held), servers(&held)].concat()));
+        passes.push(("downgrade", [servers(&old), members(args.members(), &held, &old)].concat()));
     }
-    Ok(())
+
+    let mut upgrade = [members(args.members(), &old, &new), servers(&new)].concat();
+    upgrade.push(UpgradeStep::AwaitClusterVersion);
+    if args.members() > 2 {
+        upgrade.push(UpgradeStep::SendSnapshot { from: (1, new.name), to: (2, new.name) });
+    }
+    passes.push(("upgrade", upgrade));
+
+    let steps = passes
+        .into_iter()
+        .flat_map(|(pass, steps)| steps.into_iter().map(move |step| Step::Upgrade(pass, step)));
+    steps.collect()
+}
+
+/// Replaces all members. After the first one, a snapshot goes in each direction between the releases, if the cluster
+/// has a majority without the receiver.
+fn members(count: usize, before: &Release, after: &Release) -> Vec<UpgradeStep> {
+    let mut steps = vec![UpgradeStep::ReplaceMember(0, after.clone())];
+
+    if count > 2 {
+        steps.push(UpgradeStep::SendSnapshot { from: (0, after.name), to: (1, before.name) });
+        steps.push(UpgradeStep::SendSnapshot { from: (2, before.name), to: (0, after.name) });
+    }
+    steps.extend((1..count).map(|index| UpgradeStep::ReplaceMember(index, after.clone())));
+    steps
+}
+
+impl ControlPlane {
+    /// Takes a step. Writes must continue, and no marker of this or an earlier step may be lost.
+    pub(super) async fn upgrade(&mut self, step: UpgradeStep, markers: &mut Markers) -> Result<(), Failure> {
+        match step {
+            UpgradeStep::ReplaceMember(index, release) => {
+                markers.set(self, &format!("member-{index}"), release.name).await?;
+                self.replace_member(index, release).await?;
+            }
+            UpgradeStep::ReplaceServer(index, release) => {
+                markers.set(self, &format!("apiserver-{index}"), release.name).await?;
+                self.shut_down(|plane| &mut plane.processes[index]).await?;
+                self.nemesis.expect_progress().await;
+                self.processes[index].binary = release.binary;
+            }
+            UpgradeStep::SendSnapshot { from: (from, sender), to: (to, receiver) } => {
+                self.nemesis.send_snapshot(&mut self.cluster, from, to).await?;
+
+                let versions = self.cluster.admin().cluster_versions(to).await;
+                let version =
+                    versions.map_or_else(|| "unknown".to_owned(), |versions| versions.current.to_string());
+                self.nemesis.note(format!("snapshot from {sender} to {receiver} at version {version}:"));
+            }
+            UpgradeStep::AwaitClusterVersion => self.await_cluster_version().await?,
+        }
+
+        self.heal().await?;
+        markers.expect_everywhere(self).await
+    }
+
+    async fn replace_member(&mut self, index: usize, release: Release) -> Result<(), Failure> {
+        self.shut_down(|plane| &mut plane.cluster.members[index].process).await?;
+        self.nemesis.expect_progress_without_one(&self.cluster).await;
+
+        let member = &mut self.cluster.members[index];
+        member.process.binary = release.binary;
+        member.max_cluster_version = release.max_cluster_version;
+        Ok(())
+    }
+
+    async fn await_cluster_version(&mut self) -> Result<(), Failure> {
+        let admin = self.cluster.admin();
+
+        for index in 0..self.cluster.len() {
+            let is_newest = async || {
+                admin.cluster_versions(index).await.is_some_and(|versions| versions.current == versions.max)
+            };
+            if !within(HEAL_MAX, is_newest).await {
+                let versions = admin.cluster_versions(index).await;
+                return Err(self
+                    .cluster
+                    .unhealthy(format!("the cluster version did not rise: m{index} has {versions:?}")));
+            }
+        }
+        Ok(())
+    }
 }

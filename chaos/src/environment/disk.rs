@@ -16,8 +16,8 @@ use rustix::fs::FallocateFlags;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-/// Size of the device.
-const DEVICE_BYTES: u64 = 384 << 20;
+/// Usual size of a device.
+pub(crate) const DEVICE_BYTES: u64 = 384 << 20;
 /// Additional size of the tmpfs.
 const OVERHEAD_BYTES: u64 = 16 << 20;
 /// Space that is left on the tmpfs of a failing device.
@@ -36,6 +36,8 @@ pub(crate) enum Disk {
     Device {
         /// Mount point of the tmpfs.
         tmpfs: PathBuf,
+        /// Size of the device.
+        bytes: u64,
         /// Whether a power loss can be simulated.
         can_lose_power: bool,
     },
@@ -43,16 +45,16 @@ pub(crate) enum Disk {
 
 impl Disk {
     /// Creates a device in `directory`. Requires separate mount namespaces.
-    pub(crate) fn device(directory: &Path, index: usize) -> Result<Disk, Failure> {
+    pub(crate) fn device(directory: &Path, index: usize, bytes: u64) -> Result<Disk, Failure> {
         let tmpfs = directory.join(format!("disk-{index}"));
         std::fs::create_dir_all(&tmpfs)?;
-        let size = format!("size={}", DEVICE_BYTES + OVERHEAD_BYTES);
+        let size = format!("size={}", bytes + OVERHEAD_BYTES);
         run(&["mount", "-t", "tmpfs", "-o", &size, "pintle-chaos", text(&tmpfs)])?;
         let device = tmpfs.join("device");
-        File::create(&device)?.set_len(DEVICE_BYTES)?;
+        File::create(&device)?.set_len(bytes)?;
         run(&["mkfs.ext4", "-q", "-F", "-b", "4096", text(&device)])?;
         std::fs::create_dir(tmpfs.join("mounted"))?;
-        let disk = Disk::Device { tmpfs, can_lose_power: exists("python3") };
+        let disk = Disk::Device { tmpfs, bytes, can_lose_power: exists("python3") };
         disk.mount()?;
         Ok(disk)
     }
@@ -110,9 +112,9 @@ impl Disk {
 
     /// Repairs the device and its file system, which must not be in use.
     pub(crate) fn repair(&self) -> Result<(), Failure> {
-        let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
+        let Disk::Device { tmpfs, bytes, .. } = self else { return Ok(()) };
         run(&["umount", text(&self.path())])?;
-        let size = format!("remount,size={}", DEVICE_BYTES + OVERHEAD_BYTES);
+        let size = format!("remount,size={}", bytes + OVERHEAD_BYTES);
         run(&["mount", "-o", &size, text(tmpfs)])?;
         match run(&["e2fsck", "-y", text(&tmpfs.join("device"))]) {
             // Exit status 1 means that errors were corrected.

@@ -10,7 +10,7 @@ pub(crate) mod tool;
 
 pub(crate) use certificates::Certificates;
 pub(crate) use clock::Clock;
-pub(crate) use disk::Disk;
+pub(crate) use disk::{DEVICE_BYTES, Disk};
 pub(crate) use network::{LinkFault, Network};
 pub(crate) use syscalls::{Injection, SyscallFault};
 
@@ -39,6 +39,7 @@ impl Environment {
     pub(crate) fn prepare(
         members: usize,
         apiservers: usize,
+        device_bytes: u64,
         directory: &Path,
         why_not: Option<String>,
     ) -> Result<Environment, Failure> {
@@ -50,7 +51,10 @@ impl Environment {
                 ));
                 (Network::Loopback, directories(members, directory)?)
             }
-            None => (network(members, apiservers, &mut left_out), disks(members, directory, &mut left_out)?),
+            None => (
+                network(members, apiservers, &mut left_out),
+                disks(members, device_bytes, directory, &mut left_out)?,
+            ),
         };
 
         let faketime = Clock::library();
@@ -79,9 +83,14 @@ fn network(members: usize, apiservers: usize, left_out: &mut Vec<String>) -> Net
     })
 }
 
-fn disks(count: usize, directory: &Path, left_out: &mut Vec<String>) -> Result<Vec<Disk>, Failure> {
+fn disks(
+    count: usize,
+    bytes: u64,
+    directory: &Path,
+    left_out: &mut Vec<String>,
+) -> Result<Vec<Disk>, Failure> {
     let devices: Result<Vec<Disk>, Failure> =
-        (0..count).map(|index| Disk::device(directory, index)).collect();
+        (0..count).map(|index| Disk::device(directory, index, bytes)).collect();
     match devices {
         Ok(devices) => {
             if !devices.iter().all(Disk::can_lose_power) {

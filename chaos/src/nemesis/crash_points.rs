@@ -1,13 +1,10 @@
 //! Crashes at named points in the code of a member (`PINTLE_CRASH_AT`), and the work that leads to each point.
 
 use super::Nemesis;
+use super::snapshots::{grow_log, purge_log};
 use crate::cluster::{Admin, Bootstrap, Cluster, Log};
 use crate::failure::Failure;
-use pintle_storage::etcd::Etcd;
-use pintle_storage::{Compare, Op, Relation, Storage, Target, Txn};
-use rand::RngCore;
-use std::collections::BTreeSet;
-use std::path::Path;
+use pintle_storage::Storage;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -19,10 +16,6 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Delay before a compaction, a defragmentation or a transfer of leadership is requested again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
-/// Size of a log entry that makes the log grow.
-const BALLAST_BYTES: usize = 64 << 10;
-/// Number of snapshots after which a member has purged all earlier entries. It keeps at most those of the last two.
-const SNAPSHOTS_TO_PURGE: usize = 3;
 
 /// Work during which a member passes a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,9 +88,9 @@ impl Nemesis {
         let index = self.down(cluster).await?;
         if work == Work::ReceiveSnapshot {
             let leader = self.leader(cluster).await;
-            let snapshots = cluster.members[leader].directory().join("snapshots");
+            let directory = cluster.members[leader].directory();
             // After the timeout the member catches up from the log, and the point is not reached.
-            let _ = timeout(REACH_TIMEOUT, purge_log(&storage, &snapshots)).await;
+            let _ = timeout(REACH_TIMEOUT, purge_log(&storage, &directory)).await;
         }
 
         let process = &mut cluster.members[index].process;
@@ -185,33 +178,5 @@ impl Nemesis {
             cluster.kill(armed.index).await?;
             cluster.run(armed.index)?;
         }
-    }
-}
-
-/// Makes the log grow until the member with this directory of snapshots has purged its current entries.
-async fn purge_log(storage: &Etcd, snapshots: &Path) {
-    let names = || -> BTreeSet<_> {
-        let files = std::fs::read_dir(snapshots).into_iter().flatten().flatten().map(|file| file.path());
-        files.filter(|path| path.extension().is_some_and(|extension| extension == "snapshot")).collect()
-    };
-
-    let mut seen = names();
-    let enough = seen.len() + SNAPSHOTS_TO_PURGE;
-    while seen.len() < enough {
-        grow_log(storage).await;
-        seen.extend(names());
-    }
-}
-
-/// Adds a large entry to the log that changes no key, because its condition is false.
-async fn grow_log(storage: &Etcd) {
-    let never = Compare::new("/ballast", Relation::Equal, Target::Version(1));
-    // Only half of it can be compressed, so that it fills segments.
-    let mut value = vec![0; BALLAST_BYTES];
-    rand::rng().fill_bytes(&mut value[..BALLAST_BYTES / 2]);
-    let ballast = Txn::new().when(never).then(Op::put("/ballast", value));
-
-    if storage.txn(ballast).await.is_err() {
-        sleep(POLL_INTERVAL).await;
     }
 }

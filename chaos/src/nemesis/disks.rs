@@ -2,7 +2,7 @@
 
 use super::Nemesis;
 use crate::clients::is_full;
-use crate::cluster::{Cluster, RESERVE_BYTES};
+use crate::cluster::Cluster;
 use crate::failure::Failure;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
@@ -26,7 +26,7 @@ impl Nemesis {
         cluster.heal().await?;
         let index = self.any(cluster);
         let client = cluster.client_of(index)?;
-        cluster.environment.disks[index].fill(RESERVE_BYTES / 2)?;
+        cluster.environment.disks[index].fill(cluster.members[index].reserve_bytes() / 2)?;
         self.rest(1500..6000).await;
         if !within(NOTICE_MAX, async || put(&client).await.is_ok()).await {
             self.broken(format!("the disk of m{index} was full, and writes to it failed"));
@@ -42,8 +42,8 @@ impl Nemesis {
     pub(super) async fn fill_all(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
         let client = cluster.client()?;
-        for disk in &cluster.environment.disks {
-            disk.fill(RESERVE_BYTES / 2)?;
+        for (disk, member) in cluster.environment.disks.iter().zip(&cluster.members) {
+            disk.fill(member.reserve_bytes() / 2)?;
         }
         if !within(NOTICE_MAX, async || put(&client).await.is_err_and(|error| is_full(&error))).await {
             self.broken("all disks were full, but writes were not rejected with NOSPACE".to_owned());
@@ -155,7 +155,7 @@ async fn write(client: &Etcd, op: Op) -> Result<(), Error> {
 }
 
 /// Whether a condition becomes true before the timeout.
-pub(super) async fn within(timeout: Duration, is_true: impl AsyncFn() -> bool) -> bool {
+pub(crate) async fn within(timeout: Duration, is_true: impl AsyncFn() -> bool) -> bool {
     let deadline = Instant::now() + timeout;
     while !is_true().await {
         if Instant::now() > deadline {

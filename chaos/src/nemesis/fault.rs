@@ -125,10 +125,40 @@ impl Fault {
         FAULTS.iter().find(|(fault, ..)| *fault == self).map_or(NO_FAULT, |(_, name, _)| name)
     }
 
+    /// Whether it expects nothing of the files, messages and limits of one release, so that it suits a cluster with
+    /// members of an earlier one.
+    pub(crate) fn suits_any_release(self) -> bool {
+        matches!(
+            self,
+            Fault::Kill
+                | Fault::KillLeader
+                | Fault::KillAll
+                | Fault::KillSnapshotting
+                | Fault::Hold
+                | Fault::CutLeader
+                | Fault::CutMember
+                | Fault::CutOneWay
+                | Fault::CutPair
+                | Fault::Mute
+                | Fault::Lossy
+                | Fault::Flap
+                | Fault::PowerLoss
+                | Fault::PowerLossAll
+                | Fault::Replace
+        )
+    }
+
     /// Whether the fault can be injected into this cluster.
     pub(crate) fn is_possible(self, cluster: &Cluster) -> bool {
         let (network, disks) = (&cluster.environment.network, &cluster.environment.disks);
+        let is_embedded = cluster.is_embedded();
         match self {
+            // Embedded storage has no crash points and no flag for frequent snapshots, and its log differs.
+            Fault::CrashPoint | Fault::KillSnapshotting | Fault::FlipSnapshot | Fault::ReadErrors
+                if is_embedded =>
+            {
+                false
+            }
             Fault::Kill | Fault::KillAll | Fault::KillSnapshotting | Fault::Hold => true,
             Fault::KillLeader => cluster.len() > 2,
             Fault::CrashPoint => true,
@@ -141,9 +171,8 @@ impl Fault {
                 network.supports_faults() && cluster.len() > 2
             }
             Fault::Mute | Fault::Lossy | Fault::Slow => network.supports_faults(),
-            Fault::FullOne | Fault::FullAll | Fault::Brimful | Fault::BrokenDisk => {
-                disks.iter().all(Disk::is_device)
-            }
+            Fault::FullOne => disks.iter().all(Disk::is_device) && cluster.len() > 2,
+            Fault::FullAll | Fault::Brimful | Fault::BrokenDisk => disks.iter().all(Disk::is_device),
             Fault::PowerLoss | Fault::PowerLossAll => disks.iter().all(Disk::can_lose_power),
             Fault::FlipLog | Fault::LoseDirectory | Fault::Replace | Fault::Move => cluster.len() > 2,
             // A larger cluster would keep its quorum.

@@ -6,6 +6,7 @@
 //! network    partitions, bad links         membership    replaced and moved members
 //! disks      full, failing, off            syscalls      slow and hanging syncs, read errors
 //! damage     bit flips                     data_loss     lost and outdated data directories
+//! snapshots  followers that need one
 //! ```
 //!
 //! Faults with a specific expected outcome wait for a healthy cluster before and after. The others are injected in
@@ -19,15 +20,18 @@ mod fault;
 mod membership;
 mod network;
 mod processes;
+mod snapshots;
 mod statistics;
 mod syscalls;
 
+pub(crate) use disks::within;
 pub(crate) use fault::{FAULTS, Fault, NO_FAULT, should_grow};
 pub(crate) use statistics::Statistics;
 
 use crate::clients::Outages;
 use crate::cluster::{Cluster, Process};
 use crate::failure::Failure;
+use pintle_chaos::bounds::Bound;
 use pintle_storage::Revision;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -37,9 +41,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Timeout for the next acknowledged write while a healthy majority exists. A client can lose 10 seconds to each
-/// member that does not respond, and the machine may be busy.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval at which progress is checked, and so the precision of the time of a failover.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -59,22 +60,23 @@ pub(crate) struct Nemesis {
 }
 
 impl Nemesis {
-    /// Selects the faults in `wanted`, as far as the cluster supports them.
-    pub(crate) fn new(seed: u64, cluster: &Cluster, wanted: &[Fault], outages: &Arc<Outages>) -> Nemesis {
-        let choice = FAULTS
-            .iter()
-            .filter(|(fault, ..)| wanted.contains(fault) && fault.is_possible(cluster))
-            .map(|(fault, _, weight)| (*fault, *weight))
-            .collect();
+    /// It injects nothing until faults are [selected](Self::select).
+    pub(crate) fn new(seed: u64, outages: &Arc<Outages>) -> Nemesis {
         Nemesis {
             random: StdRng::seed_from_u64(seed),
-            choice,
+            choice: Vec::new(),
             outages: Arc::clone(outages),
             now: NO_FAULT,
             next_crash_point: usize::from(seed.to_le_bytes()[0]),
             compactable: Revision::ZERO,
             statistics: Statistics::default(),
         }
+    }
+
+    /// Selects the wanted faults, as far as the cluster supports them.
+    pub(crate) fn select(&mut self, cluster: &Cluster, is_wanted: impl Fn(Fault) -> bool) {
+        let possible = FAULTS.iter().filter(|(fault, ..)| is_wanted(*fault) && fault.is_possible(cluster));
+        self.choice = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
     }
 
     /// Sum of the relative frequencies of the selected faults.
@@ -84,13 +86,26 @@ impl Nemesis {
 
     /// Injects a random fault, followed by a pause for a partial recovery.
     pub(crate) async fn inject(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        self.inject_without_pause(cluster).await?;
+        self.rest(200..1200).await;
+        self.check_for_exits(cluster).await
+    }
+
+    /// Injects a random fault, and returns at its end.
+    pub(crate) async fn inject_without_pause(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let weight = |(fault, usual): &(Fault, u32)| self.statistics.weight(fault.name(), *usual);
         let Ok(&(fault, _)) = self.choice.choose_weighted(&mut self.random, weight) else {
             self.rest(500..1000).await;
             return Ok(());
         };
+
         self.begin(fault.name());
-        let injected = match fault {
+        self.carry_out(cluster, fault).await.map_err(|failure| failure.under(fault.name()))
+    }
+
+    /// Carries out a fault, which may be a part of another one.
+    pub(crate) async fn carry_out(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
+        match fault {
             Fault::Kill => self.kill_one(cluster).await,
             Fault::KillLeader => self.kill_leader(cluster).await,
             Fault::CrashPoint => self.crash_at_point(cluster).await,
@@ -124,10 +139,7 @@ impl Nemesis {
             Fault::Move => self.move_member(cluster).await,
             Fault::Reconfigure => self.reconfigure(cluster).await,
             Fault::Unmount => self.unmount(cluster).await,
-        };
-        injected.map_err(|failure| failure.under(fault.name()))?;
-        self.rest(200..1200).await;
-        self.check_for_exits(cluster).await
+        }
     }
 
     /// Counts a fault, and attributes everything to it until the next one.
@@ -147,8 +159,8 @@ impl Nemesis {
     pub(crate) async fn expect_progress(&mut self) {
         let begun = Instant::now();
         while !self.outages.has_write_sent_after(begun) {
-            if begun.elapsed() > PROGRESS_TIMEOUT {
-                let seconds = PROGRESS_TIMEOUT.as_secs();
+            if begun.elapsed() > Bound::FAILOVER.real() {
+                let seconds = Bound::FAILOVER.real().as_secs();
                 return self.broken(format!(
                     "no write was acknowledged for {seconds} s in spite of a healthy majority"
                 ));
@@ -184,6 +196,11 @@ impl Nemesis {
             process.start()?;
         }
         Ok(())
+    }
+
+    /// Records that the cluster has recovered from the current fault, which has ended at this time.
+    pub(crate) fn recovered(&mut self, bound: Bound, fault_ended: Instant) {
+        self.statistics.add_recovery(bound, self.now, fault_ended.elapsed());
     }
 
     /// Records a violation.

@@ -2,6 +2,7 @@
 
 use super::NO_FAULT;
 use crate::clients::Outages;
+use pintle_chaos::bounds::Bound;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -19,6 +20,15 @@ pub(crate) struct Statistics {
     pub(crate) failovers: Vec<Duration>,
     /// Number of times that a leader has rightly logged the loss of entries, because a fault removed them.
     pub(crate) explained_reversions: usize,
+    recoveries: BTreeMap<Bound, Recoveries>,
+}
+
+/// The recoveries that were compared with one bound.
+#[derive(Clone, Debug, Default)]
+struct Recoveries {
+    times: usize,
+    /// Duration of the slowest one, and its fault.
+    slowest: (Duration, &'static str),
 }
 
 /// Statistics of one kind of fault.
@@ -44,6 +54,29 @@ impl Statistics {
     /// minutes has all of them.
     pub(crate) fn weight(&self, name: &str, usual: u32) -> u32 {
         if self.faults.contains_key(name) { usual } else { usual.max(NEW_FAULT_WEIGHT) }
+    }
+
+    /// Counts a recovery. It is a violation if it has exceeded its bound.
+    pub(super) fn add_recovery(&mut self, bound: Bound, fault: &'static str, took: Duration) {
+        let recoveries = self.recoveries.entry(bound).or_default();
+        recoveries.times += 1;
+        recoveries.slowest = recoveries.slowest.max((took, fault));
+
+        if took > bound.real() {
+            let violation = format!("{took:.1?} exceed the bound `{}` of {:?}", bound.name, bound.real());
+            self.broken.push(format!("{fault}: {violation}"));
+        }
+    }
+
+    /// Writes the slowest recovery for each bound.
+    pub(crate) fn write_recoveries(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "\n{:20} {:>5} {:>8} {:>10}  after", "bound", "times", "limit, s", "slowest, s")?;
+
+        for (bound, Recoveries { times, slowest: (took, fault) }) in &self.recoveries {
+            let limit = bound.real().as_secs();
+            writeln!(f, "{:20} {times:5} {limit:8} {:10.1}  {fault}", bound.name, took.as_secs_f64())?;
+        }
+        Ok(())
     }
 
     /// Writes the table of faults, and the times of failovers.
@@ -90,6 +123,16 @@ impl Statistics {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_recovery_above_its_bound_is_a_violation() {
+        let mut statistics = Statistics::default();
+        statistics.add_recovery(Bound::RECOVERY, "kill", Duration::from_secs(120));
+        assert!(statistics.broken.is_empty());
+
+        statistics.add_recovery(Bound::RECOVERY, "hold", Duration::from_secs(121));
+        assert_eq!(statistics.broken, ["hold: 121.0s exceed the bound `recovery` of 120s"]);
+    }
 
     #[test]
     fn percentiles_of_failovers_use_the_nearest_rank() {

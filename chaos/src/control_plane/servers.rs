@@ -1,0 +1,90 @@
+//! Command lines and clients of the API servers.
+
+use super::api::Api;
+use super::{Args, encryption, full_disks};
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::https;
+use pintle_storage::suite::free_ports;
+use serde_json::json;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+/// The way to an API server.
+#[derive(Debug)]
+pub(super) struct ApiServer {
+    pub(super) name: String,
+    pub(super) address: SocketAddr,
+    pub(super) kubeconfig: PathBuf,
+    pub(super) api: Api,
+}
+
+impl ApiServer {
+    /// A server in the network namespace with this index.
+    pub(super) async fn new(cluster: &Cluster, name: String, namespace: usize) -> Result<ApiServer, Failure> {
+        let network = &cluster.environment.network;
+        let port = if network.supports_faults() { 6443 } else { free_ports(1)?[0] };
+        let address = SocketAddr::new(network.address(namespace), port);
+
+        let kubeconfig = write_kubeconfig(cluster, &name, address)?;
+        let connection = https::connection(&kubeconfig, None).await.map_err(Failure::Connection)?;
+        Ok(ApiServer { name, address, kubeconfig, api: Api(connection) })
+    }
+
+    /// Its command line, without the flags that name its storage.
+    pub(super) fn arguments(&self, cluster: &Cluster, args: &Args) -> Vec<String> {
+        let address = self.address;
+        // Endpoints can't have a loopback address.
+        let reconciler = if address.ip().is_loopback() { "none" } else { "lease" };
+        let mut arguments = vec![
+            "apiserver".to_owned(),
+            format!("--bind-address={}", address.ip()),
+            format!("--advertise-address={}", address.ip()),
+            format!("--secure-port={}", address.port()),
+            format!("--endpoint-reconciler-type={reconciler}"),
+            "--authorization-mode=RBAC".to_owned(),
+            "--controllers=true".to_owned(),
+        ];
+
+        let certificates = &cluster.environment.certificates;
+        arguments.extend(certificates.flags("client-ca-file", "tls-cert-file", "tls-private-key-file"));
+        if args.encryption {
+            arguments.extend(encryption::flags(self));
+        }
+        if args.small_disks {
+            arguments.push(full_disks::compaction_flag());
+        }
+        arguments
+    }
+}
+
+/// The flags with which a server uses these members.
+pub(super) fn storage_flags(cluster: &Cluster, members: &[SocketAddr]) -> Vec<String> {
+    let endpoints: Vec<String> = members.iter().map(|member| format!("https://{member}")).collect();
+    let mut flags = vec![format!("--etcd-servers={}", endpoints.join(","))];
+
+    flags.extend(cluster.environment.certificates.flags("etcd-cafile", "etcd-certfile", "etcd-keyfile"));
+    flags
+}
+
+fn write_kubeconfig(cluster: &Cluster, name: &str, address: SocketAddr) -> Result<PathBuf, Failure> {
+    let certificates = &cluster.environment.certificates;
+    let kubeconfig = json!({
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": name,
+        "contexts": [{"name": name, "context": {"cluster": name, "user": "admin"}}],
+        "clusters": [{"name": name, "cluster": {
+            "server": format!("https://{address}"),
+            "certificate-authority": certificates.authority.to_string_lossy(),
+        }}],
+        "users": [{"name": "admin", "user": {
+            "client-certificate": certificates.certificate.to_string_lossy(),
+            "client-key": certificates.key.to_string_lossy(),
+        }}],
+    });
+
+    let path = cluster.directory.join(format!("{name}.kubeconfig"));
+    std::fs::write(&path, kubeconfig.to_string())?;
+    Ok(path)
+}
