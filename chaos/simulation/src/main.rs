@@ -1,9 +1,11 @@
 //! `cargo simulate`: runs one seed after the other until one has violations or the time is over.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod coverage;
 mod soak_command;
 
 use clap::Parser;
+use coverage::Coverage;
 use pintle_simulation::{
     ApiSeed, Outcome, Soak, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
 };
@@ -37,7 +39,7 @@ struct Args {
     /// Number of seeds; by default limited by --minutes only
     #[arg(long)]
     seeds: Option<u64>,
-    /// Time after which no further seed is started
+    /// Time after which no further seed is started, unless a guarantee of the Kubernetes API was never observed
     #[arg(long, default_value_t = 1.0)]
     minutes: f64,
     /// Number of seeds that run in parallel
@@ -126,12 +128,22 @@ fn main() -> ExitCode {
     } else if !args.is_repeatable() {
         println!("not on Linux with glibc: replaying a seed with API servers may give another result");
     }
-    let total = run(&args, first, begun);
+    // Given seeds are replays, which need not cover everything.
+    let coverage = Coverage::new(args.api_servers.is_some() && args.seeds.is_none());
+    let total = run(&args, first, begun, &coverage);
     total.print(begun.elapsed());
-    if total.broken.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if !total.broken.is_empty() {
+        return ExitCode::FAILURE;
+    }
+
+    let unobserved = coverage.unobserved();
+    for guarantee in &unobserved {
+        println!("NOT CHECKED: {}", guarantee.statement());
+    }
+    if unobserved.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run(args: &Args, first: u64, begun: Instant) -> Total {
+fn run(args: &Args, first: u64, begun: Instant, coverage: &Coverage) -> Total {
     let time = args.time_limit();
     let (next, is_enough) = (AtomicU64::new(0), AtomicBool::new(false));
     let (sender, outcomes) = mpsc::sync_channel(WAITING_MAX);
@@ -146,10 +158,17 @@ fn run(args: &Args, first: u64, begun: Instant) -> Total {
                         Some(seeds) => number >= seeds,
                         None => begun.elapsed() >= time,
                     };
-                    if is_over || is_enough.load(Ordering::Relaxed) {
+                    if (is_over && !coverage.needs_more_seeds()) || is_enough.load(Ordering::Relaxed) {
                         return;
                     }
-                    if sender.send(one(args, first.wrapping_add(number), number)).is_err() {
+                    let seed = first.wrapping_add(number);
+                    if is_over && !args.api_seed(seed).is_some_and(|seed| coverage.admits(seed.scenario())) {
+                        continue;
+                    }
+
+                    let outcome = one(args, seed, number);
+                    coverage.add(&outcome);
+                    if sender.send(outcome).is_err() {
                         return;
                     }
                 }

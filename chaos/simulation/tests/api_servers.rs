@@ -13,6 +13,7 @@ fn same_seed_gives_the_same_trace() {
     let outcome = simulate_api(program, &seed);
     assert_eq!(outcome.broken, Vec::<String>::new());
     assert!(outcome.revisions > 0 && outcome.calls[0] > 0, "{outcome:?}");
+    assert!(!outcome.observed.is_empty(), "{outcome:?}");
 
     if is_api_repeatable() {
         let again = simulate_api(program, &seed);

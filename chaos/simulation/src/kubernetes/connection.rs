@@ -59,6 +59,13 @@ impl ServerConnection {
         timeout(CALL_TIMEOUT, exchange).await.map_err(|_| "timed out".to_owned())?
     }
 
+    /// Whether the server passes `/readyz`.
+    pub(super) async fn is_ready(&self) -> bool {
+        let request = Request::get("/readyz").body(Bytes::new()).expect("the path is valid");
+
+        matches!(timeout(CALL_TIMEOUT, self.exchange(request)).await, Ok(Ok(response)) if response.status().is_success())
+    }
+
     async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Body>, SendError> {
         let is_watch = request.uri().query().is_some_and(|query| query.contains("watch="));
         let request = complete(request).map_err(|error| SendError::NotSent(error.to_string()))?;

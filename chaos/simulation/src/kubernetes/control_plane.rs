@@ -13,16 +13,16 @@ use super::webhook;
 use crate::host::{Flags, set_time};
 use crate::network::{CLIENTS, Network, Sockets};
 use crate::random::Random;
-use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
+use crate::simulation::{SECOND, Simulation};
 use futures_util::FutureExt;
+use pintle_chaos::bounds::Bound;
 use pintle_raftstore::node::Node;
 use std::fs;
 use std::io;
 use std::path::Path;
 
-/// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority:
-/// what storage may take, and the time to connect and to start.
-const WRITE_WITHIN: u64 = PROGRESS_WITHIN + 5 * SECOND;
+/// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority.
+const WRITE_WITHIN: u64 = Bound::FAILOVER.tight.as_secs() * SECOND;
 /// Factor for the memory and log limits of the nodes, which are made for values of a few bytes.
 const STORAGE_SCALE: u64 = 64;
 

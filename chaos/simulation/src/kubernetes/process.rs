@@ -8,6 +8,7 @@ use crate::host::is_repeatable;
 use crate::panics;
 use crate::random::Random;
 use crate::simulation::Outcome;
+use pintle_guarantees::Scenario;
 use pintle_raftstore::executor::{self, SimulationGuard};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -36,6 +37,13 @@ pub struct ApiSeed {
     pub prints_logs: bool,
 }
 
+impl ApiSeed {
+    /// One of its scenarios. They take turns, so that few seeds cover all guarantees.
+    pub fn scenario(&self) -> Scenario {
+        Scenario::ALL[(self.seed % Scenario::ALL.len() as u64) as usize]
+    }
+}
+
 #[derive(Deserialize, Serialize)]
 #[serde(remote = "Outcome")]
 struct OutcomeJson {
@@ -47,6 +55,7 @@ struct OutcomeJson {
     calls: [u64; 3],
     revisions: u64,
     faults: Vec<(String, u64)>,
+    observed: Vec<String>,
 }
 
 /// Whether a run with API servers is fully determined by its seed. That also needs Linux with glibc.
@@ -66,6 +75,7 @@ pub fn simulate_api(program: &Path, seed: &ApiSeed) -> Outcome {
         calls: [0; 3],
         revisions: 0,
         faults: Vec::new(),
+        observed: Vec::new(),
     })
 }
 

@@ -9,9 +9,12 @@ use super::process::ApiSeed;
 use super::settings::{STORAGE_PREFIX, keeps_history};
 use crate::random::Random;
 use crate::simulation::{Outcome, SECOND};
-use pintle_guarantees::{Call, Options, Recording, Scenario, Workload, check};
+use pintle_chaos::bounds::Bound;
+use pintle_guarantees::{Call, Options, Recording, Scenario, Summary, Workload, check};
 use std::io;
 use std::path::Path;
+use std::time::Duration;
+use tokio::time::sleep;
 
 /// Additional duration of the faults in a seed in which the controllers get another leader.
 const TAKEOVER_DURATION: u64 = 14 * SECOND;
@@ -27,7 +30,11 @@ const MAX_OBJECT_BYTES: usize = 80 << 10;
 /// Time without progress after which the faults stay as they are, so that a stall can't go unnoticed because
 /// its fault ends or another one excuses it.
 const SUSPECT_AFTER: u64 = 3 * SECOND;
-/// Timeout of the start, of the recovery, and of the end of the workload.
+/// Duration of the workload that follows a restore.
+const AFTER_RESTORE_DURATION: u64 = 3 * SECOND;
+/// Interval at which a server is asked whether it is ready.
+const READY_INTERVAL: Duration = Duration::from_millis(200);
+/// Timeout of the start, and of the end of the workload.
 const PHASE_MAX: u64 = 180 * SECOND;
 
 /// What a seed does. Each has few scenarios, so that they get many requests for little CPU time.
@@ -48,7 +55,7 @@ impl Plan {
     fn draw(seed: &ApiSeed, random: &mut Random) -> Plan {
         let mut workload = Options::new(random.number(), "simulation".to_owned());
         let first = if random.one_in(3) { Some(&Scenario::Objects) } else { random.pick(&Scenario::ALL) };
-        workload.scenarios = first.into_iter().chain(random.pick(&Scenario::ALL)).copied().collect();
+        workload.scenarios = first.into_iter().copied().chain([seed.scenario()]).collect();
         workload.scenarios.dedup();
 
         let mut faults_duration = seed.fault_seconds * SECOND;
@@ -106,9 +113,12 @@ pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::R
         plane.install()?;
     }
     plane.net.note(format_args!("the workload starts"));
-    let workload = plane.clients.start_workload(plan.workload.clone());
+    let mut workload = plane.clients.start_workload(plan.workload.clone());
     plane.inject_faults(&plan);
     plane.recover();
+    if plane.storage.restores() > 0 {
+        workload = plane.replace_workload(workload, &plan);
+    }
 
     let recording = plane.check_workload(workload);
     plane.probes.stop();
@@ -187,20 +197,52 @@ impl ControlPlane {
         (0..self.servers.len()).any(|server| self.time_without_progress(server) > SUSPECT_AFTER)
     }
 
+    /// Ends all faults. Once storage has a healthy majority, the servers have [`Bound::RECOVERY`].
     fn recover(&mut self) {
         self.remove_faults();
+        self.wait_for("a healthy majority after the last fault", |plane| {
+            plane.storage.healthy_since().is_some()
+        });
 
         let since = self.net.now();
-        self.wait_for("a write through each API server after the last fault", |plane| {
-            (0..plane.servers.len()).all(|server| plane.probes.last_acknowledged(server) > since)
+        let connections = self.clients.connections.clone();
+        let ready = self.clients.spawn(async move {
+            for connection in connections {
+                while !connection.is_ready().await {
+                    sleep(READY_INTERVAL).await;
+                }
+            }
         });
+
+        let Bound { name, tight, .. } = Bound::RECOVERY;
+        let has_recovered = |plane: &Self| {
+            ready.is_finished()
+                && (0..plane.servers.len()).all(|server| plane.probes.last_acknowledged(server) > since)
+        };
+        if !self.step_until(tight.as_secs() * SECOND, has_recovered) {
+            self.report_timeout(&format!(
+                "each API server to be ready and to write (bound `{name}`, {tight:?})"
+            ));
+        }
     }
 
-    /// Ends the workload, and checks the guarantees. After a restore they do not apply.
-    fn check_workload(&mut self, mut workload: Workload) -> Option<Recording> {
-        if self.storage.restores() > 0 {
-            return None;
+    /// A restore loses acknowledged writes, so the guarantees hold only for a workload that starts after it.
+    fn replace_workload(&mut self, workload: Workload, plan: &Plan) -> Workload {
+        match self.complete(PHASE_MAX, workload.clean_up()) {
+            Some(Ok(())) => {}
+            Some(Err(error)) => self.storage.broken.push(format!("objects remain after a restore: {error}")),
+            None => self.report_timeout("the deletion of the workload's objects after a restore"),
         }
+
+        self.net.note(format_args!("the workload starts again"));
+        let options = Options { prefix: "restored".to_owned(), ..plan.workload.clone() };
+        let workload = self.clients.start_workload(options);
+        self.step_until(AFTER_RESTORE_DURATION, |_| false);
+        workload
+    }
+
+    /// Ends the workload, and checks the guarantees.
+    fn check_workload(&mut self, mut workload: Workload) -> Option<Recording> {
         let Some((mut recording, errors)) = self.complete(PHASE_MAX, async move { workload.finish().await })
         else {
             self.report_timeout("the workload to end");
@@ -234,6 +276,9 @@ impl ControlPlane {
         let is_rejected = |call: &&Call| call.code().is_some_and(|code| (400..500).contains(&code));
         let rejected = calls.iter().filter(is_rejected).count();
 
+        let evidence = recording.map(|recording| Summary::of(recording).evidence).unwrap_or_default();
+        let observed = evidence.iter().filter(|evidence| evidence.count > 0);
+
         let of_servers = self.faults.counts.iter().map(|(fault, count)| (format!("{fault:?}"), *count));
         let of_storage = std::mem::take(&mut self.storage.counts);
         let (trace, events) = self.net.trace();
@@ -245,6 +290,7 @@ impl ControlPlane {
             calls: [acknowledged, rejected, calls.len() - acknowledged - rejected].map(|count| count as u64),
             revisions: self.newest_node().map_or(0, |node| node.revision()),
             faults: of_servers.chain(of_storage).collect(),
+            observed: observed.map(|evidence| evidence.guarantee.statement().to_owned()).collect(),
             broken: std::mem::take(&mut self.storage.broken),
         };
 

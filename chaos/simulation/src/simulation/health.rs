@@ -3,11 +3,11 @@
 
 use super::{HOSTS, SECOND, Simulation};
 use crate::network::Address;
+use pintle_chaos::bounds::STORAGE_FAILOVER;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Time within which a healthy majority acknowledges a write. It includes the five seconds after which a
-/// leader regards its disk as stalled, or the timeout of a request that an earlier fault has lost.
-pub(crate) const PROGRESS_WITHIN: u64 = 10 * SECOND;
+/// [`STORAGE_FAILOVER`] in microseconds.
+pub(crate) const PROGRESS_WITHIN: u64 = STORAGE_FAILOVER.as_secs() * SECOND;
 
 /// Interval of measurements. No fault is shorter.
 const MEASURED_EVERY: u64 = SECOND / 25;

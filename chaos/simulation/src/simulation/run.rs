@@ -32,6 +32,8 @@ pub struct Outcome {
     pub revisions: u64,
     /// Number of injected faults by kind.
     pub faults: Vec<(String, u64)>,
+    /// Statements of the guarantees of the Kubernetes API that the seed has put to the test.
+    pub observed: Vec<String>,
 }
 
 /// Simulates a seed. With `prints_trace`, the trace is printed.

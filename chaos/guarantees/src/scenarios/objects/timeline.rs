@@ -4,7 +4,7 @@
 //! resourceVersion is only in events.
 
 use super::object::Object;
-use super::operations::{EventType, Freshness, Operations, may_be_applied};
+use super::operations::{EventType, Freshness, Operations, Verb, may_be_applied};
 use crate::history::{Call, CallId, Moment};
 use std::collections::BTreeMap;
 

@@ -43,7 +43,7 @@ fn a_rewrite_is_correct_only_where_it_is_expected() {
     let violations_with_rewrites = |script: &Script| {
         let mut recording = script.recording();
         recording.options.has_rewrites = true;
-        crate::scenarios::objects::check(&recording, crate::scenarios::objects::kind::Kind::ConfigMap)
+        crate::scenarios::objects::check(&recording, Kind::ConfigMap)
     };
 
     let script = Script::new();
