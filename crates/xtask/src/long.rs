@@ -1,6 +1,7 @@
 //! `cargo xtask long`: the runs that take too long for `cargo verify`.
 
 use crate::Outcome;
+use crate::chaos;
 use crate::failure::Failure;
 use crate::program::{self, cargo};
 use crate::soak;
@@ -53,13 +54,17 @@ pub(crate) fn run(args: &Args) -> Outcome {
                 program::run(simulate().args(["--api-servers", "2"]))
             })
         }
-        Run::Chaos => stages.run("chaos", "run the printed command again with the printed `--seed`", || {
-            build()?;
+        Run::Chaos => {
+            let advice = "run the printed command again with the printed `--seed`";
             let server = program::server()?.with_file_name("../release/pintle");
 
-            program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(&server))?;
-            program::run(cargo(&["chaos", "control-plane", "--minutes", &minutes, "--binary"]).arg(&server))
-        }),
+            stages.run("chaos", advice, || {
+                build()?;
+                chaos::run_long(&server, &minutes)
+            })?;
+            stages.run("small disks", advice, || chaos::run_with_small_disks(&server, &minutes))?;
+            stages.run("upgrade", advice, || chaos::run_with_upgrade(&server, &minutes))
+        }
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
             build()?;
             soak::run_long(&program::server()?.with_file_name("../release/pintle"), args.minutes)

@@ -3,6 +3,7 @@
 
 mod benchmarks;
 mod catalog;
+mod chaos;
 mod failure;
 mod generated;
 mod go;

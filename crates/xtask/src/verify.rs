@@ -10,6 +10,7 @@ mod failed_tests;
 use crate::Outcome;
 use crate::benchmarks;
 use crate::catalog;
+use crate::chaos;
 use crate::failure::Failure;
 use crate::generated;
 use crate::install;
@@ -61,13 +62,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
             "4",
         ]))
     })?;
-    stages.run("chaos", "run the printed command again with the printed `--seed`", || {
-        let chaos = program::built("pintle-chaos")?;
-        let short = ["--minutes", "0.25"];
-
-        program::run(Command::new(&chaos).args(short))?;
-        program::run(Command::new(&chaos).args(["control-plane", "--apiservers", "2"]).args(short))
-    })?;
+    stages.run("chaos", "run the printed command again with the printed `--seed`", chaos::run_briefly)?;
     stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
     stages.run("instructions", "run the printed command", benchmarks::count_instructions)?;

@@ -1,0 +1,81 @@
+//! The chaos tests: of storage alone, and of the control plane in each of its modes.
+
+use crate::Outcome;
+use crate::failure::Failure;
+use crate::program::{self, cargo};
+use std::fs::File;
+use std::hash::{BuildHasher, RandomState};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Flags of the short test of the control plane. There is only time for one line in each run.
+const SHORT_MODES: [&[&str]; 4] =
+    [&["--apiservers=2"], &["--apiservers=2"], &["--apiservers=2", "--encryption"], &["--embedded"]];
+
+/// The last release, by its commit, and its cluster version.
+const EARLIER_RELEASE: &str = "f0955a3";
+const EARLIER_CLUSTER_VERSION: &str = "2";
+
+/// Runs the programs that are built, for a few faults.
+pub(crate) fn run_briefly() -> Outcome {
+    let chaos = program::built("pintle-chaos")?;
+    let short = ["--minutes", "0.25"];
+    let mode = SHORT_MODES[RandomState::new().hash_one(()) as usize % SHORT_MODES.len()];
+
+    program::run(Command::new(&chaos).args(short))?;
+    program::run(Command::new(&chaos).arg("control-plane").args(mode).args(short))
+}
+
+/// Runs the modes that need nothing but the release build at `server`, each for `minutes`.
+pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
+    program::run(cargo(&["chaos", "--minutes", minutes, "--binary"]).arg(server))?;
+    program::run(&mut control_plane(server, minutes))?;
+    program::run(control_plane(server, minutes).args(["--embedded", "--encryption"]))
+}
+
+/// The same for disks that fill.
+pub(crate) fn run_with_small_disks(server: &Path, minutes: &str) -> Outcome {
+    if File::options().write(true).open("/dev/loop-control").is_err() {
+        return Err(Failure::Missing("root and loop devices, for --small-disks".to_owned()));
+    }
+
+    program::run(control_plane(server, minutes).args(["--small-disks", "--encryption"]))?;
+    program::run(control_plane(server, minutes).args(["--small-disks", "--embedded"]))
+}
+
+/// The same for an upgrade from the last release, and the way back.
+pub(crate) fn run_with_upgrade(server: &Path, minutes: &str) -> Outcome {
+    let mut command = control_plane(server, minutes);
+    command.args(["--max-cluster-version", EARLIER_CLUSTER_VERSION]);
+
+    program::run(command.arg("--upgrade-from").arg(earlier_program()?))
+}
+
+fn control_plane(server: &Path, minutes: &str) -> Command {
+    let mut command = cargo(&["chaos", "control-plane", "--minutes", minutes, "--binary"]);
+    command.arg(server);
+    command
+}
+
+/// The program of the last release, from where the tests take it.
+fn earlier_program() -> Result<PathBuf, Failure> {
+    let releases = match std::env::var_os("PINTLE_RELEASES") {
+        Some(directory) if !directory.is_empty() => PathBuf::from(directory),
+        _ => program::built("../releases")?,
+    };
+    let program = releases.join(EARLIER_RELEASE).join("pintle");
+    if program.is_file() {
+        return Ok(program);
+    }
+
+    let packed = program.with_extension("xz");
+    if !packed.is_file() {
+        let advice = "set PINTLE_RELEASES, or let `cargo xtask long tests` build it";
+        return Err(Failure::Missing(format!("{}; {advice}", program.display())));
+    }
+
+    let unpacked = program::built(&format!("pintle-{EARLIER_RELEASE}"))?;
+    let script = r#"xz --decompress <"$0" >"$1" && chmod +x "$1""#;
+    program::run(Command::new("sh").args(["-c", script]).args([&packed, &unpacked]))?;
+    Ok(unpacked)
+}
