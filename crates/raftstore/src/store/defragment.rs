@@ -20,10 +20,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Smaller databases are not defragmented automatically.
+/// Smaller databases are not defragmented automatically, unless space is short.
 const SIZE_MIN: u64 = 64 << 20;
-/// Free disk space in bytes that a defragmentation leaves.
-const FREE_MIN: u64 = 48 << 20;
+/// Least and most free disk space in bytes that a defragmentation leaves. The state database needs the least for its
+/// writes.
+const FREE_MIN: u64 = 16 << 20;
+const FREE_MAX: u64 = 48 << 20;
 /// Maximum number of revisions left to copy when apply is locked.
 const LOCKED_REVISIONS: u64 = 64;
 /// Bytes of history read at once.
@@ -75,15 +77,23 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     shared.compression_gain.update(shared, &records);
     let is_temporary = records.is_temporary();
     let size = records.size()?;
-    if size < SIZE_MIN && !is_temporary {
+    let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
+    let size_min = if is_space_short { left_free(shared) } else { SIZE_MIN };
+    if size < size_min && !is_temporary {
         return Ok(false);
     }
 
     let visible = visible_bytes(shared, &records);
-    let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
     let copy = if is_space_short { database_size(shared, visible) } else { copy_size(visible) };
     let has_purpose = is_temporary || frees_enough(size, copy, is_space_short);
-    Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(FREE_MIN))
+    Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(left_free(shared)))
+}
+
+/// Free disk space that a defragmentation leaves: a quarter of the reserve. Writes stop when only the reserve and the
+/// space for a copy are free, so with a fixed amount, a member with a small reserve could never free any.
+fn left_free(shared: &Shared) -> u64 {
+    let eighth_of_reserve = shared.kept_free.load(Ordering::Relaxed);
+    eighth_of_reserve.saturating_mul(2).clamp(FREE_MIN, FREE_MAX)
 }
 
 /// Expected size of a new database with this many bytes of records. While space is short it must not be too high: the
@@ -106,7 +116,7 @@ fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
 
 /// Fails unless `bytes` more can be copied.
 fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
-    let needed = database_size(shared, bytes).saturating_add(FREE_MIN);
+    let needed = database_size(shared, bytes).saturating_add(left_free(shared));
     let free = free_bytes(shared)?;
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }

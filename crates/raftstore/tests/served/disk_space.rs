@@ -411,16 +411,19 @@ async fn overwrite(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn constant_data_never_fills_a_disk_for_good() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    // The reserve has to take what is written between two measurements.
+    let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 3 << 20, ..bounds() }, None).await;
     let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
-    disk.set_free(16 << 20);
+    disk.set_free(20 << 20);
     disk.counts_files.store(true, Ordering::Relaxed);
 
     // More than the disk has, and too little for a regular snapshot.
     for _ in 0..12 {
         overwrite(node).await;
-        // A busy member measures its disk ten times a second.
-        tokio::time::sleep(Duration::from_millis(120)).await;
+        node.store().flush().unwrap();
+
+        let before = disk.measurements.load(Ordering::Relaxed);
+        until("it measures", async || disk.measurements.load(Ordering::Relaxed) > before).await;
     }
 
     until("the log is purged", async || node.progress().purged > 0 && !node.is_full()).await;
