@@ -26,6 +26,17 @@ impl Records {
 
     /// Reads records in the given order.
     pub(crate) fn find_all(&self, ids: &[ChangeId]) -> Result<Vec<Option<Record>>, Damaged> {
+        // Large reads are not cached: they would evict records that are used repeatedly.
+        self.read(ids, AT_ONCE)
+    }
+
+    /// The same for a pass over all records, which must not fill the cache.
+    pub(crate) fn find_all_once(&self, ids: &[ChangeId]) -> Result<Vec<Option<Record>>, Damaged> {
+        self.read(ids, 0)
+    }
+
+    /// Caches the records that are read from disk, unless they are more than `cached_max`.
+    fn read(&self, ids: &[ChangeId], cached_max: usize) -> Result<Vec<Option<Record>>, Damaged> {
         let mut found = Vec::with_capacity(ids.len());
         for chunk in ids.chunks(AT_ONCE) {
             let start = found.len();
@@ -39,7 +50,7 @@ impl Records {
             }
         }
         if found.iter().any(Option::is_none) {
-            self.shared.find_on_disk(ids, &mut found)?;
+            self.shared.find_on_disk(ids, &mut found, cached_max)?;
         }
         Ok(found)
     }
@@ -60,7 +71,12 @@ impl Shared {
     }
 
     /// Reads each block once, for all records in it.
-    fn find_on_disk(&self, ids: &[ChangeId], found: &mut [Option<Record>]) -> Result<(), Damaged> {
+    fn find_on_disk(
+        &self,
+        ids: &[ChangeId],
+        found: &mut [Option<Record>],
+        cached_max: usize,
+    ) -> Result<(), Damaged> {
         let mut missing: Vec<(ChangeId, usize)> = ids.iter().copied().zip(0..).collect();
         missing.retain(|(_, position)| found[*position].is_none());
         missing.sort_unstable();
@@ -79,8 +95,8 @@ impl Shared {
                 rest = &rest[1..];
             }
         }
-        // Large reads are not cached: they would evict records that are used repeatedly.
-        if missing.len() <= AT_ONCE {
+
+        if missing.len() <= cached_max {
             let mut cache = self.cache.lock();
             let read = missing.iter().filter_map(|(_, position)| found[*position].as_ref());
             read.for_each(|record| cache.insert(record.clone()));

@@ -87,7 +87,7 @@ fn gain_of(records: &Records, stretch: &[SizedChange]) -> Result<u64, Damaged> {
 
     let ids: Vec<_> = sample.iter().map(|change| change.at).collect();
     let mut plain = Vec::new();
-    for record in records.find_all(&ids)?.iter().flatten() {
+    for record in records.find_all_once(&ids)?.iter().flatten() {
         record.encode_into(&mut plain);
     }
 

@@ -196,7 +196,7 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     while !left.is_empty() {
         let (change_ids, rest) = left.split_at(at_once.min(left.len()));
         let mut bytes = 1;
-        for (at, record) in change_ids.iter().zip(records.find_all(change_ids)?) {
+        for (at, record) in change_ids.iter().zip(records.find_all_once(change_ids)?) {
             let record = record.ok_or_else(|| missing(*at))?;
             bytes += record.encoded_len();
             visit(&record)?;
