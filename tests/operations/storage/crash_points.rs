@@ -64,7 +64,8 @@ async fn kill_during_conversion(crash_point: &str) {
     let directory = Directory::new();
     let data = directory.path().join("data");
     let plan = Plan::new(1, crash_point);
-    let value = |key: &str| key.repeat(200);
+    // Longer than a block, and still long enough for a value file when it is compressed.
+    let value = |key: &str| -> String { (0..5000).map(|number| format!("{key}{}", number * 7919)).collect() };
     let put =
         async |key: &str| plan.storage().txn(Txn::new().then(Op::put(key.to_owned(), value(key)))).await;
 

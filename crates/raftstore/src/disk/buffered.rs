@@ -170,6 +170,14 @@ impl Disk for BufferedDisk {
         }
     }
 
+    fn sync(&self) -> Result<(), DiskError> {
+        self.flush()?;
+        match self.disk() {
+            Some(disk) if self.is_written.load(Ordering::Acquire) => disk.sync(),
+            _ => Ok(()),
+        }
+    }
+
     fn size(&self) -> Result<u64, DiskError> {
         self.disk().map_or_else(|| Ok(self.pending.read().bytes), Disk::size)
     }

@@ -1,4 +1,4 @@
-//! The state database: an ordered map of small values, written in atomic batches. It can always be rebuilt from a
+//! The state database: an ordered map of small values, written in atomic batches. It can be rebuilt from a
 //! snapshot and the log, so it need not be durable; but damage and loss must be detected, which every start does
 //! (`records/load.rs`).
 //!
@@ -116,7 +116,7 @@ pub trait Disk: Debug + Send + Sync {
     /// [`DiskError`].
     fn flush(&self) -> Result<(), DiskError>;
 
-    /// Makes written batches durable.
+    /// Makes written batches durable, except for those that wait in memory for disk space.
     ///
     /// # Errors
     /// [`DiskError`].

@@ -175,10 +175,14 @@ impl Inner {
         if !self.disk_quota.is_low() || !self.consensus.leadership().is_leader {
             return false;
         }
+
+        let purged = self.consensus.progress().purged;
         let candidates = self.consensus.members().into_iter().filter(|member| {
             !member.is_learner
                 && member.id != self.identity.member
                 && self.disk_quota.has_space(member.id) == Some(true)
+                // One that needs a snapshot can't win, and each attempt interrupts the deletes that free space.
+                && self.consensus.match_index(member.id) >= Some(purged)
         });
         let Some(next) = candidates.max_by_key(|member| self.consensus.match_index(member.id)) else {
             return false;

@@ -22,9 +22,9 @@ use std::time::Duration;
 
 /// Smaller databases are not defragmented automatically, unless space is short.
 const SIZE_MIN: u64 = 64 << 20;
-/// Least and most free disk space in bytes that a defragmentation leaves. The state database needs the least for its
-/// writes.
-const FREE_MIN: u64 = 16 << 20;
+/// Least and most free disk space in bytes that a defragmentation leaves. With less than the least, the new database
+/// would keep its batches in memory.
+const FREE_MIN: u64 = 22 << 20;
 const FREE_MAX: u64 = 48 << 20;
 /// Maximum number of revisions left to copy when apply is locked.
 const LOCKED_REVISIONS: u64 = 64;
@@ -89,7 +89,7 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(left_free(shared)))
 }
 
-/// Free disk space that a defragmentation leaves: a quarter of the reserve. Writes stop when only the reserve and the
+/// Free disk space that a defragmentation leaves: a quarter of the reserve, within those limits. Writes stop when only the reserve and the
 /// space for a copy are free, so with a fixed amount, a member with a small reserve could never free any.
 fn left_free(shared: &Shared) -> u64 {
     let eighth_of_reserve = shared.kept_free.load(Ordering::Relaxed);
@@ -164,8 +164,8 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     let size = |records: &Records| records.size().unwrap_or_default();
     let size_before = size(&before);
 
-    // Remove the old database only when the new one is complete.
-    disk.flush()?;
+    // The old database may be the only copy, while there is no space for a snapshot.
+    disk.sync()?;
     volume.retire()?;
 
     let after = Arc::clone(&shared.state.read().records);

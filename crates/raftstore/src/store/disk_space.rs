@@ -34,7 +34,8 @@ impl Store {
     /// Free disk space in bytes that is needed to receive and install a snapshot of `bytes`. The earlier snapshot is
     /// removed between the two steps.
     pub fn space_for_install(&self, bytes: u64) -> u64 {
-        let replaced = self.newest_snapshot().map_or(0, |snapshot| snapshot.size);
+        let usable = self.newest_snapshot().filter(|_| !self.is_newest_snapshot_unusable());
+        let replaced = usable.map_or(0, |snapshot| snapshot.size);
         bytes.saturating_add(copy_size(bytes).saturating_sub(replaced))
     }
 

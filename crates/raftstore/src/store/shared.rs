@@ -33,6 +33,8 @@ pub(super) struct Shared {
     pub(super) copied_bytes: AtomicU64,
     /// Whether disk space is short, so that a smaller gain justifies a defragmentation.
     pub(super) is_space_short: AtomicBool,
+    /// Whether the newest snapshot has to be replaced. Changes only while that is locked.
+    pub(super) is_snapshot_unusable: AtomicBool,
     /// Bytes that a new snapshot must leave free.
     pub(super) kept_free: AtomicU64,
     pub(super) compression_gain: CompressionGain,
@@ -83,6 +85,7 @@ impl Shared {
             copying: Mutex::default(),
             copied_bytes: AtomicU64::new(0),
             is_space_short: AtomicBool::new(false),
+            is_snapshot_unusable: AtomicBool::new(false),
             kept_free: AtomicU64::new(0),
             compression_gain: CompressionGain::default(),
             filling: Mutex::default(),

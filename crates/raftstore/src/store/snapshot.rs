@@ -18,40 +18,13 @@ impl Store {
     /// # Errors
     /// [`SnapshotError`]; existing snapshots are not affected.
     pub fn snapshot(&self) -> Result<SnapshotFile, SnapshotError> {
-        self.snapshot_other_than(None)
-    }
-
-    /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]), and
-    /// a damaged one is set aside. Returns whether it was unusable. Blocks.
-    ///
-    /// # Errors
-    /// [`SnapshotError`] if no new snapshot can be created; the damaged one stays the newest then.
-    pub fn replace_if_damaged(&self, doubted: &SnapshotFile) -> Result<bool, SnapshotError> {
-        let Err(error) = doubted.verify() else { return Ok(false) };
-        if self.newest_snapshot().is_some_and(|newest| newest.is_same(doubted)) {
-            self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
-            // After an I/O error it may still be good, and the only one.
-            if matches!(error, SnapshotError::Damaged { .. })
-                && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &doubted.name)
-            {
-                // It may have been set aside by an earlier attempt that could not create a new one.
-                tracing::warn!(%error, name = doubted.name, "can't set a damaged snapshot aside");
-            }
-            self.snapshot_other_than(Some(doubted))?;
-        }
-        Ok(true)
-    }
-
-    fn snapshot_other_than(&self, damaged: Option<&SnapshotFile>) -> Result<SnapshotFile, SnapshotError> {
         let _one_at_a_time = self.shared.copying.lock();
         // Keeps the revisions of the snapshot readable until it is written.
         let _pin = self.shared.pins.pin();
         let (header, records) = self.header()?;
         let applied = header.metadata.applied.unwrap_or_default();
-        let is_good = |newest: &SnapshotFile| !damaged.is_some_and(|damaged| newest.is_same(damaged));
-        if let Some(newest) =
-            self.newest_snapshot().filter(|newest| newest.entry_id == applied && is_good(newest))
+        if !self.is_newest_snapshot_unusable()
+            && let Some(newest) = self.newest_snapshot().filter(|newest| newest.entry_id == applied)
         {
             return Ok(newest);
         }
@@ -68,6 +41,28 @@ impl Store {
         self.shared.counters.snapshots_written.fetch_add(1, Ordering::Relaxed);
         self.note_newest(&snapshot);
         Ok(snapshot)
+    }
+
+    /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]), and
+    /// a damaged one is set aside. Returns whether it was unusable. Blocks.
+    ///
+    /// # Errors
+    /// [`SnapshotError`] if no new snapshot can be created; the damaged one stays the newest then.
+    pub fn replace_if_damaged(&self, doubted: &SnapshotFile) -> Result<bool, SnapshotError> {
+        let Err(error) = doubted.verify() else { return Ok(false) };
+        if self.note_unusable(doubted) {
+            self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
+            tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
+            // After an I/O error it may still be good, and the only one.
+            if matches!(error, SnapshotError::Damaged { .. })
+                && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &doubted.name)
+            {
+                // It may have been set aside by an earlier attempt that could not create a new one.
+                tracing::warn!(%error, name = doubted.name, "can't set a damaged snapshot aside");
+            }
+            self.snapshot()?;
+        }
+        Ok(true)
     }
 
     /// Writes a snapshot of the applied state to `sink` instead of a file. Compacted revisions are not removed
@@ -102,6 +97,11 @@ impl Store {
     /// The newest snapshot.
     pub fn newest_snapshot(&self) -> Option<SnapshotFile> {
         self.newest.lock().clone()
+    }
+
+    /// Whether the newest snapshot is damaged or can't be read, and was not replaced yet.
+    pub fn is_newest_snapshot_unusable(&self) -> bool {
+        self.shared.is_snapshot_unusable.load(Ordering::Relaxed)
     }
 
     /// The snapshot before the newest one.
@@ -173,10 +173,19 @@ impl Store {
         Ok(())
     }
 
+    /// Returns whether `snapshot` is the newest one.
+    fn note_unusable(&self, snapshot: &SnapshotFile) -> bool {
+        let newest = self.newest.lock();
+        let is_newest = newest.as_ref().is_some_and(|newest| newest.is_same(snapshot));
+        self.shared.is_snapshot_unusable.fetch_or(is_newest, Ordering::Relaxed);
+        is_newest
+    }
+
     fn note_newest(&self, snapshot: &SnapshotFile) {
         let mut newest = self.newest.lock();
         if newest.as_ref().is_none_or(|newest| newest.entry_id.index <= snapshot.entry_id.index) {
             *newest = Some(snapshot.clone());
+            self.shared.is_snapshot_unusable.store(false, Ordering::Relaxed);
         }
     }
 }

@@ -136,7 +136,7 @@ impl Volume for Limited {
 #[test]
 fn a_defragmentation_of_plain_data_needs_space_only_for_what_it_writes() {
     /// Free bytes that a defragmentation leaves.
-    const FREE_MIN: u64 = 48 << 20;
+    const FREE_MIN: u64 = 22 << 20;
 
     // 1.5 MB that shrink, and 0.5 MB that don't.
     let mut world = world(CLUSTER_VERSION, &Rng::new(1).bytes(VALUE_BYTES as usize));

@@ -236,6 +236,11 @@ impl Disk for SeparatedDisk {
         self.index.flush()
     }
 
+    fn sync(&self) -> Result<(), DiskError> {
+        self.flush()?;
+        self.index.sync()
+    }
+
     fn size(&self) -> Result<u64, DiskError> {
         Ok(self.index.size()? + self.values.bytes())
     }

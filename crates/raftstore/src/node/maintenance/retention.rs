@@ -25,8 +25,10 @@ const TICK: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Delay before another attempt after an error.
 const RETRY: Duration = Duration::from_secs(30);
-/// Interval between attempts to defragment while writes or a snapshot are rejected.
+/// Interval between attempts to defragment while writes or a snapshot are rejected. It doubles until a snapshot is
+/// written, because an attempt walks the whole index, and one that fails may have copied most of the data.
 const DEFRAGMENT_RETRY: Duration = Duration::from_secs(5);
+const DEFRAGMENT_RETRY_MAX: Duration = Duration::from_secs(160);
 /// Interval between verifications of the newest snapshot. Nothing else may read it until the state database is lost.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 
@@ -41,6 +43,7 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
         snapshot_after: now,
         purge_after: now,
         defragment_after: now,
+        defragment_retry: DEFRAGMENT_RETRY,
         verify_after: now + VERIFY_INTERVAL,
     };
 
@@ -61,6 +64,7 @@ struct Retention {
     purge_after: Instant,
     defragment_after: Instant,
     verify_after: Instant,
+    defragment_retry: Duration,
 }
 
 /// The log is purged again when one of these changes.
@@ -94,7 +98,14 @@ impl Retention {
             && let Some(written) = self.write_snapshot().await
         {
             self.purge(Some(written)).await;
+            self.end_back_off();
         }
+    }
+
+    /// Lets the next attempt to defragment come soon.
+    fn end_back_off(&mut self) {
+        self.defragment_retry = DEFRAGMENT_RETRY;
+        self.defragment_after = self.defragment_after.min(Instant::now() + DEFRAGMENT_RETRY);
     }
 
     /// A defragmentation is otherwise considered only after a compaction, and none may come while writes are rejected.
@@ -106,8 +117,12 @@ impl Retention {
             store.reconsider_defragmentation();
         }
 
-        if (disk_quota.is_low() || disk_quota.awaits_space()) && Instant::now() >= self.defragment_after {
-            self.defragment_after = Instant::now() + DEFRAGMENT_RETRY;
+        if !disk_quota.is_low() && !disk_quota.awaits_space() {
+            self.end_back_off();
+        } else if Instant::now() >= self.defragment_after {
+            self.defragment_after = Instant::now() + self.defragment_retry;
+            self.defragment_retry = DEFRAGMENT_RETRY_MAX.min(2 * self.defragment_retry);
+
             if let Err(error) = self.on_disk(Store::remove_damaged_snapshot).await {
                 tracing::warn!(%error, "can't remove the damaged snapshot; trying again");
             }
@@ -131,8 +146,9 @@ impl Retention {
     fn is_snapshot_due(&mut self) -> bool {
         let sizes = self.sizes();
         let Inner { bounds, disk_quota, .. } = &*self.inner;
-        // The start could not replace a damaged one.
-        let is_missing = self.growth.snapshot < self.inner.consensus.progress().purged;
+        // A damaged one could not be replaced, at the start or later.
+        let is_missing = self.growth.snapshot < self.inner.consensus.progress().purged
+            || self.inner.store.is_newest_snapshot_unusable();
         let has_news = is_missing || sizes.grown > 0;
         let is_possible = has_news && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
         let frees_space = disk_quota.is_short() && sizes.is_worth_freeing(bounds, disk_quota.is_low());
@@ -226,7 +242,10 @@ impl Retention {
         if older.is_some() {
             self.on_disk(Store::remove_older_snapshot).await?;
         }
-        Ok(Some(self.inner.log_reader.purgeable(progress.snapshot, kept_bytes)))
+
+        // Consensus may know a later one, which stands in for a snapshot that the start could not write.
+        let covered = progress.snapshot.min(self.growth.snapshot);
+        Ok(Some(self.inner.log_reader.purgeable(covered, kept_bytes)))
     }
 
     /// Whether the older snapshot and the log up to the newest one take little space.
@@ -303,14 +322,16 @@ impl Sizes {
     /// Whether a snapshot would replace as many bytes as it has. A compaction makes the data smaller, so this mostly
     /// becomes true right after one, when the snapshot is cheapest.
     fn is_log_long(&self, bounds: &ResourceLimits) -> bool {
-        self.grown + self.shrunk() >= bounds.log_bytes.max(self.data)
+        let shrunk = scaled(self.shrunk(), self.data, self.stored);
+        self.grown.saturating_add(shrunk) >= bounds.log_bytes.max(self.data)
     }
 
     /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected.
     fn is_worth_freeing(&self, bounds: &ResourceLimits, is_low: bool) -> bool {
         // The open segment stays.
         let segment = bounds.log.segment_bytes;
-        let freed = self.grown.min(self.log.saturating_sub(segment)) + self.shrunk();
+        let grown = scaled(self.grown, self.stored, self.data);
+        let freed = grown.min(self.log.saturating_sub(segment)) + self.shrunk();
 
         let share = if is_low { self.stored / 16 } else { self.stored / 4 };
         freed >= share.max(segment)
@@ -326,6 +347,12 @@ impl Sizes {
     fn shrunk(&self) -> u64 {
         self.snapshot.saturating_sub(self.stored)
     }
+}
+
+/// Converts between sizes before and after compression: `bytes` times `to`, divided by `from`.
+fn scaled(bytes: u64, to: u64, from: u64) -> u64 {
+    let scaled = u128::from(bytes) * u128::from(to.max(1)) / u128::from(from.max(1));
+    u64::try_from(scaled).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -350,6 +377,15 @@ mod tests {
         assert!(!is_due(800, 800, 799) && is_due(800, 800, 800));
         assert!(!is_due(5000, 100, 4900), "the log has only keys that still exist");
         assert!(is_due(1, 800, 1), "the snapshot has keys that were deleted");
+    }
+
+    #[test]
+    fn compressed_sizes_are_not_compared_with_plain_ones() {
+        let compressed = |snapshot, grown| Sizes { data: 3200, stored: 800, snapshot, grown, log: 5000 };
+
+        assert!(!compressed(1599, 1).is_log_long(&bounds()) && compressed(1600, 1).is_log_long(&bounds()));
+        assert!(!compressed(800, 799).is_worth_freeing(&bounds(), false));
+        assert!(compressed(800, 800).is_worth_freeing(&bounds(), false));
     }
 
     #[test]
