@@ -21,6 +21,6 @@ mod workload;
 pub use connection::{Body, Connection, SendError};
 pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
 pub use report::{Outage, Outcomes, Second, Summary};
-pub use scenarios::Scenario;
+pub use scenarios::{Scenario, is_resting};
 pub use violation::{Evidence, Guarantee, Violation};
 pub use workload::{Error, Options, Workload, check};

@@ -4,7 +4,6 @@
 use super::Args;
 use super::api::{CONFIG_MAPS, Response, config_map, version_of};
 use super::plane::ControlPlane;
-use crate::environment::DEVICE_BYTES;
 use crate::failure::Failure;
 use crate::nemesis::{Fault, within};
 use base64::Engine;
@@ -20,8 +19,8 @@ use tokio::time::{Instant, sleep};
 
 /// Size of a small disk: what the manual requires for about 10 MiB of data, with the default reserve.
 const SMALL_DEVICE_BYTES: u64 = 512 << 20;
-/// Size of a disk that embedded storage does not fill.
-const EMBEDDED_DEVICE_BYTES: u64 = 1 << 30;
+/// Size of a disk that two rounds do not fill, even with a copy of the data directory.
+const LARGE_DEVICE_BYTES: u64 = 1 << 30;
 /// Value of --etcd-compaction-interval. Even a slow machine must fill the disks in less than twice this time.
 const COMPACTION_INTERVAL: Duration = Duration::from_secs(45);
 /// Timeout for the disks to fill.
@@ -37,13 +36,7 @@ const FAULTS: [Option<Fault>; 4] = [None, Some(Fault::Kill), Some(Fault::KillAll
 
 /// Size of the disk of each member.
 pub(super) fn device_bytes(args: &Args) -> u64 {
-    if args.small_disks {
-        SMALL_DEVICE_BYTES
-    } else if args.embedded {
-        EMBEDDED_DEVICE_BYTES
-    } else {
-        DEVICE_BYTES
-    }
+    if args.small_disks { SMALL_DEVICE_BYTES } else { LARGE_DEVICE_BYTES }
 }
 
 /// Flag of the API servers.

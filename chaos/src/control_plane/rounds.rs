@@ -15,23 +15,27 @@ use crate::observations::{hashes, reversions};
 use crate::run::progress;
 use futures_util::FutureExt;
 use indicatif::ProgressBar;
-use pintle_guarantees::{Options, Summary, Workload, check};
+use pintle_guarantees::{Options, Summary, Workload, check, is_resting};
 use pintle_storage::{Revision, Storage};
 use rand::Rng;
 use rand::seq::IndexedRandom;
+use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// Durations by which a run is extended while a guarantee has not been observed, in seconds. They grow, because the
 /// scenarios of each round start again.
-const EXTENSIONS: [u64; 6] = [5, 10, 20, 40, 80, 120];
+const EXTENSIONS: [u64; 4] = [20, 40, 80, 160];
 /// Share of the faults after which the recovery is measured. After the others, the next fault hits the recovery.
 const MEASURED_SHARE: f64 = 0.75;
 /// Timeout for the last requests of a workload. A debug build on a busy machine needs two minutes for them.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(360);
 /// Time for which a round lasts before a restore may end it.
 const TIME_BEFORE_RESTORE: Duration = Duration::from_secs(10);
+/// Beginning of the names of the namespaces of a round.
+const ROUND: &str = "round";
 /// Frequency of further rotations, relative to the faults.
 const ROTATION_WEIGHT: u32 = 20;
 
@@ -151,13 +155,14 @@ impl Run<'_> {
                 self.duration = self.elapsed + extension;
             }
 
-            self.clean_up(workload).await?;
+            // First, so that the backup has the objects of the round.
             if let Some(restore) = restore {
                 self.restore(restore).await?;
             }
             if self.has_violations() {
                 break;
             }
+            self.clean_up(workload).await?;
         }
 
         reversions(&self.plane.cluster, &mut self.plane.nemesis.statistics);
@@ -209,7 +214,7 @@ impl Run<'_> {
         }
         self.plane.nemesis.compactable = self.revision().await?;
 
-        Ok(self.start_workload("round"))
+        Ok(self.start_workload(ROUND))
     }
 
     fn start_workload(&self, name: &str) -> Workload {
@@ -316,8 +321,16 @@ impl Run<'_> {
     /// Restores the storage under a workload whose history is not checked, because it loses acknowledged writes.
     async fn restore(&mut self, restore: ApiFault) -> Result<(), Failure> {
         let begun = Instant::now();
+        let saved = self.resting_objects().await?;
         let workload = self.start_workload("restore");
         self.plane.inject(restore).await?;
+
+        let restored = self.resting_objects().await?;
+        if let Some(name) =
+            saved.keys().chain(restored.keys()).find(|name| saved.get(*name) != restored.get(*name))
+        {
+            self.plane.nemesis.broken(format!("{name} differs from before the backup"));
+        }
 
         self.plane.nemesis.compactable = Revision::ZERO;
         self.findings.forget_observations();
@@ -326,6 +339,23 @@ impl Run<'_> {
             return Ok(());
         }
         self.clean_up(workload).await
+    }
+
+    /// The ConfigMaps and Pods of the last round that seldom change, by name. Nothing writes to them after its end.
+    async fn resting_objects(&mut self) -> Result<BTreeMap<String, Value>, Failure> {
+        let mut objects = BTreeMap::new();
+        for resource in ["configmaps", "pods"] {
+            let path = format!("/api/v1/{resource}");
+            let list = self.plane.insist(0, "serve a list", async |api| api.get(&path).await).await?.body;
+
+            for object in list["items"].as_array().into_iter().flatten() {
+                let text = |field| object["metadata"][field].as_str().unwrap_or_default();
+                if text("namespace").starts_with(ROUND) && is_resting(text("name")) {
+                    objects.insert(format!("{resource}/{}", text("name")), object.clone());
+                }
+            }
+        }
+        Ok(objects)
     }
 
     /// Heals the control plane, ends the workload, and returns its violations.

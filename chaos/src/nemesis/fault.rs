@@ -144,7 +144,6 @@ impl Fault {
                 | Fault::Flap
                 | Fault::PowerLoss
                 | Fault::PowerLossAll
-                | Fault::Replace
         )
     }
 

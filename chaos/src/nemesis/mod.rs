@@ -167,6 +167,7 @@ impl Nemesis {
             }
             tokio::time::sleep(PROGRESS_INTERVAL).await;
         }
+        self.recovered(Bound::FAILOVER, begun);
     }
 
     /// The same while one member has a fault, if the others are a majority.

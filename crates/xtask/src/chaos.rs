@@ -23,7 +23,8 @@ pub(crate) fn run_briefly() -> Outcome {
     let mode = SHORT_MODES[RandomState::new().hash_one(()) as usize % SHORT_MODES.len()];
 
     program::run(Command::new(&chaos).args(short))?;
-    program::run(Command::new(&chaos).arg("control-plane").args(mode).args(short))
+    // A debug build needs several rounds to create the objects for an index of labels.
+    program::run(Command::new(&chaos).args(["control-plane", "--objects=100"]).args(mode).args(short))
 }
 
 /// Runs the modes that need nothing but the release build at `server`, each for `minutes`.
@@ -59,9 +60,11 @@ fn control_plane(server: &Path, minutes: &str) -> Command {
 
 /// The program of the last release, from where the tests take it.
 fn earlier_program() -> Result<PathBuf, Failure> {
-    let releases = match std::env::var_os("PINTLE_RELEASES") {
-        Some(directory) if !directory.is_empty() => PathBuf::from(directory),
-        _ => program::built("../releases")?,
+    let provided = std::env::var_os("PINTLE_RELEASES").filter(|directory| !directory.is_empty());
+    let is_provided = provided.is_some();
+    let releases = match provided {
+        Some(directory) => PathBuf::from(directory),
+        None => program::built("../releases")?,
     };
     let program = releases.join(EARLIER_RELEASE).join("pintle");
     if program.is_file() {
@@ -69,8 +72,16 @@ fn earlier_program() -> Result<PathBuf, Failure> {
     }
 
     let packed = program.with_extension("xz");
+    if !packed.is_file() && !is_provided {
+        // In a long run, this test builds the program.
+        let mut test = cargo(&["tests", "--test", "operations", "storage::upgrade"]);
+        program::run(test.env("PINTLE_LONG_TESTS", "1"))?;
+        if program.is_file() {
+            return Ok(program);
+        }
+    }
     if !packed.is_file() {
-        let advice = "set PINTLE_RELEASES, or let `cargo xtask long tests` build it";
+        let advice = "set PINTLE_RELEASES, or fetch its commit";
         return Err(Failure::Missing(format!("{}; {advice}", program.display())));
     }
 

@@ -15,6 +15,8 @@ mod quotas;
 mod services;
 mod support;
 
+pub use objects::is_resting;
+
 use crate::client::Client;
 use crate::history::Recording;
 use crate::violation::{Evidence, Guarantee, Violation};

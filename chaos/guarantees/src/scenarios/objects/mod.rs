@@ -29,6 +29,8 @@ mod selector;
 mod tests;
 mod timeline;
 
+pub use object::is_resting;
+
 use crate::history::Recording;
 use crate::violation::{Evidence, Violation};
 use operations::Operations;

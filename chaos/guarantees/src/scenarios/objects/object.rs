@@ -87,7 +87,8 @@ pub(super) fn resting_name(index: usize) -> String {
     format!("{RESTING_PREFIX}{index}")
 }
 
-pub(super) fn is_resting(name: &str) -> bool {
+/// Whether this is the name of an object that seldom changes.
+pub fn is_resting(name: &str) -> bool {
     name.starts_with(RESTING_PREFIX)
 }
 

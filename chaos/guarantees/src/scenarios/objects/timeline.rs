@@ -207,7 +207,8 @@ impl<'a> Timeline<'a> {
     fn find_unseen_writes(&mut self) {
         for (token, write) in &self.operations.writes {
             // The only known version with this token may be a rewrite of the one that the write has made.
-            let has_no_result = write.call.is_unknown() || write.verb == Verb::Bind;
+            let has_no_result =
+                write.call.is_unknown() || (write.verb == Verb::Bind && may_be_applied(write.call));
             let may_be_rewritten = self.operations.has_rewrites && has_no_result;
 
             if self.is_unseen(token) || may_be_rewritten {
