@@ -104,7 +104,9 @@ impl Plan {
 /// Simulates a seed on this thread, which must have simulated clocks and random numbers.
 pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::Result<Outcome> {
     let plan = Plan::draw(seed, &mut random);
-    let mut plane = ControlPlane::start(seed, directory, plan.storage_share == 0, random)?;
+    // One empty member is a minority of the servers' endpoints, for which a first start waits longer than any bound.
+    let has_one_member = plan.storage_share == 0 && !plan.disturbs_the_start;
+    let mut plane = ControlPlane::start(seed, directory, has_one_member, random)?;
     plane.net.note(format_args!("{plan:?}"));
 
     if plan.disturbs_the_start {
