@@ -29,6 +29,11 @@ pub(super) struct Response {
 }
 
 impl Response {
+    /// The resourceVersion in a successful response.
+    pub(super) fn version(&self) -> Option<u64> {
+        if self.is_success() { version_of(&self.body) } else { None }
+    }
+
     pub(super) fn is_success(&self) -> bool {
         matches!(self.code, Some(200..300))
     }
@@ -113,4 +118,8 @@ pub(super) fn version_of(object: &Value) -> Option<u64> {
 /// A ConfigMap with one value.
 pub(super) fn config_map(name: &str, value: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"value": value}})
+}
+
+pub(super) fn name_of(object: &Value) -> String {
+    object["metadata"]["name"].as_str().unwrap_or_default().to_owned()
 }

@@ -83,9 +83,7 @@ impl ControlPlane {
             let responses = join_all((0..OBJECTS).map(update)).await;
 
             for (version, response) in acknowledged.iter_mut().zip(&responses) {
-                if response.is_success() {
-                    *version = version_of(&response.body).unwrap_or(*version);
-                }
+                *version = response.version().unwrap_or(*version);
             }
             if responses.iter().any(Response::is_no_space) {
                 full_since.get_or_insert_with(Instant::now);

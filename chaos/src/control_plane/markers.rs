@@ -1,6 +1,6 @@
 //! ConfigMaps whose state the test knows exactly. They show what a restore or an upgrade has kept.
 
-use super::api::{CONFIG_MAPS, Response, config_map};
+use super::api::{CONFIG_MAPS, Response, config_map, name_of};
 use super::plane::ControlPlane;
 use crate::failure::Failure;
 use serde_json::{Value, json};
@@ -91,7 +91,6 @@ impl Markers {
 
 fn versions(list: &Response) -> BTreeMap<String, Version> {
     let items = list.body["items"].as_array().into_iter().flatten();
-    let name = |item: &Value| item["metadata"]["name"].as_str().unwrap_or_default().to_owned();
 
-    items.map(|item| (name(item), Version::of(item))).collect()
+    items.map(|item| (name_of(item), Version::of(item))).collect()
 }

@@ -150,8 +150,10 @@ impl Run<'_> {
             }
 
             if restore.is_none() && self.is_over() {
-                let is_needed = !self.findings.unobserved().is_empty();
-                let Some(extension) = extensions.next().filter(|_| is_needed) else { break };
+                if self.findings.unobserved().is_empty() {
+                    break;
+                }
+                let Some(extension) = extensions.next() else { break };
                 self.duration = self.elapsed + extension;
             }
 

@@ -2,7 +2,7 @@
 //! reflector, which lists again only after 410 Gone.
 
 use super::checks::{Create, Record, Reflector, Versions};
-use crate::control_plane::api::{Api, CONFIG_MAPS, config_map, version_of};
+use crate::control_plane::api::{Api, CONFIG_MAPS, config_map, name_of, version_of};
 use crate::control_plane::servers::ApiServer;
 use futures_util::StreamExt;
 use parking_lot::Mutex;
@@ -68,7 +68,7 @@ impl Client {
 
             let sent = Instant::now();
             let response = self.api.apply(CONFIG_MAPS, &object).await;
-            if let Some(version) = version_of(&response.body).filter(|_| response.is_success()) {
+            if let Some(version) = response.version() {
                 let create =
                     Create { server: self.server, name, sent, acknowledged: Instant::now(), version };
                 self.record.lock().creates.push(create);
@@ -80,7 +80,7 @@ impl Client {
     async fn reflect(self, collection: String) {
         loop {
             let list = self.api.get(&collection).await;
-            let Some(version) = version_of(&list.body).filter(|_| list.is_success()) else {
+            let Some(version) = list.version() else {
                 sleep(PAUSE).await;
                 continue;
             };
@@ -132,8 +132,4 @@ pub(super) fn versions(list: &Value) -> Versions {
     let items = list["items"].as_array().into_iter().flatten();
 
     items.map(|item| (name_of(item), version_of(item).unwrap_or_default())).collect()
-}
-
-fn name_of(object: &Value) -> String {
-    object["metadata"]["name"].as_str().unwrap_or_default().to_owned()
 }

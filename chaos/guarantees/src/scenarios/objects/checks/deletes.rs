@@ -34,7 +34,8 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
     for delete in &operations.deletes {
         names.entry(name_in(delete.call)).or_default().deletes.push(delete);
         if let Some(uid) = delete.deleted_uid.as_deref() {
-            let earlier = acknowledged.insert(uid, delete.call.id).filter(|_| is_atomic);
+            let earlier = acknowledged.insert(uid, delete.call.id);
+            let earlier = if is_atomic { earlier } else { None };
             violations.extend(check_acknowledged(timeline, delete, uid, earlier));
         }
     }
