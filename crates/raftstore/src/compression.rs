@@ -159,6 +159,12 @@ pub(crate) fn decompress(mut compressed: &[u8]) -> Option<Bytes> {
     (plain.len() == length).then(|| plain.into())
 }
 
+/// Converts between sizes before and after compression: `bytes` times `to`, divided by `from`.
+pub(crate) fn scaled(bytes: u64, to: u64, from: u64) -> u64 {
+    let scaled = u128::from(bytes) * u128::from(to.max(1)) / u128::from(from.max(1));
+    u64::try_from(scaled).unwrap_or(u64::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

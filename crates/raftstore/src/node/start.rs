@@ -424,9 +424,10 @@ impl Storage {
                 .map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
         }
 
+        store.set_reserve(self.bounds.reserve_bytes);
+
         // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log, because a
         // majority had them. The log then continues after the state.
-        store.keep_free(DiskQuota::exhausted_below(self.bounds.reserve_bytes));
         let purged = log.state().purged.map(|purged| purged.index);
         if store.newest_snapshot().map(|file| file.entry_id.index) < purged
             && let Err(error) = store.snapshot()

@@ -14,6 +14,7 @@
 
 mod growth;
 
+use crate::store::exhausted_below;
 use growth::Reports;
 use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
@@ -66,11 +67,6 @@ enum DiskSpace {
 }
 
 impl DiskQuota {
-    /// Free bytes below which a disk is exhausted.
-    pub fn exhausted_below(reserve: u64) -> u64 {
-        reserve / 8
-    }
-
     /// Records the free space of the disk in bytes. `reserve` bytes should stay free, and `copy` more for a copy of the
     /// state.
     pub fn note_free(&self, reserve: u64, copy: u64, free: u64) {
@@ -80,7 +76,7 @@ impl DiskQuota {
             DiskSpace::Sufficient => None,
             DiskSpace::Low | DiskSpace::Exhausted => before.low_since.or_else(|| Some(Instant::now())),
         };
-        let left = Some(free.saturating_sub(DiskQuota::exhausted_below(reserve)));
+        let left = Some(free.saturating_sub(exhausted_below(reserve)));
         // The margin takes the writes that arrive while a snapshot is written.
         let is_short = free < reserve.saturating_mul(2).saturating_add(copy + copy / 3);
         let is_scarce = free < reserve.saturating_add(reserve / 2).saturating_add(copy);
@@ -229,7 +225,7 @@ impl DiskSpace {
         let margin = if before == DiskSpace::Sufficient { 0 } else { reserve / 8 };
         let sufficient = reserve.saturating_add(copy).saturating_add(margin);
         match free {
-            free if free < DiskQuota::exhausted_below(reserve) => DiskSpace::Exhausted,
+            free if free < exhausted_below(reserve) => DiskSpace::Exhausted,
             free if free < sufficient => DiskSpace::Low,
             _ => DiskSpace::Sufficient,
         }

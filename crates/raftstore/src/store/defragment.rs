@@ -89,11 +89,11 @@ pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(left_free(shared)))
 }
 
-/// Free disk space that a defragmentation leaves: a quarter of the reserve, within those limits. Writes stop when only the reserve and the
-/// space for a copy are free, so with a fixed amount, a member with a small reserve could never free any.
+/// Free disk space that a defragmentation leaves. Writes stop when only the reserve and the space for a copy are free,
+/// so with a fixed amount, a member with a small reserve could never free any.
 fn left_free(shared: &Shared) -> u64 {
-    let eighth_of_reserve = shared.kept_free.load(Ordering::Relaxed);
-    eighth_of_reserve.saturating_mul(2).clamp(FREE_MIN, FREE_MAX)
+    let reserve = shared.reserve_bytes.load(Ordering::Relaxed);
+    (reserve / 4).clamp(FREE_MIN, FREE_MAX)
 }
 
 /// Expected size of a new database with this many bytes of records. While space is short it must not be too high: the

@@ -14,6 +14,11 @@ pub(super) fn copy_size(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 2)
 }
 
+/// Free bytes below which a disk is exhausted: neither entries nor snapshots are written.
+pub(crate) fn exhausted_below(reserve: u64) -> u64 {
+    reserve / 8
+}
+
 impl Store {
     /// Size of the state database's files in bytes.
     ///
@@ -39,23 +44,30 @@ impl Store {
         bytes.saturating_add(copy_size(bytes).saturating_sub(replaced))
     }
 
-    /// Sets the number of bytes that a new snapshot must leave free.
-    pub fn keep_free(&self, bytes: u64) {
-        self.shared.kept_free.store(bytes, Ordering::Relaxed);
+    /// Sets the reserve of disk space in bytes, of which copies of the state must leave a part free.
+    pub fn set_reserve(&self, bytes: u64) {
+        self.shared.reserve_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Fails unless a snapshot fits on the disk, if necessary in place of a damaged one.
     pub(super) fn make_space_for_snapshot(&self) -> Result<(), SnapshotError> {
-        let needed = self.stored_size().saturating_add(self.shared.kept_free.load(Ordering::Relaxed));
-        let check = || match self.shared.options.volume.free().map_err(SnapshotError::Disk)? {
+        let reserve = self.shared.reserve_bytes.load(Ordering::Relaxed);
+        let needed = self.stored_size().saturating_add(exhausted_below(reserve));
+
+        match self.check_free(needed) {
+            Err(SnapshotError::NoSpace { .. }) => {
+                self.remove_damaged_snapshot()?;
+                self.check_free(needed)
+            }
+            checked => checked,
+        }
+    }
+
+    fn check_free(&self, needed: u64) -> Result<(), SnapshotError> {
+        match self.shared.options.volume.free().map_err(SnapshotError::Disk)? {
             Some(free) if free < needed => Err(SnapshotError::NoSpace { needed, free }),
             Some(_) | None => Ok(()),
-        };
-
-        if let Err(SnapshotError::NoSpace { .. }) = check() {
-            self.remove_damaged_snapshot()?;
         }
-        check()
     }
 
     /// Free disk space in bytes that a copy of the state needs, or the rest of the one in progress.
@@ -75,7 +87,7 @@ impl Store {
     pub fn set_space_short(&self, is_short: bool) {
         let was_short = self.shared.is_space_short.swap(is_short, Ordering::Relaxed);
         if is_short && !was_short {
-            self.compaction_gc.wake();
+            self.reconsider_defragmentation();
         }
     }
 

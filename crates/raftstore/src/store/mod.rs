@@ -30,6 +30,7 @@ mod state_builder;
 
 pub use batch::{CommittedEntry, EntryBatch};
 pub use defragment::DefragmentError;
+pub(crate) use disk_space::exhausted_below;
 pub use scan::Scan;
 
 use crate::compression::Compression;

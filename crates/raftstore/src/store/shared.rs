@@ -35,8 +35,8 @@ pub(super) struct Shared {
     pub(super) is_space_short: AtomicBool,
     /// Whether the newest snapshot has to be replaced. Changes only while that is locked.
     pub(super) is_snapshot_unusable: AtomicBool,
-    /// Bytes that a new snapshot must leave free.
-    pub(super) kept_free: AtomicU64,
+    /// Reserve of disk space in bytes.
+    pub(super) reserve_bytes: AtomicU64,
     pub(super) compression_gain: CompressionGain,
     /// Locked while a new state database is written.
     pub(super) filling: Mutex<()>,
@@ -86,7 +86,7 @@ impl Shared {
             copied_bytes: AtomicU64::new(0),
             is_space_short: AtomicBool::new(false),
             is_snapshot_unusable: AtomicBool::new(false),
-            kept_free: AtomicU64::new(0),
+            reserve_bytes: AtomicU64::new(0),
             compression_gain: CompressionGain::default(),
             filling: Mutex::default(),
             installing: AtomicUsize::new(0),

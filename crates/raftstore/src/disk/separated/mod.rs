@@ -202,9 +202,10 @@ impl Disk for SeparatedDisk {
 
     fn write(&self, mut batch: Batch) -> Result<(), DiskError> {
         let has_files = self.values.bytes() > 0;
-        let Some(mut writer) = self.values.writer().filter(|_| batch.separates_values || has_files) else {
+        if !batch.separates_values && !has_files {
             return self.index.write(batch);
-        };
+        }
+        let Some(mut writer) = self.values.writer() else { return self.index.write(batch) };
 
         // Only the last change of a key counts, also for the references.
         let mut changes: Changes = batch.changes.drain(..).collect();

@@ -1,5 +1,6 @@
 //! The rule for the size of a member's disk. A member that has what the rule asks for never runs out of space by itself.
 
+use crate::compression::scaled;
 use crate::node::Inner;
 
 /// Disk space for each byte of compressed data: up to 2 in the state database before it is defragmented, 1 in the snapshot, 1.5
@@ -29,8 +30,7 @@ impl DiskSize {
     /// take for no limit.
     pub(in crate::node) fn data_limit(&self) -> u64 {
         let stored_limit = self.available.saturating_sub(self.fixed) / PER_BYTE;
-        let limit = u128::from(stored_limit) * u128::from(self.data.max(1)) / u128::from(self.stored.max(1));
-        u64::try_from(limit).unwrap_or(u64::MAX).max(1)
+        scaled(stored_limit, self.data, self.stored).max(1)
     }
 }
 

@@ -9,6 +9,7 @@
 //!
 //! The older snapshot and the log after it are given up only when the newest one was just verified.
 
+use crate::compression::scaled;
 use crate::executor::{self, Device};
 use crate::log::LogReader;
 use crate::node::{Inner, ResourceLimits};
@@ -319,11 +320,12 @@ struct Sizes {
 }
 
 impl Sizes {
-    /// Whether a snapshot would replace as many bytes as it has. A compaction makes the data smaller, so this mostly
-    /// becomes true right after one, when the snapshot is cheapest.
+    /// Whether a snapshot would replace half as much again as it has. A compaction makes the data smaller, so this
+    /// mostly becomes true right after one, when the snapshot is cheapest.
     fn is_log_long(&self, bounds: &ResourceLimits) -> bool {
         let shrunk = scaled(self.shrunk(), self.data, self.stored);
-        self.grown.saturating_add(shrunk) >= bounds.log_bytes.max(self.data)
+        let replaced = self.grown.saturating_add(shrunk);
+        replaced >= bounds.log_bytes.max(self.data.saturating_add(self.data / 2))
     }
 
     /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected.
@@ -349,12 +351,6 @@ impl Sizes {
     }
 }
 
-/// Converts between sizes before and after compression: `bytes` times `to`, divided by `from`.
-fn scaled(bytes: u64, to: u64, from: u64) -> u64 {
-    let scaled = u128::from(bytes) * u128::from(to.max(1)) / u128::from(from.max(1));
-    u64::try_from(scaled).unwrap_or(u64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -370,11 +366,11 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_due_when_it_replaces_its_own_size() {
+    fn a_snapshot_is_due_when_it_replaces_much_more_than_its_own_size() {
         let is_due = |data, snapshot, grown| sizes(data, snapshot, grown).is_log_long(&bounds());
 
         assert!(!is_due(1, 1, 63) && is_due(1, 1, 64));
-        assert!(!is_due(800, 800, 799) && is_due(800, 800, 800));
+        assert!(!is_due(800, 800, 1199) && is_due(800, 800, 1200));
         assert!(!is_due(5000, 100, 4900), "the log has only keys that still exist");
         assert!(is_due(1, 800, 1), "the snapshot has keys that were deleted");
     }
@@ -383,7 +379,7 @@ mod tests {
     fn compressed_sizes_are_not_compared_with_plain_ones() {
         let compressed = |snapshot, grown| Sizes { data: 3200, stored: 800, snapshot, grown, log: 5000 };
 
-        assert!(!compressed(1599, 1).is_log_long(&bounds()) && compressed(1600, 1).is_log_long(&bounds()));
+        assert!(!compressed(1999, 1).is_log_long(&bounds()) && compressed(2000, 1).is_log_long(&bounds()));
         assert!(!compressed(800, 799).is_worth_freeing(&bounds(), false));
         assert!(compressed(800, 800).is_worth_freeing(&bounds(), false));
     }
