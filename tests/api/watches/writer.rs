@@ -1,5 +1,5 @@
-//! Clients that write. Each has its own objects, so that a read shows whether a write without a response
-//! succeeded.
+//! Clients that write. Each has its own objects, so that its next requests show whether a write without a
+//! response succeeded.
 
 use super::client::{Client, World, key, revision, state};
 use super::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
@@ -22,6 +22,8 @@ struct WriterObject {
     namespace: &'static str,
     name: String,
     exists: bool,
+    /// Whether a write got no response. Storage may still apply it after a later read, but not after a later write.
+    has_pending_write: bool,
 }
 
 /// Writes at least `least` times, and until `end`; returns the acknowledged writes.
@@ -46,6 +48,8 @@ pub(crate) async fn write(
         let began_during_restart = storage_restarts();
         match client.ask(method, &path, &body).await {
             Ok((200 | 201, object)) => {
+                one.has_pending_write = false;
+
                 // A killed server may leave a Pod that is marked for deletion. The next write then completes
                 // the deletion and returns the deleted object.
                 one.exists = method != "DELETE" && object.deletion_timestamp().is_none();
@@ -59,12 +63,17 @@ pub(crate) async fn write(
                 println!("DELETE {path} got 404 from the first release");
                 one.exists = false;
             }
+            Ok((404, _)) if one.has_pending_write && one.exists => one.note_late_write(),
+            Ok((409, _)) if one.has_pending_write && !one.exists => one.note_late_write(),
             Ok((status, document)) => {
                 let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
                 world.fault(format!("{method} {path}: {status} {text}"));
             }
             // No other client writes this object, so a read shows its state.
-            Err(_) => one.exists = client.read(&one.path()).await.0 == 200,
+            Err(_) => {
+                one.has_pending_write = true;
+                one.exists = client.read(&one.path()).await.0 == 200;
+            }
         }
     }
     written
@@ -79,6 +88,7 @@ fn objects(writer: usize) -> Vec<WriterObject> {
                 namespace,
                 name: format!("writer-{writer}-{name}"),
                 exists: false,
+                has_pending_write: false,
             };
             objects.extend((0..NAMES).map(named));
         }
@@ -87,6 +97,12 @@ fn objects(writer: usize) -> Vec<WriterObject> {
 }
 
 impl WriterObject {
+    /// The write without a response has created or deleted the object since it was read.
+    fn note_late_write(&mut self) {
+        self.exists = !self.exists;
+        self.has_pending_write = false;
+    }
+
     fn path(&self) -> String {
         format!("/api/v1/namespaces/{}/{}/{}", self.namespace, self.resource.name(), self.name)
     }
