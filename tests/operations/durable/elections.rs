@@ -9,20 +9,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 const MEMBERS: usize = 3;
 const CLIENTS: usize = 4;
 /// Pause of a client between two objects in the short form. An election takes many times as long.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// Outcome of all requests of a client.
-#[derive(Default)]
-struct Outcome {
-    created: Vec<String>,
-    /// Creations whose outcome is unknown.
-    unknown: Vec<String>,
-}
+/// Number of failed creations after which a client gives up, so that the test ends.
+const UNKNOWN_MAX: usize = 20;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_wait_for_elections() {
@@ -37,11 +32,21 @@ async fn requests_wait_for_elections() {
 
     let elections = if pintle_skip::is_long_run() { 4 } else { 2 };
     for kill in [false, true] {
-        let (stop, mut clients) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
+        let stop = Arc::new(AtomicBool::new(false));
+        let mut clients = JoinSet::new();
+        let mut creations = Vec::new();
         for client in 0..CLIENTS {
             let connection = server.connect(Protocol::H2).await;
-            clients.spawn(create_and_read(connection, format!("k{kill}c{client}"), Arc::clone(&stop)));
+            let (created, receiver) = watch::channel(());
+            creations.push(receiver);
+            clients.spawn(create_and_read(
+                connection,
+                format!("k{kill}c{client}"),
+                created,
+                Arc::clone(&stop),
+            ));
         }
+
         for _ in 0..elections {
             let index = leader(&plan).await;
             let member = members[index].take().unwrap();
@@ -54,10 +59,15 @@ async fn requests_wait_for_elections() {
             plan.storage().revision().await.unwrap();
             members[index] = Some(plan.start(index, &data_dir(index)));
             plan.healthy().await;
+
+            for created in &mut creations {
+                created.mark_unchanged();
+                created.changed().await.expect("each client creates an object under the new leader");
+            }
         }
+
         stop.store(true, Ordering::Relaxed);
-        for Outcome { created, unknown } in clients.join_all().await {
-            assert!(created.len() > elections, "{created:?}");
+        for unknown in clients.join_all().await {
             assert!(
                 kill || unknown.is_empty(),
                 "a member that shuts down finishes its requests: {unknown:?}"
@@ -70,10 +80,15 @@ async fn requests_wait_for_elections() {
 }
 
 /// Creates ConfigMaps one after the other, and reads each from storage. No read may fail, and no write that
-/// storage has certainly not received.
-async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<AtomicBool>) -> Outcome {
+/// storage has certainly not received. Returns the creations whose outcome is unknown.
+async fn create_and_read(
+    mut connection: Connection,
+    prefix: String,
+    creations: watch::Sender<()>,
+    stop: Arc<AtomicBool>,
+) -> Vec<String> {
     let headers = [("authorization", TOKEN), ("content-type", "application/json")];
-    let mut outcome = Outcome::default();
+    let mut unknown = Vec::new();
     for number in 0.. {
         if stop.load(Ordering::Relaxed) {
             break;
@@ -85,23 +100,24 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
         if !was_created {
             assert!(!created.text().contains("no leader"), "{}", created.text());
             assert_eq!(created.status, 500, "{}", created.text());
-            outcome.unknown.push(format!("{name}: {}", created.text()));
+            unknown.push(format!("{name}: {}", created.text()));
+            assert!(unknown.len() <= UNKNOWN_MAX, "{unknown:?}");
         }
         let read = connection.get(&format!("{CONFIG_MAPS}/{name}"), &headers[..1]).await;
         assert!(read.status == 200 || !was_created && read.status == 404, "{} {}", read.status, read.text());
         if was_created {
-            outcome.created.push(name);
+            creations.send_replace(());
         }
         if !pintle_skip::is_long_run() {
             tokio::time::sleep(PAUSE).await;
         }
     }
-    outcome
+    unknown
 }
 
 /// Index of the leader.
 async fn leader(plan: &Plan) -> usize {
-    let leader = plan.storage().status().await.unwrap().leader.unwrap();
+    let leader = plan.storage().status().await.unwrap().leader.expect("a healthy cluster has a leader");
     for (index, url) in plan.clients.iter().enumerate() {
         if Etcd::new(Options::new([url])).unwrap().status().await.unwrap().member == leader {
             return index;
