@@ -44,7 +44,12 @@ impl FailedTests {
         } else if self.is_in_output
             && let Some(test) = self.tests.last_mut()
         {
-            test.read_line(line);
+            // After a panic, servers print their logs, which would push the message out of sight.
+            if test.has_panicked && line.ends_with("log:") {
+                self.is_in_output = false;
+            } else {
+                test.read_line(line);
+            }
         }
     }
 }
@@ -105,7 +110,8 @@ mod tests {
         let output = "test a::panics ... FAILED\n\nfailures:\n\n\
             ---- a::panics stdout ----\nlog of the server\n\n\
             thread 'a::panics' (7) panicked at a.rs:1:2:\nexpected 1\n\
-            note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace\n\n\
+            note: run with `RUST_BACKTRACE=1` environment variable to display a backtrace\n\
+            the server's log:\nINFO serving\n\n\
             ---- a::returns stdout ----\nError: Timeout\n\n\
             failures:\n    a::panics\n    a::returns\n\ntest result: FAILED. 0 passed\n\ntest b::passes ... ok\n";
 
