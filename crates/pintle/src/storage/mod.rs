@@ -26,7 +26,9 @@ use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};
 use pintle_telemetry::ScrapeHook;
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
@@ -56,7 +58,7 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     }
     crash_at::arm()?;
     let served = threads::block_on(async {
-        let shutdown = ShutdownListener::listen(std::time::Duration::ZERO)?;
+        let shutdown = ShutdownListener::listen(Duration::ZERO)?;
         Member::start(args).await?.until(shutdown.signals().begun).await
     });
     if let Some(spans) = spans {
@@ -85,6 +87,9 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Time for other members to finish their requests at a shutdown: a few round trips.
+const PEER_DRAIN_MAX: Duration = Duration::from_secs(1);
+
 /// Running node with its listeners.
 struct Member {
     node: Node,
@@ -93,7 +98,10 @@ struct Member {
     /// Listeners for clients. They end when `leaving` is cancelled, and requests under way are finished.
     clients: JoinSet<Result<(), Failure>>,
     leaving: CancellationToken,
-    /// Listeners for members and for metrics, and other tasks. They end last.
+    /// Listeners for members. They end when `stopped` is cancelled, and requests under way are finished.
+    peers: JoinSet<Result<(), Failure>>,
+    stopped: CancellationToken,
+    /// Listeners for metrics, and other tasks. They end last.
     serving: JoinSet<Result<(), Failure>>,
 }
 
@@ -125,6 +133,8 @@ impl Member {
             node,
             clients: JoinSet::new(),
             leaving: CancellationToken::new(),
+            peers: JoinSet::new(),
+            stopped: CancellationToken::new(),
             serving: JoinSet::new(),
         };
         let api = member.with_pages(etcd_api::routes(member.node.clone(), args.service_options()), args);
@@ -147,8 +157,8 @@ impl Member {
         let routes = pintle_raftstore::peers::routes(member.node.clone());
         for listener in peers {
             tracing::info!(url = listener.url, "serving members");
-            let never = CancellationToken::new();
-            member.serving.spawn(serve_url(listener, peer_tls.clone(), routes.clone(), never));
+            let stop = member.stopped.clone();
+            member.peers.spawn(serve_url(listener, peer_tls.clone(), routes.clone(), stop));
         }
         for listener in observers {
             member.serving.spawn(metrics::serve(listener, member.node.clone()));
@@ -188,17 +198,27 @@ impl Member {
                 false => Failure::Storage(why),
             }),
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
+            Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
         };
+
         // A leader transfers its leadership first, which avoids an election. Not needed if all members stop.
         if !child::is_parent_gone() {
             self.node.resign().await;
         }
+
         // Then the clients leave. Their last requests need the node, and the new leader must be able to reach it.
         self.leaving.cancel();
         self.node.end_streams();
         while self.clients.join_next().await.is_some() {}
         self.node.stop().await;
+
+        // A slow follower may still forward writes. If its connection broke, it could not send them to the new leader.
+        self.stopped.cancel();
+        if timeout(PEER_DRAIN_MAX, self.peers.join_all()).await.is_err() {
+            tracing::debug!("closing the connections of members that don't respond");
+        }
+
         self.serving.shutdown().await;
         outcome
     }
@@ -224,7 +244,7 @@ async fn announce(node: &Node, name: &str, urls: Vec<String>) {
                 tracing::info!(%error, "publishing the client URLs of this member failed; it will be retried")
             }
         }
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 
@@ -232,7 +252,7 @@ async fn announce(node: &Node, name: &str, urls: Vec<String>) {
 async fn in_touch(node: &Node) {
     while let Err(error) = node.linearize().await {
         tracing::debug!(%error, "no quorum yet");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 

@@ -355,10 +355,15 @@ impl Node {
         let matched = |id: u64| self.inner.consensus.match_index(id);
         let others =
             self.inner.consensus.members().into_iter().filter(|other| other.id != own && !other.is_learner);
-        if let Some(next) = others.max_by_key(|other| matched(other.id))
-            && let Err(error) = self.move_leader(next.id).await
-        {
-            tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");
+        let Some(next) = others.max_by_key(|other| matched(other.id)) else { return };
+
+        if let Err(error) = self.move_leader(next.id).await {
+            return tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");
+        }
+
+        // The last writes of this member are committed by the next leader, and their clients wait for the result.
+        if let Err(error) = self.linearize().await {
+            tracing::info!(%error, "the new leader has not confirmed the last writes; their outcome is unknown");
         }
     }
 

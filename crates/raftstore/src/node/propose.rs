@@ -208,6 +208,13 @@ impl Inner {
         check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
+
+        // Consensus would say the same, but not once it has stopped.
+        let leader = self.consensus.leadership().leader;
+        if leader != Some(self.identity.member) {
+            return Err(PeerError::Rejected(Rejection::NotLeader(leader)));
+        }
+
         match self.propose_locally(request.command, Queueing::Wait, deadline).await {
             Ok((index, done)) => Ok(ProposeResponse {
                 index,

@@ -4,9 +4,13 @@ use super::members::Members;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use pintle_raftstore::node::{Node, NodeError};
+use pintle_raftstore::raft::{PeerError, Rejection};
 use pintle_storage::Error;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use pintle_wire::pintle::command::{Command, command};
+use pintle_wire::pintle::peer::ProposeRequest;
+use prost::Message;
 use std::time::Duration;
 
 fn put(key: &str, lease: i64) -> PutRequest {
@@ -157,4 +161,20 @@ async fn a_long_deletion_is_atomic_and_does_not_block_others() {
         members.node(index).put(put("after", 0)).await.unwrap();
         assert_eq!(count(members.node(index), "many/", "many0").await, 0);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_has_resigned_and_stopped_lets_forwarded_writes_be_repeated() {
+    let members = Members::start(3).await;
+    let former = members.node(members.leader().await);
+    while former.leadership().is_leader {
+        former.resign().await;
+    }
+    former.stop().await;
+
+    let write = command::Command::Txn(txn(Request::RequestPut(put("key", 0))));
+    let command = Command { command: Some(write) }.encode_to_vec().into();
+    let error = former.propose_for_peer(ProposeRequest { command }).await.unwrap_err();
+
+    assert!(matches!(error, PeerError::Rejected(Rejection::NotLeader(_))), "{error:?}");
 }
