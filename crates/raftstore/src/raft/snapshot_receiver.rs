@@ -93,6 +93,13 @@ impl SnapshotReceiver {
         }
     }
 
+    /// Removes the received part of a snapshot if the member has applied its entries. After a change of the leader it
+    /// may have got them from the log, and no further stream comes.
+    pub(super) fn remove_obsolete(&self, applied: u64) {
+        let Ok(mut current) = self.current.try_lock() else { return };
+        current.partial.take_if(|partial| partial.head.last.is_none_or(|last| last.index <= applied));
+    }
+
     /// Adds the parts of a stream to those received before. Returns the verified file when it is complete; otherwise
     /// `partial` keeps the received part.
     async fn take_parts(

@@ -2,8 +2,11 @@
 
 use super::backups::{backup_of, put};
 use super::members::Members;
+use futures_util::{StreamExt, stream};
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{RangeRequest, RequestOp, TxnRequest};
+use pintle_wire::pintle::peer::{InstallSnapshotRequest, SnapshotHead, SnapshotPart};
+use pintle_wire::pintle::raft::{LogId, Vote};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -36,6 +39,26 @@ async fn a_backup_writes_nothing_to_the_members_disk() {
     let backup = backup_of(&members.client_urls()[0]).await;
     assert!(backup.len() > 40 * 100_000 && backup.len() % 512 == 32, "{} bytes", backup.len());
     assert_eq!(snapshots(&members.path(0)), Vec::<std::path::PathBuf>::new());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_transfer_is_removed_once_its_entries_are_applied() {
+    let members = Members::start_single().await;
+    let node = members.node(0);
+    let files = || fs::read_dir(members.path(0).join("snapshots")).unwrap().count();
+    let last = LogId { term: 1, index: node.progress().applied + 20 };
+    let head = SnapshotHead { last: Some(last), bytes: 1000, ..SnapshotHead::default() };
+    let part = SnapshotPart { head: Some(head), ..SnapshotPart::default() };
+    let first =
+        InstallSnapshotRequest { vote: Some(Vote { term: 1, node: 1, committed: true }), part: Some(part) };
+
+    node.install_snapshot_for_peer(stream::iter([Ok(first)]).boxed()).await.unwrap();
+    assert_eq!(files(), 1);
+
+    while node.progress().applied < last.index {
+        node.put(put("key", "1")).await.unwrap();
+    }
+    until("the received part is removed", || files() == 0).await;
 }
 
 /// Tests a former leader whose log has entries that no other member has. It was killed after it had received the new

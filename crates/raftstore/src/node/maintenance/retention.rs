@@ -91,7 +91,8 @@ impl Retention {
             }
         }
 
-        // First, because it needs no free space.
+        // First, because they need no free space.
+        self.inner.consensus.remove_obsolete_transfer();
         self.purge(None).await;
         self.free_more().await;
 
@@ -152,9 +153,18 @@ impl Retention {
             || self.inner.store.is_newest_snapshot_unusable();
         let has_news = is_missing || sizes.grown > 0;
         let is_possible = has_news && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
-        let frees_space = disk_quota.is_short() && sizes.is_worth_freeing(bounds, disk_quota.is_low());
+        if !is_possible {
+            return false;
+        }
+        if is_missing || sizes.is_log_long(bounds) {
+            return true;
+        }
+        if !disk_quota.is_short() {
+            return false;
+        }
 
-        is_possible && (is_missing || sizes.is_log_long(bounds) || frees_space)
+        let covered = self.inner.log_reader.size_of(0..self.growth.snapshot + 1);
+        sizes.is_worth_freeing(bounds, covered, disk_quota.is_low())
     }
 
     /// Returns the index of the snapshot's last entry.
@@ -328,11 +338,14 @@ impl Sizes {
         replaced >= bounds.log_bytes.max(self.data.saturating_add(self.data / 2))
     }
 
-    /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected.
-    fn is_worth_freeing(&self, bounds: &ResourceLimits, is_low: bool) -> bool {
+    /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected. `covered`
+    /// is the size of the log's entries that the newest snapshot has, before compression.
+    fn is_worth_freeing(&self, bounds: &ResourceLimits, covered: u64, is_low: bool) -> bool {
+        // Small entries compress far worse than the state, so the log has a ratio of its own.
+        let grown = scaled(self.grown, self.log, self.grown + covered);
+
         // The open segment stays.
         let segment = bounds.log.segment_bytes;
-        let grown = scaled(self.grown, self.stored, self.data);
         let freed = grown.min(self.log.saturating_sub(segment)) + self.shrunk();
 
         let share = if is_low { self.stored / 16 } else { self.stored / 4 };
@@ -380,13 +393,23 @@ mod tests {
         let compressed = |snapshot, grown| Sizes { data: 3200, stored: 800, snapshot, grown, log: 5000 };
 
         assert!(!compressed(1999, 1).is_log_long(&bounds()) && compressed(2000, 1).is_log_long(&bounds()));
-        assert!(!compressed(800, 799).is_worth_freeing(&bounds(), false));
-        assert!(compressed(800, 800).is_worth_freeing(&bounds(), false));
+    }
+
+    #[test]
+    fn the_log_counts_as_it_is_compressed_itself() {
+        let is_due = |grown, log| {
+            let sizes = Sizes { data: 16_000, stored: 800, snapshot: 800, grown, log };
+            sizes.is_worth_freeing(&bounds(), 0, false)
+        };
+
+        assert!(is_due(300, 216), "the log hardly compresses");
+        assert!(!is_due(30_000, 215), "the log compresses better than the state");
     }
 
     #[test]
     fn a_snapshot_on_a_full_disk_must_free_space() {
-        let is_due = |sizes: Sizes, is_low| sizes.is_worth_freeing(&bounds(), is_low);
+        let is_due =
+            |sizes: Sizes, is_low| sizes.is_worth_freeing(&bounds(), sizes.log - sizes.grown, is_low);
 
         assert!(!is_due(sizes(800, 800, 199), false) && is_due(sizes(800, 800, 200), false));
         assert!(!is_due(sizes(800, 800, 49), true) && is_due(sizes(800, 800, 50), true));

@@ -175,6 +175,11 @@ impl Consensus {
             }
         }
     }
+
+    /// Frees the disk space of a transfer of a snapshot that was interrupted, and is no longer needed.
+    pub(crate) fn remove_obsolete_transfer(&self) {
+        self.snapshot_receiver.remove_obsolete(self.progress().applied);
+    }
 }
 
 /// Reason why a leader's request is not passed to openraft.
