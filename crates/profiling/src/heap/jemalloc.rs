@@ -10,11 +10,14 @@ use std::ptr;
 
 /// Options that jemalloc reads before the first allocation; later its profiler can't be enabled. It takes one sample
 /// per 2 MiB of allocations, after [`start_sampling`].
+///
+/// There is one arena for four cores, instead of sixteen. Under overload, tokio's workers move to other threads, which
+/// have other arenas. The gaps between the cached objects in their former arenas would never be used again.
 // SAFETY: jemalloc declares this symbol as a weak pointer to a C string.
 #[cfg(feature = "jemalloc")]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 #[used]
-static OPTIONS: &[u8; 46] = b"prof:true,prof_active:false,lg_prof_sample:21\0";
+static OPTIONS: &[u8; 65] = b"prof:true,prof_active:false,lg_prof_sample:21,narenas_ratio:0.25\0";
 
 type Mallctl = unsafe extern "C" fn(*const c_char, *mut c_void, *mut usize, *mut c_void, usize) -> c_int;
 
