@@ -31,7 +31,8 @@ fn read(text: &str) -> Value {
 fn index() -> Index {
     let mut index = Index::default();
     for made in pintle_catalog::bootstrap().iter().filter(|made| made.group == GROUP) {
-        let (namespace, name) = (made.object.namespace(), made.object.name());
+        let namespace = made.object.namespace();
+        let name = made.object.name();
         match made.resource.as_str() {
             "clusterroles" | "roles" => index.set_role(namespace, name, Some(&made.object)),
             _ => index.set_binding(namespace, name, Some(&made.object)),
@@ -42,7 +43,9 @@ fn index() -> Index {
         index.set_role("", &format!("role-{at}"), Some(&read(&format!(r#"{{"rules":[{rule}]}}"#))));
     }
     for at in 0..BINDINGS {
-        let (namespace, role, user) = (format!("ns-{}", at % NAMESPACES), at % ROLES, at / 20);
+        let namespace = format!("ns-{}", at % NAMESPACES);
+        let role = at % ROLES;
+        let user = at / 20;
         let binding = format!(
             r#"{{"metadata":{{"name":"b{at}","namespace":"{namespace}"}},"roleRef":{{"kind":"ClusterRole","name":"role-{role}"}},
                 "subjects":[{{"kind":"User","name":"u{user}"}}]}}"#

@@ -27,7 +27,8 @@ impl Extensions {
             Extensions::None => {}
             Extensions::Policies => {
                 for number in 0..100 {
-                    let (name, rules) = (format!("p{number}"), rules("pods"));
+                    let name = format!("p{number}");
+                    let rules = rules("pods");
                     let validation =
                         format!(r#"{{"expression":"object.metadata.labels.tier != 'retired-{number}'"}}"#);
                     let policy = format!(

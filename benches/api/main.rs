@@ -100,8 +100,10 @@ async fn measure(row: &Row, client: &mut Client, server: &Server, seconds: f64) 
     for number in 0..WARM_UP {
         row.send(client, number).await?;
     }
-    let (before, begun) = (usage::cpu(server.process())?, Instant::now());
-    let (mut times, time) = (Vec::new(), Duration::from_secs_f64(seconds.clamp(0.1, 3600.0)));
+    let before = usage::cpu(server.process())?;
+    let begun = Instant::now();
+    let mut times = Vec::new();
+    let time = Duration::from_secs_f64(seconds.clamp(0.1, 3600.0));
     while begun.elapsed() < time {
         let sent_at = Instant::now();
         row.send(client, WARM_UP + times.len() as u64).await?;

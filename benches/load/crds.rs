@@ -34,11 +34,16 @@ const IDLE: Duration = Duration::from_secs(15);
 /// If the server can't be reached, or a CRD is not established in time.
 pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let pool = Pool::open(endpoint, args.clients).await?;
-    let (meter, next, bar) = (Meter::new(), Cell::new(0), bar(args.count as u64, "CRDs"));
+    let meter = Meter::new();
+    let next = Cell::new(0);
+    let bar = bar(args.count as u64, "CRDs");
     let before = used(pids)?;
     let work = async {
         try_join_all((0..args.clients).map(|number| {
-            let (mut client, meter, next, bar) = (pool.client(number), &meter, &next, &bar);
+            let mut client = pool.client(number);
+            let meter = &meter;
+            let next = &next;
+            let bar = &bar;
             async move {
                 while next.get() < args.count {
                     let number = next.replace(next.get() + 1);
@@ -64,7 +69,8 @@ pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Re
 }
 
 async fn create(client: &mut Client, number: usize, size: usize, meter: &Meter) -> Result<(), Failure> {
-    let (sent_at, crd) = (Instant::now(), crd(number, size));
+    let sent_at = Instant::now();
+    let crd = crd(number, size);
     let body = Bytes::from(to_json(&crd));
     let options = RequestOptions {
         method: "POST",
@@ -101,7 +107,8 @@ fn is_established(crd: &[u8]) -> Result<bool, Failure> {
 
 /// CRD of about this size in JSON, with the fields and descriptions that generated ones usually have.
 fn crd(number: usize, size: usize) -> Value {
-    let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
+    let plural = format!("things{number}");
+    let kind = format!("Thing{number}");
     let mut properties = Map::new();
     let mut length = 1_000;
     while length < size {

@@ -262,7 +262,8 @@ async fn open_all(
 /// Number of expected deliveries.
 fn expected(args: &Fanout, sent: &[AtomicU64]) -> u64 {
     let narrow = |object: usize| {
-        let (even, rest) = (args.narrow_watchers / sent.len(), args.narrow_watchers % sent.len());
+        let even = args.narrow_watchers / sent.len();
+        let rest = args.narrow_watchers % sent.len();
         even + usize::from(object < rest)
     };
     let each = sent.iter().enumerate();
@@ -272,7 +273,8 @@ fn expected(args: &Fanout, sent: &[AtomicU64]) -> u64 {
 
 /// Waits until all events were delivered, or none has arrived for some time.
 async fn drain(meter: &Meter, tally: &Tally, expected: u64) {
-    let (mut last, mut since) = (meter.count(), Instant::now());
+    let mut last = meter.count();
+    let mut since = Instant::now();
     while last < expected + tally.doubled.load(Ordering::Relaxed) && since.elapsed() < DRAIN {
         sleep(Duration::from_millis(20)).await;
         if meter.count() > last {

@@ -125,7 +125,8 @@ mod tests {
         for encoding in [Encoding::Json, Encoding::Protobuf] {
             let stream: Vec<u8> = STAMPS.iter().flat_map(|stamp| event(encoding, *stamp)).collect();
             for size in 1..=stream.len() {
-                let (mut frames, mut found) = (Frames::new(encoding), Vec::new());
+                let mut frames = Frames::new(encoding);
+                let mut found = Vec::new();
                 for chunk in stream.chunks(size) {
                     frames.push(chunk, |event| found.push(Stamp::find(event).unwrap()));
                 }

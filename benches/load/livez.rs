@@ -74,7 +74,8 @@ pub(crate) async fn run(args: &Livez, endpoint: &ApiEndpoint, pids: &[u32]) -> R
     };
     works.push(lists);
 
-    let (meter, over) = (Meter::new(), Cell::new(false));
+    let meter = Meter::new();
+    let over = Cell::new(false);
     let length = Duration::from_secs_f64(args.seconds);
     let load = async {
         let probes = async {
@@ -101,7 +102,8 @@ pub(crate) async fn run(args: &Livez, endpoint: &ApiEndpoint, pids: &[u32]) -> R
 }
 
 async fn probe(client: &mut Client, meter: &Meter, length: Duration) -> Result<(), Failure> {
-    let (begun, mut ticks) = (Instant::now(), interval(PROBE_EVERY));
+    let begun = Instant::now();
+    let mut ticks = interval(PROBE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let bar = bar(u64::try_from(length.as_millis()).unwrap_or(u64::MAX), "milliseconds");
     while begun.elapsed() < length {
@@ -180,7 +182,8 @@ fn config_map(name: &str, keys: usize, value: &Value) -> Bytes {
 /// JSON patch that replaces the prefix of keys.
 fn moves(from: &str, to: &str, keys: usize) -> Bytes {
     let operation = |number| {
-        let (from, path) = (format!("/data/{from}{}", key(number)), format!("/data/{to}{}", key(number)));
+        let from = format!("/data/{from}{}", key(number));
+        let path = format!("/data/{to}{}", key(number));
         Value::from([("op", "move".into()), ("from", from.into()), ("path", path.into())])
     };
     Bytes::from(to_json(&(0..keys).map(operation).collect()))

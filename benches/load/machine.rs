@@ -40,7 +40,8 @@ impl fmt::Display for Machine {
 
 fn sha256() -> u64 {
     let block = [7; 16 << 10];
-    let (begun, mut bytes) = (Instant::now(), 0u64);
+    let begun = Instant::now();
+    let mut bytes = 0u64;
     while begun.elapsed() < Duration::from_millis(300) {
         std::hint::black_box(digest(&SHA256, &block));
         bytes += block.len() as u64;

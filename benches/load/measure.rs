@@ -96,7 +96,8 @@ impl Meter {
     }
 
     pub(crate) fn failed(&self, words: impl Into<String>) {
-        let (mut counts, mut words) = (self.counts.lock(), words.into());
+        let mut counts = self.counts.lock();
+        let mut words = words.into();
         if counts.failures.len() >= WORDS_MAX && !counts.failures.contains_key(&words) {
             "others".clone_into(&mut words);
         }
@@ -165,8 +166,11 @@ pub(crate) async fn measure(
     meter: &Meter,
     load: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Measured, Failure> {
-    let (before, begun) = (used(pids)?, Instant::now());
-    let (mut samples, mut last, mut last_at) = (Vec::new(), before, begun);
+    let before = used(pids)?;
+    let begun = Instant::now();
+    let mut samples = Vec::new();
+    let mut last = before;
+    let mut last_at = begun;
     let mut most = before.map_or(0, |used| used.resident);
     let mut ticks = interval(SAMPLE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -190,7 +194,8 @@ pub(crate) async fn measure(
             }
         }
     }
-    let (after, seconds) = (used(pids)?, begun.elapsed().as_secs_f64());
+    let after = used(pids)?;
+    let seconds = begun.elapsed().as_secs_f64();
     let counts = meter.counts.lock();
     let both = before.zip(after);
     Ok(Measured {

@@ -64,7 +64,8 @@ pub(crate) fn plot(title: &str, curves: &[Curve]) -> String {
         escaped(title)
     );
     for line in 0..=(top / step).round() as u32 {
-        let (value, at) = (f64::from(line) * step, y(f64::from(line) * step));
+        let value = f64::from(line) * step;
+        let at = y(f64::from(line) * step);
         let _ = write!(
             svg,
             "<line class=\"g\" x1=\"{LEFT}\" x2=\"{}\" y1=\"{at:.1}\" y2=\"{at:.1}\"/><text x=\"{}\" y=\"{:.1}\" text-anchor=\"end\">{}</text>",

@@ -106,7 +106,8 @@ struct Limit {
 
 impl Limit {
     fn new(args: &Requests) -> Limit {
-        let (time, begun) = (Duration::from_secs_f64(args.seconds.clamp(0.1, 86400.0)), Instant::now());
+        let time = Duration::from_secs_f64(args.seconds.clamp(0.1, 86400.0));
+        let begun = Instant::now();
         let length = args.count.unwrap_or(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
         let what = if args.count.is_some() { "requests" } else { "milliseconds" };
         Limit {
@@ -204,7 +205,8 @@ impl Worker {
             }
             Verb::Get => ("GET", self.object.path(), "", Bytes::new()),
             Verb::Lease => {
-                let (namespace, name) = (&self.object.namespace, &self.object.name);
+                let namespace = &self.object.namespace;
+                let name = &self.object.name;
                 let micros = meter.now() / 1000;
                 let lease = objects::lease(namespace, name, micros, &self.resource_version);
                 let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
@@ -242,11 +244,15 @@ pub(crate) async fn ensure(
 pub(crate) async fn lists(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let objects = &args.objects;
     let pool = Pool::open(endpoint, objects.connections).await?;
-    let (meter, bar) = (Arc::new(Meter::new()), bar(args.rounds, "lists"));
+    let meter = Arc::new(Meter::new());
+    let bar = bar(args.rounds, "lists");
     let taken = AtomicU64::new(0);
     let work = async {
         let workers = (0..objects.clients.max(1)).map(|number| {
-            let (mut client, meter, taken, bar) = (pool.client(number), &meter, &taken, &bar);
+            let mut client = pool.client(number);
+            let meter = &meter;
+            let taken = &taken;
+            let bar = &bar;
             async move {
                 while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
                     let sent_at = Instant::now();
@@ -272,7 +278,8 @@ pub(crate) async fn lists(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) ->
 /// Lists all pages. Returns the size of the response, or the error of the server.
 async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>, Failure> {
     let encoding = args.objects.encoding;
-    let (mut token, mut bytes) = (String::new(), 0);
+    let mut token = String::new();
+    let mut bytes = 0;
     loop {
         let mut path = format!("/api/v1/{}?limit={}", args.objects.kind.plural(), args.limit);
         if token.is_empty() {

@@ -45,7 +45,9 @@ pub(crate) async fn measure<C: Client>(
         working.spawn(work(client, begin, end));
     }
     tokio::time::sleep_until(begin).await;
-    let (cpu, syncs, begun) = (cluster.cpu()?, cluster.syncs().await?, Instant::now());
+    let cpu = cluster.cpu()?;
+    let syncs = cluster.syncs().await?;
+    let begun = Instant::now();
     tokio::time::sleep_until(end).await;
     let mut measured = Measured {
         cpu: cluster.cpu()? - cpu,

@@ -50,8 +50,8 @@ pub(crate) fn state(pair: &Pair<State>) -> String {
          peak MB: etcd | pintle | disk MB: etcd | pintle |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for (etcd, pintle) in pair.etcd.iter().zip(&pair.pintle) {
-        let (elapsed, cpu) =
-            (|of: &Phase| of.elapsed.as_secs_f64().max(0.001), |of: &Phase| of.cpu.as_secs_f64().max(0.01));
+        let elapsed = |of: &Phase| of.elapsed.as_secs_f64().max(0.001);
+        let cpu = |of: &Phase| of.cpu.as_secs_f64().max(0.01);
         let _ = writeln!(
             text,
             "| {} | {:.2} | {:.2} | {:.2} | {:.2} | {:.2} | **{:.2}** | {} | {} | {} | {} | {} | {} |",

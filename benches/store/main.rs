@@ -78,13 +78,15 @@ impl Bench {
                 (cpu() - applied) / count
             );
         }
-        let (size, in_use) = (self.store.size().unwrap() >> 20, self.store.size_in_use() >> 20);
+        let size = self.store.size().unwrap() >> 20;
+        let in_use = self.store.size_in_use() >> 20;
         println!("on disk: {size} MB for {in_use} MB of records");
     }
 
     fn ranges(&self) {
         for what in ["first", "then"] {
-            let (start, count) = (cpu(), 20);
+            let start = cpu();
+            let count = 20;
             for _ in 0..count {
                 let end = Bytes::from(name(5000));
                 let request =
@@ -100,7 +102,8 @@ impl Bench {
         for prev in [false, true] {
             let request = WatchOptions { prev, ..WatchOptions::of(Span::Key(Bytes::from(name(7)))) };
             let mut watchers: Vec<Watcher> = (0..1000).map(|_| self.store.watch(request.clone())).collect();
-            let (start, count) = (cpu(), 200);
+            let start = cpu();
+            let count = 200;
             for _ in 0..count {
                 self.apply(vec![put(7, VALUE)]);
                 for watcher in &mut watchers {
@@ -120,14 +123,16 @@ impl Bench {
         self.store.flush().unwrap();
         let cleared = self.store.counters().removed_records.load(std::sync::atomic::Ordering::Relaxed);
         println!("removing a record of {cleared}: {:.2} us", (cpu() - start) / cleared as f64);
-        let (size, in_use) = (self.store.size().unwrap() >> 20, self.store.size_in_use() >> 20);
+        let size = self.store.size().unwrap() >> 20;
+        let in_use = self.store.size_in_use() >> 20;
         println!("on disk: {size} MB for {in_use} MB of records");
     }
 
     /// Overwrites the same keys for a long time. The size on disk must not grow with time.
     fn churn(&mut self) {
         let start = cpu();
-        let (rounds, each) = (12, 50_000);
+        let rounds = 12;
+        let each = 50_000;
         for round in 0..rounds {
             for batch in 0..each / BATCH {
                 self.apply((0..BATCH).map(|n| put((batch * BATCH + n) % 5000, VALUE)).collect());
@@ -136,7 +141,8 @@ impl Bench {
             self.apply(vec![encode(Body::Compact(CompactionRequest { revision, physical: false }))]);
             self.store.wait_for_compaction_gc();
             self.store.flush().unwrap();
-            let (size, in_use) = (self.store.size().unwrap() >> 20, self.store.size_in_use() >> 20);
+            let size = self.store.size().unwrap() >> 20;
+            let in_use = self.store.size_in_use() >> 20;
             println!(
                 "round {round}: {size} MB on disk for {in_use} MB of records, {} MB resident",
                 resident() >> 20
@@ -161,7 +167,8 @@ impl Bench {
     }
 
     fn memory(&mut self) {
-        let (before, count) = (resident(), 400_000);
+        let before = resident();
+        let count = 400_000;
         for batch in 0..count / BATCH {
             let command = |n| put(1_000_000 + batch * BATCH + n, 16);
             self.apply((0..BATCH).map(command).collect());
@@ -183,7 +190,8 @@ impl Bench {
 
 /// Measures the memory of the index alone.
 fn index() {
-    let (before, count) = (resident(), 400_000);
+    let before = resident();
+    let count = 400_000;
     let mut index = KeyIndex::default();
     for n in 0..count {
         let at = ChangeId { revision: n, sub: 0 };

@@ -41,7 +41,8 @@ fn served_from_stored(bencher: Bencher<'_, '_>) {
 #[divan::bench]
 fn apply(bencher: Bencher<'_, '_>) {
     let pod = Pod::new();
-    let (live, config) = (pod.live(), yaml::parse(&pod.config).expect("it parses").value);
+    let live = pod.live();
+    let config = yaml::parse(&pod.config).expect("it parses").value;
     bencher.bench(|| pod.as_writer(|write| managed_fields::apply(write, black_box(&live), &config, true)));
 }
 
@@ -66,14 +67,16 @@ fn defaults(bencher: Bencher<'_, '_>) {
 #[divan::bench]
 fn strategic_patch(bencher: Bencher<'_, '_>) {
     let pod = Pod::new();
-    let (live, patch) = (pod.live(), patch::strategic::parse(&pod.patch).expect("it parses"));
+    let live = pod.live();
+    let patch = patch::strategic::parse(&pod.patch).expect("it parses");
     bencher.bench(|| patch::strategic::apply(black_box(&live), &patch, pod.schema()));
 }
 
 #[divan::bench]
 fn owners_of_an_update(bencher: Bencher<'_, '_>) {
     let pod = Pod::new();
-    let (live, patched) = (pod.live(), pod.patched());
+    let live = pod.live();
+    let patched = pod.patched();
     bencher.bench(|| {
         let mut object = black_box(&patched).clone();
         pod.as_writer(|write| managed_fields::update(write, &live, &mut object));

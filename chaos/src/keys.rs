@@ -36,7 +36,8 @@ mod tests {
     use pintle_storage::Revision;
 
     fn read(payload: Bytes) -> Option<u64> {
-        let (create_revision, mod_revision) = (Revision::FIRST, Revision::FIRST);
+        let create_revision = Revision::FIRST;
+        let mod_revision = Revision::FIRST;
         value_of(&KeyValue {
             key: name(1),
             payload: Payload::Bytes(payload),

@@ -88,7 +88,8 @@ pub(crate) async fn hashes(
     last: Revision,
     broken: &mut Vec<String>,
 ) -> Result<(), Failure> {
-    let (admin, deadline) = (cluster.admin(), Instant::now() + SAME_MAX);
+    let admin = cluster.admin();
+    let deadline = Instant::now() + SAME_MAX;
     loop {
         let mut hashes = Vec::new();
         for index in 0..cluster.len() {

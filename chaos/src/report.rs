@@ -49,8 +49,8 @@ impl Report {
             writeln!(f, "{name:10} {succeeded:8} {rejected:8} {unknown:8}")?;
         }
         let rejections = &self.evidence.rejections;
-        let (no_space, others) =
-            (rejections.no_space.load(Ordering::Relaxed), rejections.others.load(Ordering::Relaxed));
+        let no_space = rejections.no_space.load(Ordering::Relaxed);
+        let others = rejections.others.load(Ordering::Relaxed);
         writeln!(
             f,
             "rejected without effect: {no_space} because disks were full, {others} without a leader or connection"
@@ -64,7 +64,8 @@ impl Report {
         writeln!(f, "\nreads of each member: {linearizable} linearizable, {serializable} serializable")?;
         let events = watched.first().map_or(0, |watched| watched.history.events.len());
         let begun: usize = watched.iter().map(|watched| watched.history.begun).sum();
-        let ((half, most), watches) = (self.evidence.delays(), watched.len());
+        let (half, most) = self.evidence.delays();
+        let watches = watched.len();
         writeln!(
             f,
             "watches: {watches}, started {begun} times, {events} events each; latency after the acknowledgement: median {:.1} ms, \
@@ -97,8 +98,10 @@ impl fmt::Display for Report {
         for left_out in &self.left_out {
             writeln!(f, "skipped: {left_out}")?;
         }
-        let (times, kills) = (self.statistics.times(), self.statistics.kills());
-        let (seconds, nodes) = (self.time.as_secs(), self.nodes);
+        let times = self.statistics.times();
+        let kills = self.statistics.kills();
+        let seconds = self.time.as_secs();
+        let nodes = self.nodes;
         writeln!(f, "\n{times} faults, {kills} kills, {seconds} s, {nodes} members, seed {}", self.seed)?;
         let broken: Vec<&String> = self.statistics.broken.iter().chain(&self.violations).collect();
         if broken.is_empty() {

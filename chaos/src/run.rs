@@ -37,7 +37,9 @@ pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, 
         faults = FAULTS.iter().map(|(fault, ..)| *fault).collect();
     }
     let seed = args.seed.unwrap_or_else(rand::random);
-    let (nodes, clients, minutes) = (args.nodes, args.clients, args.minutes);
+    let nodes = args.nodes;
+    let clients = args.clients;
+    let minutes = args.minutes;
     println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
     let mut cluster = Cluster::prepare(Settings {
         members: nodes.into(),
@@ -97,8 +99,10 @@ async fn inject(
     cluster: &mut Cluster,
     clients: &Clients,
 ) -> Result<(), Failure> {
-    let (begun, time) = (Instant::now(), Duration::from_secs_f64((args.minutes * 60.0).max(1.0)));
-    let (progress, storage) = (progress(time), cluster.client()?);
+    let begun = Instant::now();
+    let time = Duration::from_secs_f64((args.minutes * 60.0).max(1.0));
+    let progress = progress(time);
+    let storage = cluster.client()?;
     let mut compacted = Revision::ZERO;
     while begun.elapsed() < time || nemesis.statistics.kills() < args.kills {
         nemesis.inject(cluster).await?;

@@ -27,7 +27,8 @@ impl Balancer {
     /// Starts on a free loopback port, without servers. Closes connections that no server accepts.
     pub async fn start() -> Balancer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, servers) = (listener.local_addr().unwrap(), Arc::new(Servers::default()));
+        let address = listener.local_addr().unwrap();
+        let servers = Arc::new(Servers::default());
         let mut work = JoinSet::new();
         work.spawn(accept(listener, Arc::clone(&servers)));
         Balancer { address, servers, _work: work }

@@ -134,7 +134,8 @@ impl Connection {
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         protocol: Protocol,
     ) -> hyper::Result<Connection> {
-        let (io, mut driver) = (TokioIo::new(stream), JoinSet::new());
+        let io = TokioIo::new(stream);
+        let mut driver = JoinSet::new();
         let sender = match protocol {
             Protocol::H1 => {
                 let (sender, connection) = http1::handshake(io).await?;

@@ -47,7 +47,8 @@ impl Plan {
 
         let urls =
             || free_ports(count).unwrap().iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
-        let (peers, clients) = (urls(), urls());
+        let peers = urls();
+        let clients = urls();
         Plan { peers, clients, token: token.to_owned() }
     }
 
@@ -80,7 +81,8 @@ impl Plan {
     /// Like `start_with`, with this program, which may be an earlier release.
     pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Member {
         let log = directory.with_extension("log");
-        let (peer, client) = (&self.peers[index], &self.clients[index]);
+        let peer = &self.peers[index];
+        let client = &self.clients[index];
         let mut command = Command::new(program);
         command.args(["storage", "--name", &Plan::name(index), "--data-dir"]).arg(directory);
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);

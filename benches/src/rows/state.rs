@@ -66,7 +66,8 @@ pub(crate) async fn measure(
     fill_all(&cluster, volume.objects).await?;
     state.push(phase(&cluster, "created", begun.elapsed(), Duration::ZERO).await?);
     if volume.churn > 0 {
-        let (begun, cpu) = (Instant::now(), cluster.cpu()?);
+        let begun = Instant::now();
+        let cpu = cluster.cpu()?;
         write_again(&cluster, volume).await?;
         state.push(phase(&cluster, "updated, compacted", begun.elapsed(), cpu).await?);
     }

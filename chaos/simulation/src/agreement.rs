@@ -28,7 +28,8 @@ impl Agreement {
     /// Compares a node with the others. Returns a violation, if any. With `hash`, the contents are compared as well,
     /// which is slower.
     pub(crate) fn look(&mut self, address: Address, node: &Node, hash: bool) -> Option<String> {
-        let (leadership, id) = (node.leadership(), node.identity().member);
+        let leadership = node.leadership();
+        let id = node.identity().member;
         if leadership.is_leader {
             let known = *self.leaders.entry(leadership.term).or_insert(id);
             if known != id {

@@ -125,7 +125,9 @@ fn reads(
 ) {
     for read in records.reads.lock().iter() {
         if read.header < read.floor || read.revision > rest.revision {
-            let (header, floor, host) = (read.header, read.floor, read.host);
+            let header = read.header;
+            let floor = read.floor;
+            let host = read.host;
             broken.push(format!(
                 "a read of node {host} returned revision {header}, but {floor} was acknowledged before"
             ));

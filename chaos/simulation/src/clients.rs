@@ -211,7 +211,8 @@ impl Client {
     /// Writes a key in deeply nested transactions, close to the accepted depth: all members must be able to apply an
     /// accepted request.
     async fn nested(&mut self) {
-        let (key, value) = (Bytes::from(format!("{TOGETHER}nested")), Bytes::from(self.value().to_string()));
+        let key = Bytes::from(format!("{TOGETHER}nested"));
+        let value = Bytes::from(self.value().to_string());
         let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
         let within = |request| TxnRequest {
             success: vec![RequestOp { request: Some(request) }],

@@ -145,12 +145,15 @@ fn main() -> ExitCode {
 
 fn run(args: &Args, first: u64, begun: Instant, coverage: &Coverage) -> Total {
     let time = args.time_limit();
-    let (next, is_enough) = (AtomicU64::new(0), AtomicBool::new(false));
+    let next = AtomicU64::new(0);
+    let is_enough = AtomicBool::new(false);
     let (sender, outcomes) = mpsc::sync_channel(WAITING_MAX);
     let mut total = Total::default();
     thread::scope(|scope| {
         for _ in 0..args.threads.max(1) {
-            let (sender, next, is_enough) = (sender.clone(), &next, &is_enough);
+            let sender = sender.clone();
+            let next = &next;
+            let is_enough = &is_enough;
             scope.spawn(move || {
                 loop {
                     let number = next.fetch_add(1, Ordering::Relaxed);

@@ -104,7 +104,8 @@ fn one_after_the_other(calls: &[Call], broken: &mut Vec<String>) {
     let mut by_begin = by_end.clone();
     by_end.sort_unstable_by_key(|(_, ended, _)| *ended);
     by_begin.sort_unstable_by_key(|(begun, ..)| *begun);
-    let (mut before, mut highest) = (by_end.into_iter().peekable(), Revision::ZERO);
+    let mut before = by_end.into_iter().peekable();
+    let mut highest = Revision::ZERO;
     for (begun, _, revision) in by_begin {
         while let Some((.., known)) = before.next_if(|(_, ended, _)| *ended < begun) {
             highest = highest.max(known);
@@ -201,7 +202,8 @@ mod tests {
     #[test]
     fn missing_repeated_reordered_and_invented_events_are_detected() {
         let calls = [written(0, 0, 1, 2, 0), written(0, 1, 2, 3, 2)];
-        let (one, two) = (event(0, Some(1), 2), event(1, Some(2), 3));
+        let one = event(0, Some(1), 2);
+        let two = event(1, Some(2), 3);
         let is_found = |events: &[KeyEvent], left: &[(u32, u64)], message: &str| {
             let broken = broken(&calls, events, left);
             assert!(broken.iter().any(|broken| broken.contains(message)), "{message}: {broken:?}");

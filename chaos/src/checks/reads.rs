@@ -183,7 +183,8 @@ mod tests {
 
     #[test]
     fn revision_of_a_process_never_decreases() {
-        let (new, old) = (reading(6, Some((2, 6)), 30), reading(5, None, 40));
+        let new = reading(6, Some((2, 6)), 30);
+        let old = reading(5, None, 40);
         assert_eq!(broken(&[new, old]), 1);
         assert_eq!(broken(&[new, KeyRead { life: Some(5), ..old }]), 0, "the process was restarted");
         assert_eq!(broken(&[new, KeyRead { life: None, ..old }]), 0, "the process may have been restarted");

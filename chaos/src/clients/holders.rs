@@ -62,7 +62,8 @@ impl Holders {
         ));
         for number in 0..HOLDERS {
             let mut random = StdRng::seed_from_u64(seed.wrapping_add(number));
-            let (storage, held) = (Arc::clone(&storage), Arc::clone(&started.held));
+            let storage = Arc::clone(&storage);
+            let held = Arc::clone(&started.held);
             let over = Arc::clone(&started.over);
             started.holders.spawn(async move {
                 for round in 0_u64.. {

@@ -51,7 +51,8 @@ impl Watcher {
     /// Starts a watch. With the seed `leaves`, it reconnects at random times.
     pub(crate) fn start(storage: Arc<Etcd>, history: &Arc<History>, leaves: Option<u64>) -> Watcher {
         let (sender, state) = watch::channel(Watched::default());
-        let (history, stays) = (Arc::clone(history), leaves.map(StdRng::seed_from_u64));
+        let history = Arc::clone(history);
+        let stays = leaves.map(StdRng::seed_from_u64);
         let mut watching = JoinSet::new();
         watching.spawn(Watching { storage, history, state: sender, stays }.run());
         Watcher { state, watching }
@@ -103,7 +104,8 @@ impl Watching {
             let update = update?;
             *next = update.revision().next().max(*next);
             if let WatchUpdate::Events(events) = update {
-                let (at, when) = (self.history.now(), Instant::now());
+                let at = self.history.now();
+                let when = Instant::now();
                 self.state.send_modify(|known| {
                     known.at.extend(events.iter().map(|_| at));
                     known.when.extend(events.iter().map(|_| when));

@@ -149,7 +149,8 @@ impl Disk {
         // Linux (6.18) reports a partial write to a loop device as a success, also to fsync. Requests of a single page
         // can't be partial.
         let device = rustix::fs::stat(self.path()).map_err(std::io::Error::from)?.st_dev;
-        let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+        let major = rustix::fs::major(device);
+        let minor = rustix::fs::minor(device);
         Ok(std::fs::write(format!("/sys/dev/block/{major}:{minor}/queue/max_sectors_kb"), "4")?)
     }
 }

@@ -55,8 +55,10 @@ impl Network {
         run(&["ip", "link", "set", "lo", "up"])?;
         std::fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
         for index in 0..members + apiservers {
-            let (name, router) = (name(index), interface(index));
-            let (gateway, address) = (format!("10.213.{index}.1"), format!("10.213.{index}.2"));
+            let name = name(index);
+            let router = interface(index);
+            let gateway = format!("10.213.{index}.1");
+            let address = format!("10.213.{index}.2");
             run(&["ip", "netns", "add", &name])?;
             run(&["ip", "link", "add", &router, "type", "veth", "peer", "name", "eth0", "netns", &name])?;
             run(&["ip", "address", "add", &format!("{gateway}/24"), "dev", &router])?;
@@ -189,12 +191,14 @@ fn octet(index: usize) -> u8 {
 }
 
 fn rule(what: &str, from: usize, to: usize) -> Result<(), Failure> {
-    let (from, to) = (format!("10.213.{from}.2"), format!("10.213.{to}.2"));
+    let from = format!("10.213.{from}.2");
+    let to = format!("10.213.{to}.2");
     run(&["ip", "rule", what, "from", &from, "to", &to, "blackhole", "pref", PREFERENCE]).map(drop)
 }
 
 fn silence(what: &str, index: usize) -> Result<(), Failure> {
-    let (name, client) = (name(index), format!("10.213.{index}.1"));
+    let name = name(index);
+    let client = format!("10.213.{index}.1");
     run(&["ip", "-n", &name, "rule", what, "to", &client, "blackhole", "pref", PREFERENCE]).map(drop)
 }
 

@@ -178,7 +178,8 @@ pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
 
 /// Positions and lengths of the record bodies in a log segment.
 fn bodies(segment: &[u8]) -> Vec<(u64, u64)> {
-    let (mut found, mut at) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut at = 0;
     while let Some(head) = segment.get(at..at + 4) {
         let length = u32::from_le_bytes(head.try_into().expect("four bytes were request for")) as usize;
         if length == 0 || at + FRAME + length > segment.len() {

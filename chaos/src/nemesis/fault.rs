@@ -149,7 +149,8 @@ impl Fault {
 
     /// Whether the fault can be injected into this cluster.
     pub(crate) fn is_possible(self, cluster: &Cluster) -> bool {
-        let (network, disks) = (&cluster.environment.network, &cluster.environment.disks);
+        let network = &cluster.environment.network;
+        let disks = &cluster.environment.disks;
         let is_embedded = cluster.is_embedded();
         match self {
             // Embedded storage has no crash points and no flag for frequent snapshots, and its log differs.

@@ -56,7 +56,8 @@ impl Nemesis {
         cluster.heal().await?;
         let admin = cluster.admin();
         let down = self.any(cluster);
-        let (healthy, contact) = ((down + 1) % cluster.len(), (down + 2) % cluster.len());
+        let healthy = (down + 1) % cluster.len();
+        let contact = (down + 2) % cluster.len();
         self.kill(cluster, down).await?;
         // A member that has just failed may still be considered healthy by the leader.
         self.rest(2500..3500).await;

@@ -33,7 +33,8 @@ pub(crate) fn write(published: &BTreeMap<String, Schema>, own: &Path, out: &Path
             definition.fields.insert(field.to_owned(), words.to_owned());
         }
     }
-    let (mut pool, mut index) = (TextPool::default(), String::new());
+    let mut pool = TextPool::default();
+    let mut index = String::new();
     for (name, documented) in &definitions {
         pool.point(&mut index, "", name, &documented.itself);
         documented.fields.iter().for_each(|(field, words)| pool.point(&mut index, " ", field, words));

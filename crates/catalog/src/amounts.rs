@@ -14,7 +14,9 @@ pub fn effective(spec: &Value, list: &str) -> Amounts {
 
 /// Like [`effective`], with the amounts of each container from `amounts`.
 pub(crate) fn total(spec: &Value, amounts: impl Fn(&Value) -> Amounts) -> Amounts {
-    let (mut running, mut kept, mut starting) = (Amounts::new(), Amounts::new(), Amounts::new());
+    let mut running = Amounts::new();
+    let mut kept = Amounts::new();
+    let mut starting = Amounts::new();
     for container in spec.items_at(&["containers"]) {
         plus(&mut running, &amounts(container));
     }

@@ -31,7 +31,8 @@ static PARTIAL_LIST_V1BETA1: LazyLock<Arc<Struct>> = LazyLock::new(|| {
             other => other,
         };
     }
-    let (go_type, name) = ("v1beta1.PartialObjectMetadataList", "PartialObjectMetadataList");
+    let go_type = "v1beta1.PartialObjectMetadataList";
+    let name = "PartialObjectMetadataList";
     let beta = Struct::new(name, go_type, format!("io.k8s.apimachinery.pkg.apis.meta.{go_type}"), false);
     beta.lay_out(fields, Vec::new());
     Arc::new(beta)

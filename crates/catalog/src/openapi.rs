@@ -180,7 +180,8 @@ fn group_version(text: &str) -> GroupVersion {
 fn place(line: &'static str) -> (&'static str, &'static str) {
     let mut words = line.rsplitn(3, ' ');
     let mut number = || words.next().and_then(|word| word.parse::<usize>().ok()).expect("a place");
-    let (length, start) = (number(), number());
+    let length = number();
+    let start = number();
     let name = words.next().expect("a name before the place");
     (name, &TEXT[start..start + length])
 }

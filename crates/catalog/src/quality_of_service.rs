@@ -12,7 +12,8 @@ type Sums = [Option<Quantity>; 2];
 
 /// `Guaranteed` if all requests equal their limits, `BestEffort` if there are none, `Burstable` otherwise.
 pub fn quality_of_service(pod: &Value, gates: FeatureGates) -> &'static str {
-    let (mut requests, mut limits) = (Sums::default(), Sums::default());
+    let mut requests = Sums::default();
+    let mut limits = Sums::default();
     let mut all_limited = true;
     if gates.is_enabled(Gate::PodLevelResources) && is_set(pod, &["spec", "resources"]) {
         let whole = &pod["spec"]["resources"];

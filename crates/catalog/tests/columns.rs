@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 #[test]
 fn columns_match_kube_apiserver() {
     let printers = printers(include_str!("data/printers.tsv"));
-    let (mut own, mut problems) = (0, Vec::new());
+    let mut own = 0;
+    let mut problems = Vec::new();
     for resource in catalog().resources() {
         let kind = resource.names.kind.as_str();
         own += usize::from(printers.contains_key(kind));

@@ -33,7 +33,8 @@ const ADDED: &[(&str, &str)] = &[
 /// Converts the stored version and the posted one; other versions may have lost fields.
 #[test]
 fn conversions_match_kube_apiserver() {
-    let (mut compared, mut problems) = (0, Vec::new());
+    let mut compared = 0;
+    let mut problems = Vec::new();
     for entry in recorded() {
         let forms = entry["get_in_each_version"].as_map().unwrap();
         let posted = entry.text_at(&["request_version"]);
@@ -90,7 +91,8 @@ fn stored_crds_match_kube_apiserver() {
 #[test]
 fn storage_keeps_all_fields() {
     let Some(fixtures) = shared::fixtures() else { return };
-    let (mut compared, mut problems) = (0, Vec::new());
+    let mut compared = 0;
+    let mut problems = Vec::new();
     for file in std::fs::read_dir(fixtures).unwrap() {
         let path = file.unwrap().path();
         let document = std::fs::read(&path).unwrap();

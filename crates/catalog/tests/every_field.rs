@@ -26,7 +26,8 @@ enum Step {
 fn each_field_is_accepted_or_rejected_with_path() {
     let Some(fixtures) = shared::fixtures() else { return };
     let only = std::env::var("KIND").ok();
-    let (mut taken, mut rejected) = (0, 0);
+    let mut taken = 0;
+    let mut rejected = 0;
     for entry in &shared::examples() {
         let kind = Kind::of(entry);
         if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
@@ -108,7 +109,8 @@ impl Kind {
     /// Errors of creating the object, and of updating `fine` to it through each subresource.
     fn validation_errors(&self, object: &Value, fine: &Value) -> Vec<String> {
         let schema = &self.resource.storage.as_ref().unwrap().schema;
-        let (place, before) = (FieldValue::root(object, schema), FieldValue::root(fine, schema));
+        let place = FieldValue::root(object, schema);
+        let before = FieldValue::root(fine, schema);
         let mut errors = ErrorList::new();
         self.resource.validation.validate(&place, &self.validation_context(), &mut errors);
         self.resource.validation.warnings(&place, Some(&before));
@@ -167,7 +169,8 @@ impl Kind {
 
 /// Each field with its value and path.
 fn ways(fixture: &Value) -> Vec<(Way, Value)> {
-    let (mut found, mut pending) = (Vec::new(), vec![(Way::new(), fixture.clone())]);
+    let mut found = Vec::new();
+    let mut pending = vec![(Way::new(), fixture.clone())];
     while let Some((way, value)) = pending.pop() {
         let step = |step: Step| way.iter().cloned().chain([step]).collect::<Way>();
         match &value {

@@ -10,7 +10,8 @@ use pintle_schema::decode;
 #[test]
 fn fixtures_are_decoded_without_loss() {
     let Some(fixtures) = shared::fixtures() else { return };
-    let (mut read, mut problems) = (0, Vec::new());
+    let mut read = 0;
+    let mut problems = Vec::new();
     for file in std::fs::read_dir(fixtures).unwrap() {
         let path = file.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "json") {

@@ -28,7 +28,8 @@ struct Fixture {
 
 #[test]
 fn fixtures_round_trip() {
-    let (mut exact, mut problems) = (0, Vec::new());
+    let mut exact = 0;
+    let mut problems = Vec::new();
     let fixtures = fixtures();
     for Fixture { name, schema, json, protobuf } in &fixtures {
         // Raw JSON keeps its white space, and only the JSON file is indented.
@@ -55,7 +56,9 @@ fn fixtures_round_trip() {
 
 #[test]
 fn stored_objects_round_trip() {
-    let (mut compared, mut others, mut problems) = (0, 0, Vec::new());
+    let mut compared = 0;
+    let mut others = 0;
+    let mut problems = Vec::new();
     for (name, bytes) in stored() {
         compared += 1;
         let envelope = Envelope::read(&bytes).unwrap();
@@ -85,7 +88,8 @@ fn stored_objects_round_trip() {
 /// Compares the objects decoded from stored bytes with the responses of kube-apiserver.
 #[test]
 fn decoded_stored_objects_match_responses() {
-    let (mut compared, mut problems) = (0, Vec::new());
+    let mut compared = 0;
+    let mut problems = Vec::new();
     let stored = shared::recorded("stored.json");
     let conversions = shared::recorded("conversions.json");
     let one = stored.iter().map(|entry| (&entry["value_base64"], vec![&entry["get_json"]]));
@@ -104,8 +108,8 @@ fn decoded_stored_objects_match_responses() {
                 known.version(&kind.version).is_some_and(|version| version.kind == kind)
             };
             let resource = catalog().resources().iter().find(is).unwrap();
-            let (storage, version) =
-                (resource.storage.as_ref().unwrap(), resource.version(&kind.version).unwrap());
+            let storage = resource.storage.as_ref().unwrap();
+            let version = resource.version(&kind.version).unwrap();
             let revision = wanted.text_at(&["metadata", "resourceVersion"]).parse().unwrap();
             let made = form::from_stored(resource, storage, version, &bytes, revision).unwrap();
             compared += 1;
@@ -129,7 +133,8 @@ fn damaged_messages_do_not_panic() {
         seed ^= seed << 17;
         seed as usize
     };
-    let (mut read_all_the_same, mut rejected) = (0, 0);
+    let mut read_all_the_same = 0;
+    let mut rejected = 0;
     for Fixture { schema, protobuf, .. } in fixtures() {
         for _ in 0..60 {
             let mut damaged = protobuf.clone();
@@ -142,7 +147,8 @@ fn damaged_messages_do_not_panic() {
                     }
                 }
                 _ => {
-                    let (from, to) = (next() % damaged.len(), next() % damaged.len());
+                    let from = next() % damaged.len();
+                    let to = next() % damaged.len();
                     let piece = damaged[from.min(to)..from.max(to)].to_vec();
                     damaged.splice(from..from, piece);
                 }

@@ -40,7 +40,8 @@ const ADDED: &[(&str, &str)] = &[
 
 #[test]
 fn stored_objects_match_responses() {
-    let (mut compared, mut problems) = (0, Vec::new());
+    let mut compared = 0;
+    let mut problems = Vec::new();
     for entry in shared::recorded("stored.json") {
         let resource = entry.text_at(&["resource"]);
         compared += 1;

@@ -10,7 +10,9 @@ use pintle_schema::{decode, yaml};
 #[test]
 fn yaml_fixtures_round_trip() {
     let Some(fixtures) = shared::fixtures() else { return };
-    let (mut read, mut decoded, mut problems) = (0, 0, Vec::new());
+    let mut read = 0;
+    let mut decoded = 0;
+    let mut problems = Vec::new();
     for file in std::fs::read_dir(fixtures).unwrap() {
         let path = file.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "yaml") {
@@ -49,7 +51,8 @@ fn yaml_fixtures_round_trip() {
 
 /// The first line that differs, as it is and as it should be.
 fn first_difference(is: &[u8], should: &[u8]) -> String {
-    let (is, should) = (String::from_utf8_lossy(is), String::from_utf8_lossy(should));
+    let is = String::from_utf8_lossy(is);
+    let should = String::from_utf8_lossy(should);
     let mut lines = is.lines().zip(should.lines()).enumerate();
     lines
         .find(|(_, (is, should))| is != should)

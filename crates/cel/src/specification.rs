@@ -232,7 +232,8 @@ fn expressions_have_the_specified_values() {
     let mut files: Vec<PathBuf> =
         std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
-    let (mut passed, mut failed) = (0, Vec::new());
+    let mut passed = 0;
+    let mut failed = Vec::new();
     for path in files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
         let name = path.file_stem().unwrap().to_str().unwrap();
         if name.ends_with("-cases") {
@@ -242,7 +243,8 @@ fn expressions_have_the_specified_values() {
             println!("{name}: skipped");
             continue;
         }
-        let (mut run_here, mut skipped) = (0, 0);
+        let mut run_here = 0;
+        let mut skipped = 0;
         for test in items(&read(path)["section"]).iter().flat_map(|section| items(&section["test"])) {
             let text = test.text_at(&["expr"]);
             if DIFFERENT.contains(&text) {
@@ -305,7 +307,8 @@ fn the_parser_rejects_what_cel_go_rejects() {
             (Ok(_), false) => wrong.push(format!("{text:?} is accepted")),
             (Err(error), true) => wrong.push(format!("{text:?} is rejected:\n{error}")),
             (Err(error), false) => {
-                let (want, mut got) = (errors(case.text_at(&["err"])), errors(&error.to_string()));
+                let want = errors(case.text_at(&["err"]));
+                let mut got = errors(&error.to_string());
                 if case.text_at(&["err"]).ends_with("\\n") {
                     // Only the first error is in the data.
                     got.truncate(1);
@@ -363,7 +366,8 @@ fn read_go_type(text: &str) -> Option<Type> {
 fn the_checker_rejects_what_cel_go_rejects() {
     let Some(directory) = directory() else { return };
     let cases = read(&directory.join("checker-cases.json"));
-    let (mut run, mut wrong) = (0, Vec::new());
+    let mut run = 0;
+    let mut wrong = Vec::new();
     'cases: for (case, is_valid) in items(&cases["neg"])
         .iter()
         .map(|case| (case, false))
@@ -413,7 +417,8 @@ fn the_checker_rejects_what_cel_go_rejects() {
             (Ok(_), false) => wrong.push(format!("{text:?} is accepted")),
             (Err(error), true) => wrong.push(format!("{text:?} is rejected:\n{error}")),
             (Err(error), false) => {
-                let (want, got) = (errors(case.text_at(&["err"])), errors(&error.to_string()));
+                let want = errors(case.text_at(&["err"]));
+                let got = errors(&error.to_string());
                 let places = |errors: &[(String, String)]| {
                     errors.iter().map(|(place, _)| place.clone()).collect::<Vec<_>>()
                 };

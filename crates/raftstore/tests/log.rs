@@ -270,7 +270,9 @@ fn many_entries_share_records_of_limited_length() {
         .collect();
     let (sender, receiver) = sync_channel(2);
     for part in entries.chunks(150) {
-        let (sender, files, last) = (sender.clone(), files.clone(), part.last().unwrap().index);
+        let sender = sender.clone();
+        let files = files.clone();
+        let last = part.last().unwrap().index;
         let done = move |outcome: Result<(), LogError>| {
             outcome.unwrap();
             let durable = Log::open(Arc::new(files.after_power_loss(|| false)), SMALL).unwrap();
@@ -372,7 +374,8 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
         append(&mut log, Entry { index: 0, payload: value.into() }).unwrap();
         append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"acknowledged") }).unwrap();
         drop(log);
-        let (name, bad) = (files.list().unwrap().remove(0), record_lengths(&files)[0]);
+        let name = files.list().unwrap().remove(0);
+        let bad = record_lengths(&files)[0];
         // Damage its length, then its value.
         for flipped in [bad + 1, bad + middle] {
             files.flip(&name, flipped);

@@ -146,7 +146,8 @@ async fn until(is_so: impl Fn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
-    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let memory = Memory::default();
+    let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     for _ in 0..3 {
@@ -155,7 +156,8 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     }
     until(|| node.progress().purged > 0).await;
     put(&node, 5).await;
-    let (revision, hash) = (node.revision(), node.hash_kv(0).unwrap());
+    let revision = node.revision();
+    let hash = node.hash_kv(0).unwrap();
     node.stop().await;
     drop(node);
     transport.leave(memory.identity.lock().as_ref().unwrap().0.member);
@@ -219,7 +221,8 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_snapshot_stops_no_member() {
-    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let memory = Memory::default();
+    let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 5).await;
@@ -233,14 +236,16 @@ async fn a_failed_snapshot_stops_no_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
-    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let memory = Memory::default();
+    let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
     let shorter = memory.log.after_exit();
     put(&node, 10).await;
-    let (revision, applied) = (node.revision(), node.progress().applied);
+    let revision = node.revision();
+    let applied = node.progress().applied;
     node.stop().await;
     transport.leave(node.identity().member);
     let lost = Memory { log: shorter, ..memory.clone() };
@@ -254,12 +259,14 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_without_its_log_does_not_start() {
-    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let memory = Memory::default();
+    let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 10).await;
     snapshot(&node).await;
-    let (revision, member) = (node.revision(), node.identity().member);
+    let revision = node.revision();
+    let member = node.identity().member;
     node.stop().await;
     drop(node);
     transport.leave(member);

@@ -103,7 +103,8 @@ pub fn nest(span: Span, parent: &Span) {
 
 /// Drops a span that has not been entered, so that it is not exported.
 pub fn discard(span: Span) {
-    let (trace, id) = (TraceId::from(1_u128), SpanId::from(1_u64));
+    let trace = TraceId::from(1_u128);
+    let id = SpanId::from(1_u64);
     let unsampled = SpanContext::new(trace, id, TraceFlags::NOT_SAMPLED, true, TraceState::NONE);
     set_parent(&span, Context::new().with_remote_span_context(unsampled));
 }

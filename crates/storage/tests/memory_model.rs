@@ -72,7 +72,8 @@ async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &s
     let mut txn = Txn::new();
     let mut changed = false;
     if dice.roll(0..8) == 0 {
-        let (start, end) = (dice.key(), dice.key());
+        let start = dice.key();
+        let end = dice.key();
         map.retain(|key, _| !(start <= *key && *key < end));
         changed |= map.len() != model.maps.last().unwrap().len();
         txn = txn.then(Op::delete_range(KeyRange::between(start, end)));

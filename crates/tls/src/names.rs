@@ -119,7 +119,8 @@ fn is_in(address: IpAddr, network: Network) -> bool {
 
 /// Whether a name equals a domain or is a subdomain. A domain that begins with a dot only matches subdomains.
 fn is_below(name: &str, domain: &str) -> bool {
-    let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
+    let name = name.to_ascii_lowercase();
+    let domain = domain.to_ascii_lowercase();
     match name.strip_suffix(&domain) {
         Some("") => !domain.starts_with('.'),
         Some(before) => domain.is_empty() || domain.starts_with('.') || before.ends_with('.'),

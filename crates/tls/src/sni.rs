@@ -42,7 +42,8 @@ impl Certificates {
         default: &Arc<CertifiedKey>,
         named: &[(&[String], Arc<CertifiedKey>)],
     ) -> Result<Certificates, TlsError> {
-        let (mut explicit, mut implicit) = (HashMap::new(), HashMap::new());
+        let mut explicit = HashMap::new();
+        let mut implicit = HashMap::new();
         let mut all = vec![(leaf(default)?, Arc::clone(default))];
         for (names, pair) in named {
             let leaf = leaf(pair)?;

@@ -99,7 +99,8 @@ impl<'a> Search<'a> {
     /// Upstream: x509.Certificate.buildChains
     fn extend(&mut self, chain: &[&'a Certificate]) -> Result<u64, InvalidCertificate> {
         let child = chain[chain.len() - 1];
-        let (mut hint, mut last) = (None, None);
+        let mut hint = None;
+        let mut last = None;
         let roots = self.roots.iter().map(|root| (true, root));
         for (is_root, parent) in roots.chain(self.intermediates.iter().map(|parent| (false, parent))) {
             if parent.parsed.subject_der != child.parsed.issuer_der {

@@ -38,7 +38,8 @@ fn copy(from: &Directory, to: &Directory, names: &[&str]) {
 async fn serving_certificate_is_reloaded_without_a_restart() {
     let [used, next] = authorities();
     let server = start(used.path());
-    let (old, new) = (used.path().join("trusted.crt"), next.path().join("ca.crt"));
+    let old = used.path().join("trusted.crt");
+    let new = next.path().join("ca.crt");
     std::fs::copy(used.path().join("ca.crt"), &old).unwrap();
     assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_ok());
     assert!(Connection::to(server.address(), &new, Protocol::H1).await.is_err());

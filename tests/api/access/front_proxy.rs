@@ -23,7 +23,8 @@ fn flags(directory: &Directory, allowed: &str) -> Vec<String> {
 /// Without `--client-ca-file`, the server asks for certificates all the same.
 #[tokio::test]
 async fn only_the_proxy_can_name_a_user() {
-    let (ours, strangers) = (Directory::new(), Directory::new());
+    let ours = Directory::new();
+    let strangers = Directory::new();
     issue(ours.path(), &["proxy"]);
     issue(strangers.path(), &["proxy"]);
     let flags = flags(&ours, NAME);

@@ -69,10 +69,8 @@ fn pod(name: &str, node: &str, secret: &str) -> String {
 #[tokio::test]
 async fn kubelet_certificate_works_for_its_node() {
     let cluster = Cluster::start().await;
-    let (lease, csi) = (
-        "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases",
-        "/apis/storage.k8s.io/v1/csinodes",
-    );
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+    let csi = "/apis/storage.k8s.io/v1/csinodes";
     cluster.expect("n1", "GET /apis", "", 200, "").await;
     cluster.expect("n1", "GET /api/v1/nodes/n1", "", 404, "not found").await;
     cluster.expect("n1", "POST /api/v1/nodes", r#"{"metadata":{"name":"n1"}}"#, 201, "").await;
@@ -213,7 +211,8 @@ async fn certificates_are_approved_and_signed_with_rights_for_the_signer() {
         r#"{"status":{"conditions":[{"type":"Approved","status":"True","reason":"R","message":"M"}]}}"#;
     let failed =
         r#"{"status":{"conditions":[{"type":"Failed","status":"True","reason":"R","message":"M"}]}}"#;
-    let (approve, sign) = (format!("PATCH {REQUESTS}/c/approval"), format!("PATCH {REQUESTS}/c/status"));
+    let approve = format!("PATCH {REQUESTS}/c/approval");
+    let sign = format!("PATCH {REQUESTS}/c/status");
     let rejected = "user not permitted to approve requests with signerName";
     cluster.expect("bob", &approve, approved, 403, rejected).await;
     cluster.expect("bob", &sign, failed, 403, "user not permitted to sign requests with signerName").await;

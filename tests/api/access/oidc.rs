@@ -13,8 +13,10 @@ const CHANGE_MAX: Duration = Duration::from_secs(60);
 
 /// Starts a server with the `--oidc-*` flags for a provider, and further ones.
 async fn start(provider: &Provider, flags: &[&str]) -> Apiserver {
-    let (url, ca) = (provider.url(), provider.ca());
-    let (url, ca) = (format!("--oidc-issuer-url={url}"), format!("--oidc-ca-file={}", ca.display()));
+    let url = provider.url();
+    let ca = provider.ca();
+    let url = format!("--oidc-issuer-url={url}");
+    let ca = format!("--oidc-ca-file={}", ca.display());
     ready(
         &[&[url.as_str(), &ca, "--oidc-client-id=kubernetes", "--oidc-signing-algs=RS256,ES256"], flags]
             .concat(),
@@ -37,11 +39,13 @@ async fn until(server: &Apiserver, token: &str, name: &str) {
 
 #[tokio::test]
 async fn invalid_tokens_have_the_same_response() {
-    let (key, other) = (SigningKey::generate(), SigningKey::generate());
+    let key = SigningKey::generate();
+    let other = SigningKey::generate();
     let provider = Provider::start(Some(&[&key])).await;
     let server = start(&provider, &[]).await;
     until(&server, &provider.token(&key, ""), &format!("{}#me", provider.url())).await;
-    let (now, valid) = (jwt::now(), provider.claims(""));
+    let now = jwt::now();
+    let valid = provider.claims("");
     let claim = |name: &str, value: i64| format!(r#","{name}":{value}"#);
     assert_ne!(user(&server, &provider.token(&key, &claim("nbf", now + 30))).await, "");
     let header = |algorithm: &str| format!(r#"{{"alg":"{algorithm}","kid":"{}"}}"#, key.id());
@@ -72,7 +76,8 @@ async fn invalid_tokens_have_the_same_response() {
 
 #[tokio::test]
 async fn keys_of_a_provider_can_be_replaced() {
-    let (old, new) = (SigningKey::generate(), SigningKey::generate());
+    let old = SigningKey::generate();
+    let new = SigningKey::generate();
     let provider = Provider::start(Some(&[&old])).await;
     let server = start(&provider, &["--oidc-username-prefix=-"]).await;
     until(&server, &provider.token(&old, ""), "me").await;
@@ -118,7 +123,8 @@ fn write(directory: &Directory, provider: &Provider, more: &str) -> PathBuf {
 }
 
 fn replace(directory: &Directory, text: &str) -> PathBuf {
-    let (path, new) = (directory.path().join("authentication.yaml"), directory.write("new.yaml", text));
+    let path = directory.path().join("authentication.yaml");
+    let new = directory.write("new.yaml", text);
     std::fs::rename(new, &path).unwrap();
     path
 }
@@ -137,8 +143,10 @@ async fn until_logged(server: &Apiserver, text: &str) {
 
 #[tokio::test]
 async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
-    let (directory, key) = (Directory::new(), SigningKey::generate());
-    let (first, second) = (Provider::start(Some(&[&key])).await, Provider::start(None).await);
+    let directory = Directory::new();
+    let key = SigningKey::generate();
+    let first = Provider::start(Some(&[&key])).await;
+    let second = Provider::start(None).await;
     let anonymous = "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}\n";
     let path = write(&directory, &first, anonymous);
     let server = ready(&[&flag(&path)]).await;
@@ -162,7 +170,8 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
 
 #[tokio::test]
 async fn server_exits_on_an_invalid_authentication_configuration() {
-    let (directory, provider) = (Directory::new(), Provider::start(None).await);
+    let directory = Directory::new();
+    let provider = Provider::start(None).await;
     let expression = "  userValidationRules: [{expression: user.name == 'a'}]\n";
     for (more, flags, error) in [
         (

@@ -151,7 +151,8 @@ async fn review_compares_long_lists_of_audiences() {
 #[tokio::test]
 async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
     let cluster = Cluster::start().await;
-    let (new, old) = (&cluster.key, &cluster.old_key);
+    let new = &cluster.key;
+    let old = &cluster.old_key;
     let now = jwt::now();
     let name = Some("system:serviceaccount:default:default".to_owned());
     for (token, expected) in [
@@ -171,7 +172,8 @@ async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
     assert_eq!(cluster.name(&stranger).await, None);
     let valid = new.sign(&cluster.claims(|_| {}).await);
     let parts: Vec<&str> = valid.split('.').collect();
-    let (other_signature, other_claims) = (stranger.rsplit('.').next().unwrap(), vault_claims(&valid));
+    let other_signature = stranger.rsplit('.').next().unwrap();
+    let other_claims = vault_claims(&valid);
     for forged in [
         format!("{}.{}.", parts[0], parts[1]),
         // {"alg":"none"}

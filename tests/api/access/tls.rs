@@ -68,7 +68,8 @@ async fn certificate_is_chosen_by_the_server_name() {
 
 #[tokio::test]
 async fn versions_and_cipher_suites_are_limited() {
-    let (old, new) = (&[&rustls::version::TLS12][..], &[&rustls::version::TLS13][..]);
+    let old = &[&rustls::version::TLS12][..];
+    let new = &[&rustls::version::TLS13][..];
     let directory = Directory::new();
     issue(directory.path(), &["main"]);
     let file = |name: &str| directory.path().join(name).display().to_string();

@@ -23,7 +23,8 @@ const JANE: &str = r#""authenticated":true,"user":{"username":"jane"}"#;
 
 #[tokio::test]
 async fn only_valid_responses_accept_a_token() {
-    let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1", JANE)).await);
+    let directory = Directory::new();
+    let webhook = WebhookServer::start(review("v1", JANE)).await;
     let flags = ["--authentication-token-webhook-version=v1", "--api-audiences=kubernetes"];
     let server = start(&directory, &webhook, &flags).await;
     assert_eq!(user(&server, "good").await, "jane");
@@ -50,7 +51,8 @@ async fn only_valid_responses_accept_a_token() {
 
 #[tokio::test]
 async fn responses_are_cached_but_errors_are_not() {
-    let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1beta1", "")).await);
+    let directory = Directory::new();
+    let webhook = WebhookServer::start(review("v1beta1", "")).await;
     let server = start(&directory, &webhook, &[]).await;
     for _ in 0..2 {
         assert_eq!(user(&server, "refused").await, "");
@@ -68,7 +70,8 @@ async fn responses_are_cached_but_errors_are_not() {
 
 #[tokio::test]
 async fn webhook_without_a_response_delays_no_other_credentials() {
-    let (directory, webhook) = (Directory::new(), WebhookServer::start(Planned::Never).await);
+    let directory = Directory::new();
+    let webhook = WebhookServer::start(Planned::Never).await;
     let server = start(&directory, &webhook, &[]).await;
     let others = async {
         while webhook.received().is_empty() {

@@ -40,7 +40,8 @@ async fn server_exits_on_a_malformed_token_file() {
 
 #[tokio::test]
 async fn token_is_accepted_beside_an_untrusted_client_certificate() {
-    let (ours, strangers) = (Directory::new(), Directory::new());
+    let ours = Directory::new();
+    let strangers = Directory::new();
     issue(ours.path(), &[]);
     issue(strangers.path(), &["stranger"]);
     let server = ready(&[&format!("--client-ca-file={}", ours.path().join("ca.crt").display())]).await;

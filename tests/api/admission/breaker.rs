@@ -76,8 +76,8 @@ async fn webhook_that_refuses_connections_is_always_called() {
 
 #[tokio::test]
 async fn webhook_that_returns_errors_is_always_called() {
-    let (mut cluster, backend) =
-        (start(&[]).await, Backend::start(Planned::Body(500, "broken".to_owned())).await);
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Body(500, "broken".to_owned())).await;
     configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &json!({}))).await;
     for _ in 0..10 {
         cluster.error(500, "POST", DRY_RUN, &named("a")).await;

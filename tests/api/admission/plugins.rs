@@ -86,7 +86,8 @@ async fn image_policy_sees_every_list_of_containers() {
         json!({"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "status": status})
             .to_string()
     };
-    let (directory, backend) = (Directory::new(), WebhookServer::start(Planned::Made(deny_bad)).await);
+    let directory = Directory::new();
+    let backend = WebhookServer::start(Planned::Made(deny_bad)).await;
     let policy =
         json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(directory.path(), "kubeconfig")}});
     let flag = settings(&directory, "ImagePolicyWebhook", &policy);
@@ -107,7 +108,8 @@ async fn image_policy_sees_every_list_of_containers() {
 
 #[tokio::test]
 async fn invalid_settings_stop_the_start() {
-    let (first, second) = (Directory::new(), Directory::new());
+    let first = Directory::new();
+    let second = Directory::new();
     for (flag, problem) in [
         ("--enable-admission-plugins=Nothing".to_owned(), "Nothing"),
         ("--admission-control-config-file=missing.yaml".to_owned(), "cannot read missing.yaml"),

@@ -33,7 +33,8 @@ fn count_containers(review: &str) -> String {
 
 #[tokio::test]
 async fn sidecar_is_injected_in_labelled_namespaces_and_gets_defaults() {
-    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(inject_sidecar)).await);
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Made(inject_sidecar)).await;
     let selector = json!({"namespaceSelector": {"matchLabels": {"injection": "enabled"}}});
     configure(&mut cluster, "mutating", "injector", backend.webhook("pods", &selector)).await;
     assert_eq!(containers(&cluster.ok("POST", PODS, &pod("before")).await), ["app"]);
@@ -76,7 +77,8 @@ async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_o
             _ => json!({}),
         })
     };
-    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(require_team)).await);
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Made(require_team)).await;
     configure(
         &mut cluster,
         "validating",
@@ -108,7 +110,8 @@ async fn object_is_decoded_and_validated_after_a_patch() {
             patch(&json!([{"op": "replace", "path": "/spec/replicas", "value": value}]))
         })
     };
-    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(replicas)).await);
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Made(replicas)).await;
     configure(
         &mut cluster,
         "mutating",
@@ -128,7 +131,8 @@ async fn object_is_decoded_and_validated_after_a_patch() {
 
 #[tokio::test]
 async fn each_webhook_gets_the_version_of_its_rule() {
-    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(allow)).await);
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Made(allow)).await;
     for version in ["v1", "v2"] {
         let rule = json!({"apiGroups": ["autoscaling"], "apiVersions": [version], "operations": ["*"], "resources": ["*"]});
         configure(&mut cluster, "mutating", version, backend.webhook("", &json!({"rules": [rule]}))).await;

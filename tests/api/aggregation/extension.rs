@@ -32,15 +32,19 @@ pub(crate) struct Extension {
 
 impl Extension {
     pub(crate) async fn start() -> Extension {
-        let (directory, listener) = (Directory::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let directory = Directory::new();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         issue(directory.path(), &["extension"]);
-        let (tls, port) = (acceptor(directory.path(), "extension"), listener.local_addr().unwrap().port());
-        let (has_widget, mut work) = (Arc::new(Mutex::new(true)), JoinSet::new());
+        let tls = acceptor(directory.path(), "extension");
+        let port = listener.local_addr().unwrap().port();
+        let has_widget = Arc::new(Mutex::new(true));
+        let mut work = JoinSet::new();
         let shared = Arc::clone(&has_widget);
         work.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                let (tls, has_widget) = (tls.clone(), Arc::clone(&shared));
+                let tls = tls.clone();
+                let has_widget = Arc::clone(&shared);
                 connections.spawn(async move {
                     let (Ok(stream), upgrade) = (tls.accept(stream).await, Mutex::new(None)) else { return };
                     let service = service_fn(|request| respond(request, &has_widget, &upgrade));
@@ -66,7 +70,8 @@ async fn respond(
     has_widget: &Mutex<bool>,
     upgrade: &Mutex<Option<OnUpgrade>>,
 ) -> Result<Response<Body>, Infallible> {
-    let (path, is_delete) = (request.uri().path().to_owned(), request.method() == "DELETE");
+    let path = request.uri().path().to_owned();
+    let is_delete = request.method() == "DELETE";
     let empty = |code: u16, name: &str, value: &str| {
         Response::builder().status(code).header(name, value).body(Body::default()).unwrap()
     };

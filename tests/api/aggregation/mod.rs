@@ -52,10 +52,8 @@ async fn register(cluster: &mut Cluster, extension: &Extension, group: &str, ver
 }
 
 async fn start() -> (Cluster, Extension) {
-    let (mut cluster, extension) = (
-        Cluster::start_with(&["--embedded-storage=memory", "--controllers"]).await,
-        Extension::start().await,
-    );
+    let mut cluster = Cluster::start_with(&["--embedded-storage=memory", "--controllers"]).await;
+    let extension = Extension::start().await;
     register(&mut cluster, &extension, "example.com", "v1").await;
     (cluster, extension)
 }
@@ -65,7 +63,8 @@ async fn kubectl_top_shows_the_numbers_of_a_metrics_server() {
     if !Kubectl::is_here().await {
         return;
     }
-    let (server, extension) = (Server::start(), Extension::start().await);
+    let server = Server::start();
+    let extension = Extension::start().await;
     let kubectl = Kubectl::of(&server);
     for object in objects(extension.port, "metrics.k8s.io", "v1beta1") {
         kubectl.run_with("create --filename=-", &object).await.good();
@@ -126,7 +125,8 @@ async fn watches_are_streamed_and_only_accepted_upgrades_become_tunnels() {
     for (path, status, next, expected) in
         [("upgrade", "101", "hello", "hello"), ("refused", "404", &*anonymous, "403 Forbidden")]
     {
-        let (mut stream, mut read) = (cluster.server.tls("http/1.1").await, String::new());
+        let mut stream = cluster.server.tls("http/1.1").await;
+        let mut read = String::new();
         for (sent, awaited) in [(&*upgrade(path), &*format!("HTTP/1.1 {status}")), (next, expected)] {
             stream.write_all(sent.as_bytes()).await.unwrap();
             while !read.contains(awaited) {

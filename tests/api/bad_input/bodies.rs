@@ -177,7 +177,8 @@ async fn object_with_maximum_nesting_depth_can_be_read_and_patched() {
             created += 1;
             let path = format!("{REVISIONS}/{name}");
             assert_eq!(connection.get(&path, &[]).await.status, 200, "{levels}");
-            let (headers, patch) = ([("content-type", "application/merge-patch+json")], r#"{"revision":2}"#);
+            let headers = [("content-type", "application/merge-patch+json")];
+            let patch = r#"{"revision":2}"#;
             let reply = connection.send(request("PATCH", &path, &headers, patch)).await.unwrap();
             assert_eq!(reply.status, 200, "{levels}: {:.200}", reply.text());
         }

@@ -71,7 +71,8 @@ async fn small_body_is_read_before_an_error_response() {
         tokio::time::sleep(Duration::from_millis(200)).await;
         let body = frames::frame(DATA, END_STREAM, 1, &[b' '; 10_000]);
         stream.write_all(&[body, frames::frame(PING, 0, 0, &[0; 8])].concat()).await.unwrap();
-        let (mut has_response, mut is_ponged) = (false, false);
+        let mut has_response = false;
+        let mut is_ponged = false;
         while !(has_response && is_ponged) {
             let frame = frames::next(&mut stream).await.expect("a response");
             assert_ne!(frame.kind, RST_STREAM, "{method} {path} {content_type}");

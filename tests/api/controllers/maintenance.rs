@@ -40,7 +40,8 @@ async fn recounts_during_creates_never_let_a_limit_be_passed() {
     cluster.until(&format!("{QUOTAS}/q"), |quota| quota.text_at(&["status", "used", "secrets"]) == "0").await;
     let server = &cluster.server;
     let client = |client: usize| async move {
-        let (mut connection, mut created) = (server.connect(Protocol::H2).await, 0);
+        let mut connection = server.connect(Protocol::H2).await;
+        let mut created = 0;
         let mut send = async |method: &str, path: &str, body: String| {
             connection
                 .send(request(
@@ -74,8 +75,8 @@ async fn recounts_during_creates_never_let_a_limit_be_passed() {
 #[tokio::test]
 async fn finished_jobs_and_bootstrap_tokens_expire() {
     let mut cluster = start().await;
-    let (jobs, secrets) =
-        ("/apis/batch/v1/namespaces/default/jobs", "/api/v1/namespaces/kube-system/secrets");
+    let jobs = "/apis/batch/v1/namespaces/default/jobs";
+    let secrets = "/api/v1/namespaces/kube-system/secrets";
     let past = "2020-01-01T00:00:00Z";
     for (name, seconds, expiration) in [("kept", i32::MAX, "2999-01-01T00:00:00Z"), ("expired", 1, past)] {
         let template = json!({"spec": {"restartPolicy": "Never", "containers": pod_spec()["containers"]}});

@@ -11,10 +11,8 @@ async fn new_namespace_gets_a_service_account_and_the_root_certificate() {
     let mut cluster = start().await;
     create(&mut cluster, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
     cluster.server.until(&format!("{SHOP}/serviceaccounts/default"), 200).await;
-    let (path, certificate) = (
-        format!("{SHOP}/configmaps/kube-root-ca.crt"),
-        std::fs::read_to_string(cluster.server.certificate()).unwrap(),
-    );
+    let path = format!("{SHOP}/configmaps/kube-root-ca.crt");
+    let certificate = std::fs::read_to_string(cluster.server.certificate()).unwrap();
     for (method, body) in [("GET", ""), ("PATCH", r#"{"data":{"ca.crt":"other"}}"#), ("DELETE", "")] {
         cluster.send(method, &path, body).await;
         cluster.until(&path, |found| found.text_at(&["data", "ca.crt"]) == certificate).await;

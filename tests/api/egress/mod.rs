@@ -171,7 +171,8 @@ async fn webhooks_of_kubeconfig_files_are_in_the_control_plane() {
     let directory = Directory::new();
     let respond = |request: &str| {
         let review = parse(request.as_bytes()).unwrap();
-        let (version, kind) = (review.text_at(&["apiVersion"]), review.text_at(&["kind"]));
+        let version = review.text_at(&["apiVersion"]);
+        let kind = review.text_at(&["kind"]);
         let status = r#"{"authenticated":true,"user":{"username":"me"},"allowed":true}"#;
         format!(r#"{{"apiVersion":"{version}","kind":"{kind}","status":{status}}}"#)
     };

@@ -104,7 +104,8 @@ impl<'a> Life<'a> {
         );
         let headers = [("authorization", TOKEN)];
         let reply = self.watching.open(request("GET", &path, &headers, "")).await.unwrap();
-        let (mut body, mut text) = (reply.into_body(), Vec::new());
+        let mut body = reply.into_body();
+        let mut text = Vec::new();
         let mut types: Vec<String> = Vec::new();
         while let Some(frame) = body.frame().await {
             text.extend_from_slice(frame.map_err(|error| error.to_string())?.data_ref().unwrap());

@@ -29,9 +29,10 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
         assert_eq!(server.post(path, object).await.status, 201);
     }
     let storage = plan.storage();
-    let (mut connection, mut watching) =
-        (server.connect(Protocol::H2).await, server.connect(Protocol::H2).await);
-    let (mut problems, mut count) = (Vec::new(), 0);
+    let mut connection = server.connect(Protocol::H2).await;
+    let mut watching = server.connect(Protocol::H2).await;
+    let mut problems = Vec::new();
+    let mut count = 0;
     for entry in &shared::examples() {
         let mut life = Life::of(entry, &mut connection, &mut watching);
         let resource = entry.text_at(&["resource"]);

@@ -40,7 +40,8 @@ async fn copy_in_both_directions(cluster: Cluster) {
     let container = cluster.kubelet.container();
     for (round, kubectl) in cluster.kubectls().enumerate() {
         let bytes: Vec<u8> = (0..1_000_000_u32).map(|n| (n.wrapping_mul(7919) >> 5) as u8).collect();
-        let (here, back) = (container.join("../here"), container.join("../back"));
+        let here = container.join("../here");
+        let back = container.join("../back");
         std::fs::write(&here, &bytes).unwrap();
         let there = format!("there-{round}");
         kubectl.run(&format!("cp {} p:{there}", here.display())).await.good();

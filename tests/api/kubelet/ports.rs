@@ -43,7 +43,8 @@ async fn check_echo(address: SocketAddr, size: usize) {
 /// Starts a TCP echo server; returns its port.
 async fn echo() -> (u16, JoinSet<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (port, mut tasks) = (listener.local_addr().unwrap().port(), JoinSet::new());
+    let port = listener.local_addr().unwrap().port();
+    let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         let mut connections = JoinSet::new();
         loop {

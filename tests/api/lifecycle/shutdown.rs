@@ -6,7 +6,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Starts a write whose body is incomplete, and returns its connection with the rest of the body.
 async fn begin_write(server: &Apiserver, name: &str) -> (pintle_tests::Tls, String) {
-    let (mut connection, mut body) = (server.tls("http/1.1").await, config_map(name));
+    let mut connection = server.tls("http/1.1").await;
+    let mut body = config_map(name);
     let rest = body.split_off(10);
     let head = format!(
         "POST {CONFIG_MAPS} HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\ncontent-type: application/json\r\n\

@@ -39,7 +39,8 @@ async fn another_server_takes_over_without_a_failed_request() {
         "--shutdown-watch-termination-grace-period=60s".to_owned(),
     ];
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-    let (first, second) = (Apiserver::start(&flags), Apiserver::start(&flags));
+    let first = Apiserver::start(&flags);
+    let second = Apiserver::start(&flags);
     let balancer = Arc::new(Balancer::start().await);
     let mut probes = JoinSet::new();
     for server in [first.address(), second.address()] {
@@ -52,7 +53,8 @@ async fn another_server_takes_over_without_a_failed_request() {
     let written = Arc::new(AtomicU32::new(0));
     let mut writers = JoinSet::new();
     for (writer, protocol) in Protocol::ALL.into_iter().cycle().take(8).enumerate() {
-        let (address, certificate) = (balancer.address(), certificate.clone());
+        let address = balancer.address();
+        let certificate = certificate.clone();
         writers.spawn(write(address, certificate, protocol, writer, Arc::clone(&written)));
     }
     more(&written).await;

@@ -19,7 +19,8 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
         return;
     }
     for at in 0..MAP_COUNT {
-        let (data, note) = ("d".repeat(DATA), "n".repeat(ANNOTATIONS));
+        let data = "d".repeat(DATA);
+        let note = "n".repeat(ANNOTATIONS);
         let map = format!(
             r#"{{"metadata":{{"name":"m{at}","annotations":{{"n":"{note}"}}}},"data":{{"k":"{data}"}}}}"#
         );
@@ -29,8 +30,8 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
     for accept in ["application/json", "application/vnd.kubernetes.protobuf"] {
         assert_eq!(connection.get(MAPS, &[("accept", accept)]).await.status, 200);
     }
-    let (partial, table) =
-        (";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", ";as=Table;g=meta.k8s.io;v=v1");
+    let partial = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+    let table = ";as=Table;g=meta.k8s.io;v=v1";
     let [json, yaml, protobuf] =
         ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"].map(str::to_owned);
     let forms = [

@@ -29,7 +29,8 @@ fn names(list: &Value) -> Vec<String> {
 
 /// Names and `remainingItemCount` of each page.
 async fn pages(connection: &mut Connection, path: &str, query: &str) -> Vec<(Vec<String>, Option<i64>)> {
-    let (mut pages, mut token) = (Vec::new(), String::new());
+    let mut pages = Vec::new();
+    let mut token = String::new();
     loop {
         let page = get(connection, &format!("{path}?{query}&continue={token}")).await;
         let remaining = page.at(&["metadata", "remainingItemCount"]).and_then(Value::as_int);

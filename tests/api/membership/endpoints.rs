@@ -17,7 +17,8 @@ const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslice
 async fn has(server: &Apiserver, expected: &[&str]) {
     server.until("/readyz", 200).await;
     until([expected, expected].map(|list| list.iter().map(|text| (*text).to_owned()).collect()), || async {
-        let (endpoints, slices) = (server.get(PATH).await, server.get(SLICES).await);
+        let endpoints = server.get(PATH).await;
+        let slices = server.get(SLICES).await;
         let subsets = |reply: &pintle_tests::Reply| match parse(&reply.body).unwrap().get("subsets") {
             Some(subsets) => addresses(&String::from_utf8(pintle_meta::value::to_json(subsets)).unwrap()),
             None => Vec::new(),
@@ -92,7 +93,8 @@ async fn pods_reach_the_api_while_api_servers_are_killed() {
 #[tokio::test]
 async fn stopping_server_loses_its_endpoint_before_it_closes() {
     let cluster = Cluster::start("stopped").await;
-    let (one, two) = (cluster.apiserver(1, &["--shutdown-delay-duration=10m"]), cluster.apiserver(2, &[]));
+    let one = cluster.apiserver(1, &["--shutdown-delay-duration=10m"]);
+    let two = cluster.apiserver(2, &[]);
     has(&two, &["192.0.2.1", "192.0.2.2"]).await;
     one.terminate();
     has(&two, &["192.0.2.2"]).await;

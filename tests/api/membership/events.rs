@@ -77,9 +77,11 @@ async fn many_events_expire_under_load() {
     let storage = format!("--embedded-storage={}", directory.path().display());
     let server = Arc::new(Apiserver::start(&[&storage, ttl]));
     server.until("/readyz", 200).await;
-    let (next, mut clients) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+    let next = Arc::new(AtomicUsize::new(0));
+    let mut clients = JoinSet::new();
     for _ in 0..CLIENTS {
-        let (server, next) = (Arc::clone(&server), Arc::clone(&next));
+        let server = Arc::clone(&server);
+        let next = Arc::clone(&next);
         clients.spawn(async move {
             let mut connection = server.connect(Protocol::H2).await;
             let headers = [("authorization", TOKEN), ("content-type", "application/json")];

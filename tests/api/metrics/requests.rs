@@ -16,7 +16,9 @@ fn word(random: &mut StdRng) -> String {
 
 /// Path with random parts, some of them where the API has names.
 fn path(random: &mut StdRng) -> String {
-    let (a, b, c) = (word(random), word(random), word(random));
+    let a = word(random);
+    let b = word(random);
+    let c = word(random);
     match random.random_range(0..8) {
         0 => format!("/{a}"),
         1 => format!("/{a}/{b}?{c}=1"),
@@ -104,7 +106,8 @@ async fn random_requests_create_no_series() {
     let mut counted = Vec::new();
     for requests in [500, 10_000] {
         for _ in 0..requests {
-            let (path, agent) = (path(&mut random), word(&mut random));
+            let path = path(&mut random);
+            let agent = word(&mut random);
             let headers = [("authorization", TOKEN), ("user-agent", agent.as_str())];
             client.send(request("GET", &path, &headers, "")).await.unwrap();
         }

@@ -53,7 +53,8 @@ impl<'a> Story<'a> {
     }
 
     async fn create(&mut self) -> Option<Value> {
-        let (collection, sent) = (self.path.clone(), self.object.clone());
+        let collection = self.path.clone();
+        let sent = self.object.clone();
         let created = self.send("POST", &collection, "creator", &JSON, &sent).await?;
         self.path = format!("{collection}/{}", created.text_at(&["metadata", "name"]));
         let ignored = self.ignored(None);
@@ -89,7 +90,8 @@ impl<'a> Story<'a> {
     /// No-op writes store nothing: the object keeps its resourceVersion.
     async fn change_nothing(&mut self) -> Option<()> {
         let object = self.get().await?;
-        let (path, config) = (self.path.clone(), self.object.clone());
+        let path = self.path.clone();
+        let config = self.object.clone();
         let forced = format!("{path}?force=true");
         let merge = [("content-type", "application/merge-patch+json")];
         for (method, path, manager, headers, body) in [

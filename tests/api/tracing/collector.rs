@@ -33,7 +33,8 @@ impl Collector {
     /// Starts on a free loopback port.
     pub(crate) async fn start() -> Collector {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, spans) = (listener.local_addr().unwrap(), Spans::default());
+        let address = listener.local_addr().unwrap();
+        let spans = Spans::default();
         let service = TraceServiceServer::new(spans.clone());
         let serving = Server::builder().add_service(service).serve_with_incoming(TcpIncoming::from(listener));
         let mut tasks = JoinSet::new();

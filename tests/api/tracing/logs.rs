@@ -80,7 +80,8 @@ async fn json_lines_can_be_parsed() {
     let server = Apiserver::start(&["--embedded-storage=memory", "--logging-format=json"]);
     server.until("/readyz", 200).await;
     assert_json_lines(&server.log());
-    let (directory, plan) = (Directory::new(), Plan::new(1, "json"));
+    let directory = Directory::new();
+    let plan = Plan::new(1, "json");
     let flags = ["--initial-cluster", &plan.initial_cluster(), "--log-format=json", "--log-level=debug"];
     let member = plan.start_with(0, &directory.path().join("member"), &flags);
     plan.healthy().await;

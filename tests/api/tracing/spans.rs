@@ -39,15 +39,17 @@ async fn send(server: &Apiserver, authorization: &str, method: &str, path: &str,
 
 #[tokio::test]
 async fn one_trace_joins_the_client_the_api_server_and_storage() {
-    let (directory, collector) = (Directory::new(), Collector::start().await);
+    let directory = Directory::new();
+    let collector = Collector::start().await;
     let plan = Plan::new(1, "traced");
-    let (members, address) = (plan.initial_cluster(), collector.address.to_string());
+    let members = plan.initial_cluster();
+    let address = collector.address.to_string();
     let flags = ["--initial-cluster", &members, "--experimental-enable-distributed-tracing"];
     let flags = [&flags[..], &["--experimental-distributed-tracing-address", &address]].concat();
     let member = plan.start_with(0, &directory.path().join("member"), &flags);
     plan.healthy().await;
-    let (servers, tracing) =
-        (format!("--etcd-servers={}", plan.clients[0]), configuration(&directory, collector.address, 0));
+    let servers = format!("--etcd-servers={}", plan.clients[0]);
+    let tracing = configuration(&directory, collector.address, 0);
     let server = Apiserver::start(&[&servers, &tracing]);
     server.until("/readyz", 200).await;
     let object = format!(r#"{{"metadata":{{"name":"a"}},"data":{{"key":"{SECRET}"}}}}"#);
@@ -95,7 +97,8 @@ async fn only_administrators_and_monitoring_decide_about_sampling() {
         (0, "Bearer user", false, false),
         (1_000_000, "Bearer user", true, false),
     ] {
-        let (directory, collector) = (Directory::new(), Collector::start().await);
+        let directory = Directory::new();
+        let collector = Collector::start().await;
         let users = format!("--token-auth-file={}", directory.write("users.csv", USERS).display());
         let tracing = configuration(&directory, collector.address, rate);
         let server = Apiserver::start(&["--embedded-storage=memory", &users, &tracing]);

@@ -164,7 +164,8 @@ impl Client {
 
     async fn connected(&mut self) -> Option<&mut Connection> {
         if self.connection.is_none() {
-            let (address, certificate) = (self.world.address, &self.world.certificate);
+            let address = self.world.address;
+            let certificate = &self.world.certificate;
             self.connection = Connection::to(address, certificate, Protocol::H2).await.ok();
         }
         self.connection.as_mut()

@@ -40,7 +40,8 @@ impl Fleet {
         directory.write("server.crt", &made.cert.pem());
         directory.write("server.key", &made.signing_key.serialize_pem());
         let plan = Plan::new(members, "fleet");
-        let (balancer, program) = (Balancer::start().await, program.to_owned());
+        let balancer = Balancer::start().await;
+        let program = program.to_owned();
         let mut fleet =
             Fleet { plan, balancer, apiservers: Vec::new(), directory, members: Vec::new(), program };
         fleet.members = (0..members).map(|index| Some(fleet.member(index))).collect();

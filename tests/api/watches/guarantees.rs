@@ -166,8 +166,10 @@ fn same<T: PartialEq + std::fmt::Debug>(wanted: &[T], got: &[T]) -> Result<(), F
     if index == wanted.len() && index == got.len() {
         return Ok(());
     }
-    let (wanted_len, got_len) = (wanted.len(), got.len());
-    let (wanted, got) = (wanted.get(index), got.get(index));
+    let wanted_len = wanted.len();
+    let got_len = got.len();
+    let wanted = wanted.get(index);
+    let got = got.get(index);
     Err(format!("{got_len} in place of {wanted_len}; number {index} is {got:?} in place of {wanted:?}"))
 }
 

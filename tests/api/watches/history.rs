@@ -94,7 +94,8 @@ impl History {
 
     /// Watch events after revision `after`, up to and including `through`.
     pub(crate) fn observed(&self, after: u64, through: u64, interest: &Interest) -> Vec<ObservedEvent> {
-        let (mut known, mut events) = (BTreeMap::new(), Vec::new());
+        let mut known = BTreeMap::new();
+        let mut events = Vec::new();
         for change in self.changes.iter().take_while(|change| change.revision <= through) {
             let now = change.state.as_ref().filter(|state| interest.matches(&change.key, state));
             let before = match now {
@@ -109,7 +110,8 @@ impl History {
                 (Some(before), None) => (Kind::Deleted, before),
             };
             if change.revision > after {
-                let (key, serial) = (change.key.clone(), serial.clone());
+                let key = change.key.clone();
+                let serial = serial.clone();
                 events.push(ObservedEvent { kind, revision: change.revision, key, serial });
             }
         }

@@ -24,7 +24,9 @@ pub(crate) async fn list(
     pages: CancellationToken,
 ) -> Vec<Listed> {
     let mut rng = StdRng::seed_from_u64(seed);
-    let (mut client, mut listed, interests) = (Client::new(&world), Vec::new(), Interest::all());
+    let mut client = Client::new(&world);
+    let mut listed = Vec::new();
+    let interests = Interest::all();
     let pause = Duration::from_millis(if pintle_skip::is_long_run() { 10 } else { 50 });
     while goal.borrow().is_none() {
         if rng.random_ratio(1, 10) {
@@ -62,7 +64,8 @@ pub(crate) async fn whole(
         base.push_str(&format!("&limit={page}"));
     }
     let mut path = format!("{base}{}", requested.query());
-    let (mut revisions, mut items) = (Vec::new(), Vec::new());
+    let mut revisions = Vec::new();
+    let mut items = Vec::new();
     let listed = |response| Some(Listed { interest: interest.clone(), requested, response });
     loop {
         let (status, list) = client.read(&path).await;

@@ -148,7 +148,8 @@ fn wrong_initial_events_are_detected() {
 
 #[test]
 fn watch_that_skips_revisions_is_detected() {
-    let (first, mut second) = (correct(), correct());
+    let first = correct();
+    let mut second = correct();
     second.since = Since::Revision(20);
     resumed(&[first.clone(), second.clone()]).unwrap();
     second.since = Since::Revision(21);

@@ -103,7 +103,8 @@ pub(crate) async fn run(scenario: &Scenario) -> Outcome {
     }
     let disruption = replace_servers(scenario, &mut fleet, &truth, seed, writers, &all_replaced).await;
     end.send(Some(truth.catch_up().await)).unwrap();
-    let (watched, lists) = (watchers.join_all().await, listers.join_all().await);
+    let watched = watchers.join_all().await;
+    let lists = listers.join_all().await;
 
     let bounds = Bounds { newest: truth.catch_up().await, compacted: disruption.compacted };
     let lists = lists.into_iter().flatten().collect();
@@ -198,8 +199,8 @@ fn check(
     summary.lists = lists.len();
     summary.lists_gone = lists.iter().filter(|list| matches!(list.response, ListResult::Gone(_))).count();
     println!("{summary:#?}");
-    let (count, first) =
-        (faults.len(), faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>());
+    let count = faults.len();
+    let first = faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>();
     assert!(faults.is_empty(), "{count} faults:\n{}", first.join("\n"));
     // Watches were interrupted, and there were events for them.
     assert!(summary.resumed > watched.len() && summary.events > summary.changes, "{summary:?}");

@@ -36,7 +36,8 @@ impl Truth {
     pub(crate) async fn start(storage: Etcd) -> Truth {
         let storage = Arc::new(storage);
         let stream = watch(&storage, 0).await.unwrap();
-        let (seen, mut work) = (Arc::default(), JoinSet::new());
+        let seen = Arc::default();
+        let mut work = JoinSet::new();
         work.spawn(record(Arc::clone(&storage), stream, Arc::clone(&seen)));
         Truth { storage, seen, _work: work }
     }

@@ -29,7 +29,9 @@ pub(crate) async fn watch(
     goal: watch::Receiver<Option<u64>>,
 ) -> Watched {
     let mut rng = StdRng::seed_from_u64(seed);
-    let (mut client, mut watched, mut reached) = (Client::new(&world), Watched::default(), None);
+    let mut client = Client::new(&world);
+    let mut watched = Watched::default();
+    let mut reached = None;
     loop {
         let since = match reached {
             Some(revision) => Since::Revision(revision),
@@ -47,7 +49,8 @@ pub(crate) async fn watch(
         let seconds = rng.random_range(SECONDS);
         let session = one(&mut client, &interest, since, seconds, &goal).await;
         reached = if session.end == End::Gone { None } else { session.reached() };
-        let (left, done) = (session.end == End::Left, is_reached(reached, &goal));
+        let left = session.end == End::Left;
+        let done = is_reached(reached, &goal);
         watched.sessions.push(session);
         if left || done {
             return watched;

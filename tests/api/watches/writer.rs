@@ -35,7 +35,9 @@ pub(crate) async fn write(
     end: CancellationToken,
 ) -> Vec<Written> {
     let mut rng = StdRng::seed_from_u64(seed.wrapping_add(writer as u64));
-    let (mut client, mut objects, mut written) = (Client::new(&world), objects(writer), Vec::new());
+    let mut client = Client::new(&world);
+    let mut objects = objects(writer);
+    let mut written = Vec::new();
     for time in (0..).take_while(|time| *time < least || !end.is_cancelled()) {
         // Reconnects now and then, so that each writer uses all servers.
         if rng.random_ratio(1, 20) {

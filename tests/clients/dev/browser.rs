@@ -36,7 +36,8 @@ impl Browser {
             pintle_tests::skip(format_args!("install {PROGRAM}"));
             return None;
         }
-        let (profile, mut command) = (Directory::new(), Command::new(PROGRAM));
+        let profile = Directory::new();
+        let mut command = Command::new(PROGRAM);
         command.args([
             "--headless",
             "--no-sandbox",

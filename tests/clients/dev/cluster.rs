@@ -59,7 +59,8 @@ impl Cluster {
                 .take_while(|line| sender.send(line.clone()).is_ok())
                 .for_each(drop);
         });
-        let (pids, addresses) = (BTreeMap::new(), BTreeMap::new());
+        let pids = BTreeMap::new();
+        let addresses = BTreeMap::new();
         let mut cluster = Cluster { parent, lines, directory: Arc::clone(directory), pids, addresses };
         assert_eq!(cluster.line("export"), format!("export KUBECONFIG={}", cluster.kubeconfig().display()));
         cluster.line("  NAME ");

@@ -19,7 +19,9 @@ async fn until(is_healthy: impl AsyncFn() -> Option<bool>, process: &Member) {
 
 #[tokio::test]
 async fn both_programs_get_healthy_with_the_flags_of_envtest() {
-    let (assets, data, certificates) = (Directory::new(), Directory::new(), Directory::new());
+    let assets = Directory::new();
+    let data = Directory::new();
+    let certificates = Directory::new();
     let start = |name: &str, flags: String| {
         let mut command = Command::new(assets.path().join(name));
         command.args(flags.split_whitespace());
@@ -40,7 +42,8 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
     }
 
     let ports = Plan::new(1, "envtest");
-    let (url, address) = (&ports.clients[0], ports.peers[0].trim_start_matches("http://"));
+    let url = &ports.clients[0];
+    let address = ports.peers[0].trim_start_matches("http://");
     let flags = format!(
         "--advertise-client-urls={url} --listen-client-urls={url} --listen-peer-urls=http://localhost:0 --unsafe-no-fsync=true"
     );
@@ -54,7 +57,8 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
     .await;
 
     issue(certificates.path(), &["apiserver", "sa-signer"]);
-    let (directory, (host, port)) = (certificates.path().display(), address.split_once(':').unwrap());
+    let directory = certificates.path().display();
+    let (host, port) = address.split_once(':').unwrap();
     let apiserver = start(
         "kube-apiserver",
         format!(

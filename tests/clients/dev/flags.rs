@@ -21,7 +21,8 @@ async fn run(directory: &Directory, flags: &[&str]) -> Ended {
 
 #[tokio::test]
 async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
-    let (directory, input) = (Arc::new(Directory::new()), Directory::new());
+    let directory = Arc::new(Directory::new());
+    let input = Directory::new();
     input.write("all.yaml", MANIFESTS);
     input.write("README.md", "not: [a manifest");
     let load = format!("--load={}", input.path().display());
@@ -54,7 +55,8 @@ async fn manifest_that_the_server_rejects_ends_the_start_with_its_place() {
 
 #[tokio::test]
 async fn kubeconfig_flag_replaces_only_its_own_file() {
-    let (directory, home) = (Arc::new(Directory::new()), Directory::new());
+    let directory = Arc::new(Directory::new());
+    let home = Directory::new();
     let foreign = home.write("config", "kind: Config\n");
     fails(
         &run(&directory, &[&format!("--kubeconfig={}", foreign.display())]).await,

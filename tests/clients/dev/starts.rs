@@ -12,7 +12,8 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     }
     let directory = Arc::new(Directory::new());
     let cluster = Cluster::start(&directory);
-    let (children, addresses) = (cluster.children(), cluster.addresses.clone());
+    let children = cluster.children();
+    let addresses = cluster.addresses.clone();
     cluster.kubectl().run("create configmap first --from-literal=a=1").await.good();
     // A killed parent can't stop its children; they exit by themselves.
     cluster.kill_parent();

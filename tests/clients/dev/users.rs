@@ -19,7 +19,8 @@ async fn developer_edits_and_viewer_reads() {
         return;
     }
     let server = Server::start();
-    let (developer, viewer) = (user(&server, "developer"), user(&server, "viewer"));
+    let developer = user(&server, "developer");
+    let viewer = user(&server, "viewer");
     // The rules of both roles are collected after the start.
     until_good(&developer, "create configmap menu --from-literal=soup=leek").await;
     until_good(&viewer, "get configmap menu").await;
@@ -46,7 +47,8 @@ async fn old_data_directories_get_what_is_missing() {
     let object = ["--namespace=kube-system", "patch", "configmap", "extension-apiserver-authentication"];
     admin.words(&[&object[..], &["--patch", patch]].concat(), "").await.good();
     admin.run("delete clusterrolebinding pintle-dev:viewer").await.good();
-    let (front_proxy, viewer) = (server.pki("front-proxy"), server.pki("viewer.crt"));
+    let front_proxy = server.pki("front-proxy");
+    let viewer = server.pki("viewer.crt");
     let directory = server.kill();
     std::fs::remove_dir_all(&front_proxy).unwrap();
     std::fs::remove_file(viewer).unwrap();

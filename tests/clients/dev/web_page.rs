@@ -45,7 +45,8 @@ async fn send(server: &Server, method: &str, path: &str, body: &str) -> Reply {
 
 #[tokio::test]
 async fn only_the_files_of_a_development_server_are_public_and_its_token_only_lists() {
-    let (server, cluster) = (Server::start(), Cluster::start().await);
+    let server = Server::start();
+    let cluster = Cluster::start().await;
     let token = format!(
         "Bearer {}",
         std::fs::read_to_string(server.pki("ui-token.csv")).unwrap().split(',').next().unwrap()

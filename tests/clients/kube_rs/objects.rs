@@ -55,7 +55,9 @@ async fn list_supports_pagination_and_selectors() {
         object.metadata.labels = Some([("vowel".to_owned(), vowel)].into());
         api.create(&PostParams::default(), &object).await.unwrap();
     }
-    let (mut names, mut versions, mut params) = (Vec::new(), Vec::new(), ListParams::default().limit(2));
+    let mut names = Vec::new();
+    let mut versions = Vec::new();
+    let mut params = ListParams::default().limit(2);
     loop {
         let page = api.list(&params).await.unwrap();
         names.push(

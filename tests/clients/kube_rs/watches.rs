@@ -86,7 +86,8 @@ async fn runtime_watcher_lists_and_watches() {
         pin_mut!(events);
         // A streaming list may start at any version, so that the first object may also come after the initial
         // events.
-        let (mut seen, mut complete) = (Vec::new(), false);
+        let mut seen = Vec::new();
+        let mut complete = false;
         while seen.last().is_none_or(|name| name != "after") {
             match timeout(EVENT_MAX, events.next()).await.unwrap().unwrap().unwrap() {
                 watcher::Event::Init => {}

@@ -34,7 +34,8 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
     let mut acknowledged = Vec::new();
     let mut number = 0_u32;
     while !stop.load(Ordering::Relaxed) {
-        let (key, value) = (format!("key-{number:06}"), number.to_le_bytes().repeat(300));
+        let key = format!("key-{number:06}");
+        let value = number.to_le_bytes().repeat(300);
         let written = storage.txn(put(key.clone(), value.clone())).await.unwrap();
         acknowledged.push((key, value, written.revision.get()));
         number += 1;
@@ -180,7 +181,8 @@ async fn restore_of_damaged_backup_fails() {
     let bytes = fs::read(&file).unwrap();
     let target = directory.path().join("target");
     let restore = async |file: PathBuf| {
-        let (file, target) = (file.display().to_string(), target.display().to_string());
+        let file = file.display().to_string();
+        let target = target.display().to_string();
         ctl(&["snapshot", "restore", &file, "--data-dir", &target]).await
     };
     let bad = directory.path().join("bad.db");

@@ -26,7 +26,8 @@ async fn certificates_of_a_development_server_are_listed_and_renewed() {
     assert!(table.starts_with("FILE  ") && table.contains("CN=kube-apiserver"), "{table}");
 
     fails(&ctl(&["certs", "--data-dir", path, "--renew"]).await, "is in use by another `pintle dev`");
-    let (old, authority) = (server.pki("admin.crt"), server.pki("ca.crt"));
+    let old = server.pki("admin.crt");
+    let authority = server.pki("ca.crt");
     let read = || (std::fs::read(&old).unwrap(), std::fs::read(&authority).unwrap());
     let before = read();
     server.stop().await;
@@ -43,7 +44,8 @@ async fn certificates_of_any_file_are_listed() {
     let directory = Directory::new();
     issue(directory.path(), &["web"]);
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
-    let (ca, web) = (path("ca.crt"), path("web.crt"));
+    let ca = path("ca.crt");
+    let web = path("web.crt");
     let listed = parsed(&good(ctl(&["certs", &ca, &web, "--write-out=json"]).await));
     assert_eq!((listed[0]["isCa"].as_bool(), listed[1]["isCa"].as_bool()), (Some(true), Some(false)));
     fails(&ctl(&["certs", &path("web.key")]).await, "web.key: the file contains no certificate");

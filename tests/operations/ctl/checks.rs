@@ -67,7 +67,8 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     let directory = Directory::on_disk();
     let (_, member) = one(&directory).await;
     member.stop().await;
-    let (path, scratch) = (directory.path().join("first"), directory.path().join("scratch"));
+    let path = directory.path().join("first");
+    let scratch = directory.path().join("scratch");
     fs::create_dir(&scratch).unwrap();
     // Sparse file.
     File::create(path.join("state/large")).unwrap().set_len(LARGE).unwrap();

@@ -69,7 +69,8 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
     let lease = granted.split(' ').nth(1).unwrap();
     good(plan.ctl(&format!("put leased 1 --lease={lease}")).await);
     for line in REPEATABLE {
-        let (theirs, ours) = (etcdctl::run(&plan, &words(line)).await, plan.ctl(line).await);
+        let theirs = etcdctl::run(&plan, &words(line)).await;
+        let ours = plan.ctl(line).await;
         assert_eq!(good(ours), good(theirs), "{line}");
     }
     let line = format!("lease timetolive {lease} --keys");
@@ -103,7 +104,8 @@ async fn watch_prints_the_same_as_etcdctl() {
         let mut ours = tokio::process::Command::new(pintle());
         ours.args(["ctl", "--endpoints", &plan.clients[0]]).args(words(&line));
         let theirs = etcdctl::command(&plan, &words(&line));
-        let (mut ours, mut theirs) = (Following::start(ours), Following::start(theirs));
+        let mut ours = Following::start(ours);
+        let mut theirs = Following::start(theirs);
         // The last key as text, in hexadecimal, and in base64.
         let is_last =
             |text: &str| ["a/last", "\\x6c\\x61\\x73\\x74", "YS9sYXN0"].iter().any(|key| text.contains(key));

@@ -62,7 +62,8 @@ fn volumes<'a>(service: &'a Value, machine: &Machine, name: &str) -> Vec<(String
     let volumes = service.get("volumes").and_then(Value::as_list).unwrap();
     let volume = |volume: &'a Value| {
         let mut parts = volume.as_str().unwrap().split(':');
-        let (source, inside) = (parts.next().unwrap(), parts.next().unwrap());
+        let source = parts.next().unwrap();
+        let inside = parts.next().unwrap();
         let outside = source.strip_prefix("./").map_or(format!("data-{name}"), str::to_owned);
         (machine.text(&outside), inside)
     };

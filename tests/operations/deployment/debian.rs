@@ -96,7 +96,8 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     assert_eq!(root.join("etc/pintle/pki").metadata().unwrap().permissions().mode() & 0o7777, 0o750);
     assert!(!root.join("etc/systemd/system/multi-user.target.wants").exists(), "a unit is enabled");
 
-    let (settings, data) = (root.join("etc/pintle/storage.env"), root.join("var/lib/pintle/storage"));
+    let settings = root.join("etc/pintle/storage.env");
+    let data = root.join("var/lib/pintle/storage");
     fs::write(&settings, "ETCD_NAME=changed\n").unwrap();
     fs::create_dir_all(&data).unwrap();
     fs::write(data.join("member.json"), "{}").unwrap();

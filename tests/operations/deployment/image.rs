@@ -55,7 +55,8 @@ async fn program_runs_with_the_files_of_the_image_only() {
     }
     let root = directory.path().join("root");
     std::fs::create_dir(&root).unwrap();
-    let (root, layer) = (root.to_str().unwrap(), layer.to_str().unwrap());
+    let root = root.to_str().unwrap();
+    let layer = layer.to_str().unwrap();
     succeeds(
         run(
             "tar",
@@ -93,7 +94,8 @@ async fn packages_are_reproducible() {
     if !can_package().await {
         return;
     }
-    let (one, other) = (Directory::new(), Directory::new());
+    let one = Directory::new();
+    let other = Directory::new();
     for directory in [&one, &other] {
         let output = directory.path().to_str().unwrap();
         let tools = small_tools(directory);

@@ -67,7 +67,8 @@ async fn storage_member_of_another_node_joins_as_learner() {
     start(&mut machine, "etcd", NODE, &[]);
     let first = format!("https://{NODE}:{}", machine.ports().client);
     let peer = |node: &str| format!("https://{node}:{}", machine.ports().peer);
-    let (peers, joining) = ([peer(NODE), peer(OTHER_NODE)], format!("--peer-urls={}", peer(OTHER_NODE)));
+    let peers = [peer(NODE), peer(OTHER_NODE)];
+    let joining = format!("--peer-urls={}", peer(OTHER_NODE));
     machine.etcdctl(&first, &format!("member add control-plane-2 --learner {joining}")).await;
     let overrides = [
         "--name=control-plane-2".to_owned(),
@@ -177,7 +178,8 @@ async fn certificates_are_kept_when_the_script_runs_again() {
     let target = directory.path().to_str().unwrap();
     let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();
     succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
-    let (authority, server) = (read("ca.crt"), read("apiserver.crt"));
+    let authority = read("ca.crt");
+    let server = read("apiserver.crt");
     std::fs::remove_file(directory.path().join("pki/apiserver.crt")).unwrap();
     succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
     assert_eq!(read("ca.crt"), authority);

@@ -133,7 +133,8 @@ async fn removed_member_ends_with_that_exit_status() {
     let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
     good(plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await);
     drop(second);
-    let (peer, client) = (&plan.peers[1], &plan.clients[1]);
+    let peer = &plan.peers[1];
+    let client = &plan.clients[1];
     let words =
         ["storage", "--name=member-1", "--disk-reserve-bytes=0", "--data-dir", data[1].to_str().unwrap()];
     let urls =

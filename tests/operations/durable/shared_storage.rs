@@ -32,7 +32,8 @@ async fn two_api_servers_share_embedded_storage() {
 
 async fn share(servers: &str) {
     // Both start at the same time, and race to create the system objects.
-    let (one, other) = (Apiserver::start(&[servers]), Apiserver::start(&[servers]));
+    let one = Apiserver::start(&[servers]);
+    let other = Apiserver::start(&[servers]);
     one.until("/readyz", 200).await;
     other.until("/readyz", 200).await;
     // A write through one server can be read through the other at once, with the same resource version.

@@ -131,7 +131,8 @@ fn masked(side: &Side, ended: &Ended) -> String {
 /// Sorts members, whose order depends on their IDs.
 fn in_order(text: &str) -> String {
     const CLUSTER: &str = "ETCD_INITIAL_CLUSTER=\"";
-    let (mut lines, mut members) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut members = Vec::new();
     for line in text.lines() {
         match line.strip_prefix(CLUSTER).and_then(|rest| rest.strip_suffix('"')) {
             _ if line.starts_with("ID, ") => members.push(line.to_owned()),

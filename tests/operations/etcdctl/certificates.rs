@@ -11,8 +11,11 @@ async fn only_client_certificates_with_the_allowed_hostname_are_accepted() {
     let directory = Directory::new();
     issue(directory.path(), &["server", "client", "other"]);
     let file = |name: &str| directory.path().join(name).display().to_string();
-    let (ca, certificate, key) = (file("ca.crt"), file("server.crt"), file("server.key"));
-    let (mine, my_key) = (file("client.crt"), file("client.key"));
+    let ca = file("ca.crt");
+    let certificate = file("server.crt");
+    let key = file("server.key");
+    let mine = file("client.crt");
+    let my_key = file("client.key");
     let server = ["--cert-file", &certificate, "--key-file", &key, "--trusted-ca-file", &ca];
     let only = ["--client-cert-auth", "--client-cert-allowed-hostname", "client.local"];
     let flags = ["--cacert", &ca, "--cert", &mine, "--key", &my_key];
@@ -23,7 +26,8 @@ async fn only_client_certificates_with_the_allowed_hostname_are_accepted() {
         assert_eq!(ended.code, Some(0), "{line}: {ended:#?}");
     }
     // The last occurrence of a flag counts.
-    let (other, other_key) = (file("other.crt"), file("other.key"));
+    let other = file("other.crt");
+    let other_key = file("other.key");
     let ended =
         side.etcdctl(&["get", "k", "--command-timeout=2s", "--cert", &other, "--key", &other_key], "").await;
     assert_eq!(ended.code, Some(1), "{ended:#?}");

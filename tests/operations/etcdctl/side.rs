@@ -57,7 +57,8 @@ impl Side {
         let directory = Directory::new();
         let ports = free_ports(2).unwrap();
         let [client, peer] = [ports[0], ports[1]].map(|port| format!("127.0.0.1:{port}"));
-        let (client, peer) = (format!("{scheme}://{client}"), format!("http://{peer}"));
+        let client = format!("{scheme}://{client}");
+        let peer = format!("http://{peer}");
         let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
         command.current_dir(directory.path()).args(["--name", "one", "--data-dir", "data"]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);

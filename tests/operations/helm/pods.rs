@@ -205,7 +205,8 @@ impl Node {
         let named = |port: &&Value| port.text_at(&["name"]) == request.text_at(&["port"]);
         let port = list(container, "ports").iter().find(named).unwrap().get("containerPort");
         let port = port.and_then(Value::as_int).and_then(|port| u16::try_from(port).ok()).unwrap();
-        let (address, path) = (self.address(&pod.name, port), request.text_at(&["path"]));
+        let address = self.address(&pod.name, port);
+        let path = request.text_at(&["path"]);
         match request.text_at(&["scheme"]) {
             "HTTPS" => probe::https(address, &self.secret_file("pintle-ca", "ca.crt"), path).await,
             _ => probe::http(address, path).await,

@@ -30,7 +30,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start() -> Cluster {
-        let (certificates, data) = (Directory::new(), Directory::new());
+        let certificates = Directory::new();
+        let data = Directory::new();
         let path = certificates.path();
         let users = [("admin", "admin", "system:masters"), ("monitoring", "prometheus", "system:monitoring")];
         issue_clients(path, &users);

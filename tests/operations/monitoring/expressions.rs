@@ -60,7 +60,8 @@ pub(crate) fn source(file: &str) -> String {
 
 /// All expressions.
 pub(crate) fn all() -> Vec<Expression> {
-    let (rules, dashboard) = (read(RULES), read(DASHBOARD));
+    let rules = read(RULES);
+    let dashboard = read(DASHBOARD);
     let rules = list(&rules, "groups").iter().flat_map(|group| list(group, "rules")).map(|rule| {
         let name = format!("{}{}", rule.text_at(&["record"]), rule.text_at(&["alert"]));
         Expression { name, text: rule.text_at(&["expr"]).to_owned() }

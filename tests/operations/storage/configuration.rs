@@ -49,7 +49,8 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     let file = |name: &str| directory.path().join(name).display().to_string();
     let plan = Plan::new(1, "etcd-cluster");
     let secure = |url: &str| url.replace("http://", "https://");
-    let (client, peer) = (secure(&plan.clients[0]), secure(&plan.peers[0]));
+    let client = secure(&plan.clients[0]);
+    let peer = secure(&plan.peers[0]);
     let mut command = Command::new(pintle());
     command.arg("storage").args([
         format!("--advertise-client-urls={client}"),
@@ -78,7 +79,9 @@ async fn member_starts_with_the_flags_of_kubeadm() {
         format!("--trusted-ca-file={}", file("ca.crt")),
     ]);
     let member = Member::spawn(command, directory.path().join("member.log"));
-    let (ca, certificate, key) = (file("ca.crt"), file("client.crt"), file("client.key"));
+    let ca = file("ca.crt");
+    let certificate = file("client.crt");
+    let key = file("client.key");
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
     while run(&[&health[..], &["endpoint", "health"]].concat()).await.code != Some(0) {
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;

@@ -87,7 +87,8 @@ async fn a_member_without_space_is_live_and_ready() {
     let plan = Plan::new(1, "space");
     let _member = plan.start_with(0, &directory.path().join("data"), &["--quota-backend-bytes=1000000"]);
     plan.healthy().await;
-    let (storage, url) = (plan.storage(), &plan.clients[0]);
+    let storage = plan.storage();
+    let url = &plan.clients[0];
     let put = |number: u8| Op::Put { key: vec![number].into(), value: vec![1; 200_000].into(), lease: None };
     for number in 0.. {
         match storage.txn(Txn::new().then(put(number))).await {

@@ -103,7 +103,8 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     // The last change is a deletion, so that no key has the last revision.
     let delete = Op::Delete { range: KeyRange::key("/registry/299") };
     storage.txn(Txn { compares: Vec::new(), success: vec![delete], failure: Vec::new() }).await.unwrap();
-    let (before, revision) = (everything(&storage).await, storage.revision().await.unwrap().get());
+    let before = everything(&storage).await;
+    let revision = storage.revision().await.unwrap().get();
     save(&etcd.url(), &file("etcd.db")).await;
     drop(etcd);
 
@@ -122,7 +123,8 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     let kept = storage.lease_time_to_live(lease, true).await.unwrap();
     assert_eq!(kept.keys.len(), 42);
     storage.txn(put("/registry/new", b"here", None)).await.unwrap();
-    let (before, revision) = (everything(&storage).await, storage.revision().await.unwrap().get());
+    let before = everything(&storage).await;
+    let revision = storage.revision().await.unwrap().get();
     save(&plan.clients[0], &file("pintle.db")).await;
     drop(member);
 

@@ -13,8 +13,10 @@ async fn tls_files_are_ignored_for_http_urls() {
     let path = |index: usize| directory.path().join(index.to_string());
     let mut members: Vec<_> = (0..3).map(|index| plan.start(index, &path(index))).collect();
     plan.healthy().await;
-    let (initial, certificate, key, ca) =
-        (plan.initial_cluster(), file("server.crt"), file("server.key"), file("ca.crt"));
+    let initial = plan.initial_cluster();
+    let certificate = file("server.crt");
+    let key = file("server.key");
+    let ca = file("ca.crt");
     let flags = [
         "--initial-cluster",
         &initial,

@@ -108,7 +108,8 @@ impl PeerConnection {
             time,
             kind,
         };
-        let (member, call) = (self.member, call(kind));
+        let member = self.member;
+        let call = call(kind);
         let cluster = self.cluster;
         let admitted = move |node: Node| {
             async move {
@@ -136,7 +137,8 @@ impl PeerConnection {
         mut requests: BoxStream<'static, T>,
         look: impl Fn(&NodeTransport, &T) + Send + 'static,
     ) -> Result<(JoinSet<()>, Received<T>), PeerError> {
-        let (from, to) = (self.from.clone(), self.address()?);
+        let from = self.from.clone();
+        let to = self.address()?;
         let (outlet, received) = pipe(&from.net, from.address, to, kind, torn);
         let mut sending = JoinSet::new();
         sending.spawn(async move {

@@ -143,7 +143,9 @@ impl<T: Send + 'static> Pipe<T> {
                 return net.at(now + AGAIN, Box::new(move |net| self.deliver(net)));
             };
             let message = state.in_flight.pop_front().and_then(|(_, message)| message);
-            let (from, to, kind) = (self.from, self.to, self.kind);
+            let from = self.from;
+            let to = self.to;
+            let kind = self.kind;
             net.note(format_args!("{from} -> {to} {kind} stream arrives, {}", message.is_some()));
             match message {
                 Some(message) => {
@@ -162,7 +164,9 @@ impl<T: Send + 'static> Pipe<T> {
     fn tear(&self, net: &Network) {
         let mut state = self.state.lock();
         if let Some(inlet) = state.inlet.take() {
-            let (from, to, kind) = (self.from, self.to, self.kind);
+            let from = self.from;
+            let to = self.to;
+            let kind = self.kind;
             net.note(format_args!("{from} -> {to} {kind} stream is reset"));
             // If the channel is full, the receiver only sees the end of the stream.
             let _ = inlet.try_send((self.torn)());

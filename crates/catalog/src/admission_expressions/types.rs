@@ -45,7 +45,8 @@ pub(super) fn request() -> Type {
 
 /// Type of `namespaceObject`. Upstream: cel.BuildNamespaceType
 pub(super) fn namespace() -> Type {
-    let (texts, labels) = (Type::list(Type::String), Type::map(Type::String, Type::String));
+    let texts = Type::list(Type::String);
+    let labels = Type::map(Type::String, Type::String);
     let of_metadata = vec![
         ("labels", labels.clone()),
         ("annotations", labels),

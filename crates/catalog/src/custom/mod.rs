@@ -203,7 +203,8 @@ fn deprecation(crd: &Value, version: &Value, group: &str) -> Option<String> {
     if let Some(text) = version.get("deprecationWarning").and_then(Value::as_str) {
         return Some(text.to_owned());
     }
-    let (name, kind) = (version.text_at(&["name"]), crd.text_at(&["spec", "names", "kind"]));
+    let name = version.text_at(&["name"]);
+    let kind = crd.text_at(&["spec", "names", "kind"]);
     let text = format!("{group}/{name} {kind} is deprecated");
     let usable = crd.items_at(&["spec", "versions"]).iter().filter(|other| {
         flag_at(other, &["served"])

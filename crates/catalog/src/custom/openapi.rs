@@ -25,7 +25,8 @@ pub struct WithCustom<'a> {
 impl<'a> WithCustom<'a> {
     /// Types of the built-in resources and of `resources`.
     pub fn new(resources: impl Iterator<Item = &'a Arc<Resource>>) -> WithCustom<'a> {
-        let (mut objects, mut lists) = (HashMap::new(), HashMap::new());
+        let mut objects = HashMap::new();
+        let mut lists = HashMap::new();
         for resource in resources.filter(|resource| resource.is_custom()) {
             for version in &resource.versions {
                 let name = &version.schema.openapi_name;

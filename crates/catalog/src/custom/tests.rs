@@ -60,7 +60,8 @@ fn crd_without_accepted_names_has_no_resource() {
 #[test]
 fn stored_objects_are_sorted_and_keep_their_version() {
     let tabs = tabs(|_| {}).unwrap();
-    let (storage, served) = (tabs.storage.as_ref().unwrap(), tabs.version("v1").unwrap());
+    let storage = tabs.storage.as_ref().unwrap();
+    let served = tabs.version("v1").unwrap();
     let stored = br#"{"kind":"Tab","apiVersion":"example.com/v1beta1","spec":{"b":1,"a":{}},
         "metadata":{"name":"x","labels":{"k":5},"uid":"u","unknown":1,"annotations":{"b":"1","a":"2"}}}"#;
     let object = form::from_stored(&tabs, storage, served, stored, 9).unwrap();
@@ -111,8 +112,10 @@ fn finalizers_without_a_domain_are_warned_of() {
     let object = |finalizers: &str| {
         parse(format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#).as_bytes()).unwrap()
     };
-    let (new, old) = (object(r#"["a","example.com","example.com/b","orphan","old"]"#), object(r#"["old"]"#));
-    let (new, old) = (FieldValue::root(&new, schema), FieldValue::root(&old, schema));
+    let new = object(r#"["a","example.com","example.com/b","orphan","old"]"#);
+    let old = object(r#"["old"]"#);
+    let new = FieldValue::root(&new, schema);
+    let old = FieldValue::root(&old, schema);
     let warnings = tabs.validation.warnings(&new, Some(&old));
     let common = "to avoid accidental conflicts with other finalizer writers";
     assert_eq!(

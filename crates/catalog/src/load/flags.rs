@@ -75,7 +75,9 @@ impl Flags {
 fn read_patch(text: &str) -> Patch {
     let (strategies, key) = text.split_once(':').unwrap_or((text, ""));
     let has = |name: &str| strategies.split(',').any(|strategy| strategy == name);
-    let (merge, replace, retain_keys) = (has("merge"), has("replace"), has("retainKeys"));
+    let merge = has("merge");
+    let replace = has("replace");
+    let retain_keys = has("retainKeys");
     Patch { merge, replace, retain_keys, key: key.into() }
 }
 

@@ -22,7 +22,8 @@ pub(super) struct Overlay {
 impl Overlay {
     /// Parses the facts of all packages.
     pub(super) fn read(text: &str) -> Overlay {
-        let (mut package, mut overlay) = ("", Overlay::default());
+        let mut package = "";
+        let mut overlay = Overlay::default();
         for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let (word, rest) = line.split_once(' ').expect("a line has a field and its default");
             if word == "package" {

@@ -123,14 +123,16 @@ fn group(word: &str) -> Str {
 /// `v1/Pod`, `apps/v1/Deployment`
 fn kind(text: &str) -> GroupVersionKind {
     let mut parts = text.rsplit('/');
-    let (kind, version) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let kind = parts.next().unwrap_or_default();
+    let version = parts.next().unwrap_or_default();
     GroupVersionKind::new(parts.next().unwrap_or_default(), version, kind)
 }
 
 fn storage(text: &str, definitions: &Definitions) -> Storage {
     let mut words = text.split(' ');
     let mut word = || words.next().expect("a prefix and a kind");
-    let (prefix, kind) = (word(), kind(word()));
+    let prefix = word();
+    let kind = kind(word());
     let indexed = words.next().map(names).unwrap_or_default();
     let schema = definitions.kinds.get(&kind).unwrap_or_else(|| panic!("no facts of {kind}"));
     let keeps_empty = is_json_stored(&kind);
@@ -160,9 +162,12 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
 fn subresource(text: &str, owner: &GroupVersionKind, definitions: &Definitions) -> Subresource {
     let mut words = text.split(' ');
     let mut word = || words.next().expect("a subresource has a name, a kind and verbs");
-    let (name, kind_text, verb_words) = (word(), word(), word());
+    let name = word();
+    let kind_text = word();
+    let verb_words = word();
     let kind = kind(kind_text);
-    let (mut resets, mut access) = (Vec::new(), Access::default());
+    let mut resets = Vec::new();
+    let mut access = Access::default();
     for word in words {
         match word.split_once('=').unwrap_or((word, "")) {
             ("resets", members) => resets = names(members),

@@ -78,7 +78,8 @@ impl Definitions {
 }
 
 fn split(text: &str) -> Vec<Lines<'_>> {
-    let (mut package, mut all) = ("", Vec::new());
+    let mut package = "";
+    let mut all = Vec::new();
     for line in text.lines() {
         if let Some(member) = line.strip_prefix("  ") {
             let lines: &mut Lines<'_> = all.last_mut().expect("members follow a struct");
@@ -94,7 +95,8 @@ fn split(text: &str) -> Vec<Lines<'_>> {
 }
 
 fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, overlay: &mut Overlay) {
-    let (mut fields, mut inlines) = (Vec::new(), Vec::new());
+    let mut fields = Vec::new();
+    let mut inlines = Vec::new();
     for member in &lines.members {
         if let Some(names) = member.strip_prefix("printed ") {
             ty.print_as(names.split(',').map(printed).collect());
@@ -102,7 +104,9 @@ fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, 
         }
         let mut words = member.split(' ');
         let mut word = || words.next().expect("a member has a name, a type and a number");
-        let (name, ty, number) = (word(), word(), word());
+        let name = word();
+        let ty = word();
+        let number = word();
         if name == "inline" {
             let target = word();
             let embedded = resolve(target.trim_start_matches('@'), lines.package);
@@ -195,7 +199,8 @@ fn type_of(text: &str, package: &str, structs: &HashMap<Str, Arc<Struct>>, list:
     if let Some(item) = text.strip_prefix("[]") {
         let (pointer_items, item) = item.strip_prefix('*').map_or((false, item), |item| (true, item));
         let item = type_of(item, package, structs, &inner);
-        let (list_marker, boxed) = (list.list_marker.clone(), list.boxed);
+        let list_marker = list.list_marker.clone();
+        let boxed = list.boxed;
         return Type::List(Arc::new(ListType { item, pointer_items, list_marker, boxed }));
     }
     if let Some(value) = text.strip_prefix("map:") {
@@ -281,7 +286,8 @@ fn capitalized(name: &str) -> String {
 /// API group and version of the kinds in a Go package.
 fn group_version(package: &str) -> Option<GroupVersion> {
     let mut parts = package.rsplit('.');
-    let (version, name) = (parts.next()?, parts.next()?);
+    let version = parts.next()?;
+    let name = parts.next()?;
     let group = match name {
         "core" | "meta" => "",
         "apps" | "autoscaling" | "batch" | "extensions" | "policy" => name,

@@ -115,7 +115,8 @@ pub(super) fn host_ports(pod: &Pod<'_>) -> Option<Violation> {
         let numbers = container.items_at(&["ports"]).iter().filter_map(|port| port["hostPort"].as_int());
         collect(&mut ports, numbers.filter(|port| *port != 0).map(|port| port.to_string()))
     });
-    let (users, noun) = (users("container", &containers)?, plural("hostPort", ports.len()));
+    let users = users("container", &containers)?;
+    let noun = plural("hostPort", ports.len());
     violation("hostPort", format!("{users} {noun} {}", Vec::from_iter(ports).join(", ")))
 }
 
@@ -133,7 +134,8 @@ pub(super) fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
         collect(&mut hosts, used.filter(|host| !host.is_empty()))
     });
     containers.sort_unstable();
-    let (users, noun) = (users("container", &containers)?, plural("probe or lifecycle host", hosts.len()));
+    let users = users("container", &containers)?;
+    let noun = plural("probe or lifecycle host", hosts.len());
     violation("probe or lifecycle host", format!("{users} {noun} {}", quoted(hosts)))
 }
 
@@ -157,7 +159,8 @@ pub(super) fn unmasked_proc_mount(pod: &Pod<'_>) -> Option<Violation> {
 }
 
 pub(super) fn se_linux_options(pod: &Pod<'_>) -> Option<Violation> {
-    let (mut types, mut fields) = (BTreeSet::new(), BTreeSet::new());
+    let mut types = BTreeSet::new();
+    let mut fields = BTreeSet::new();
     let setters = pod.setters("seLinuxOptions", |options| {
         let ty = Some(options.text_at(&["type"])).filter(|ty| !is_allowed(pod, &SE_LINUX_TYPES, ty));
         let set = ["user", "role"].into_iter().filter(|field| !options.text_at(&[field]).is_empty());

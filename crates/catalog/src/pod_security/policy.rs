@@ -152,7 +152,8 @@ impl Policy {
                 let path = format!("metadata.labels[{PREFIX}{}{suffix}]", mode.as_str());
                 errors.push(FieldError::invalid(path, &value.into(), why));
             };
-            let (standard, (level, version)) = (&mut self.0[mode as usize], mode.labels(namespace));
+            let standard = &mut self.0[mode as usize];
+            let (level, version) = mode.labels(namespace);
             if let Some(text) = level {
                 standard.level = Level::parse(text).unwrap_or_else(|why| {
                     invalid("", text, why);
@@ -167,7 +168,8 @@ impl Policy {
         }
         // A namespace that enforces a level also warns about workloads whose pods would be rejected.
         let is_enforced = Mode::Enforce.labels(namespace).0.is_some_and(|text| Level::parse(text).is_ok());
-        let (enforced, warned) = (self.get(Mode::Enforce), self.get(Mode::Warn));
+        let enforced = self.get(Mode::Enforce);
+        let warned = self.get(Mode::Warn);
         if let (None, version) = Mode::Warn.labels(namespace)
             && is_enforced
             && enforced.level > warned.level

@@ -45,14 +45,16 @@ pub(super) fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
 
 pub(super) fn volumes(pod: &Pod<'_>) -> Option<Violation> {
     let is_allowed = |volume: &&Value| VOLUME_TYPES.iter().any(|ty| !volume[*ty].is_null());
-    let (mut names, mut types) = (Vec::new(), BTreeSet::new());
+    let mut names = Vec::new();
+    let mut types = BTreeSet::new();
     for volume in pod.spec.items_at(&["volumes"]).iter().filter(|volume| !is_allowed(volume)) {
         names.push(volume.text_at(&["name"]));
         let source =
             volume.as_map().and_then(|members| members.iter().find(|(_, member)| member.as_map().is_some()));
         types.insert(source.map_or("unknown", |(ty, _)| ty.as_str()));
     }
-    let (users, noun) = (users("volume", &names)?, plural("restricted volume type", types.len()));
+    let users = users("volume", &names)?;
+    let noun = plural("restricted volume type", types.len());
     violation("restricted volume types", format!("{users} {noun} {}", quoted(types)))
 }
 

@@ -68,7 +68,8 @@ impl Change {
                 "quota usage is negative for resource(s): {negative}"
             )));
         }
-        let (whole, increase) = (self.increase(&usage, None), self.increase(&usage, self.old.as_ref()));
+        let whole = self.increase(&usage, None);
+        let increase = self.increase(&usage, self.old.as_ref());
         // An object that enters the scopes of a quota is new to it.
         let is_known =
             |quota: &Value| self.old.as_ref().is_some_and(|old| self.evaluator.is_in_scopes(quota, old));
@@ -141,7 +142,9 @@ impl Change {
             let each = exceeded.iter().filter_map(|name| Some(format!("{name}={}", amounts.get(*name)?)));
             each.collect::<Vec<_>>().join(",")
         };
-        let (requested, used, limited) = (shown(&requested), shown(&before), shown(limits));
+        let requested = shown(&requested);
+        let used = shown(&before);
+        let limited = shown(limits);
         Err(format!(
             "exceeded quota: {}, requested: {requested}, used: {used}, limited: {limited}",
             quota.name()

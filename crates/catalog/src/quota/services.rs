@@ -7,7 +7,8 @@ use pintle_meta::Value;
 pub(super) const NAMES: [&str; 2] = ["services.loadbalancers", "services.nodeports"];
 
 pub(super) fn usage(service: &Value) -> Amounts {
-    let (ty, ports) = (service.text_at(&["spec", "type"]), service.items_at(&["spec", "ports"]));
+    let ty = service.text_at(&["spec", "type"]);
+    let ports = service.items_at(&["spec", "ports"]);
     let node_ports = match ty {
         "LoadBalancer" if service["spec"]["allocateLoadBalancerNodePorts"].as_bool() == Some(false) => {
             ports.iter().filter(|port| port["nodePort"].as_int().is_some_and(|port| port != 0)).count()

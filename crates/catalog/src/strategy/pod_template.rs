@@ -45,7 +45,8 @@ pub(super) fn default_template(object: &mut Value, path: &[&str]) {
 /// Sets the defaults of the pod spec at `path` that depend on other fields.
 pub(super) fn default_spec(object: &mut Value, path: &[&str]) {
     let Some(spec) = object.at(path) else { return };
-    let (volumes, account) = (has_incomplete_volume(spec), account_to_set(spec));
+    let volumes = has_incomplete_volume(spec);
+    let account = account_to_set(spec);
     let containers = CONTAINERS.map(|list| spec.items_at(&[list]).iter().any(lacks_policy));
     if !volumes && account.is_none() && containers == [false; 3] {
         return;
@@ -90,7 +91,8 @@ pub(super) fn names_and_images(spec: Option<&Value>) -> [Value; 2] {
 
 /// `serviceAccount` is a deprecated alias of `serviceAccountName`; both have the same value.
 fn account_to_set(spec: &Value) -> Option<Value> {
-    let (name, old) = (spec.text_at(&["serviceAccountName"]), spec.text_at(&["serviceAccount"]));
+    let name = spec.text_at(&["serviceAccountName"]);
+    let old = spec.text_at(&["serviceAccount"]);
     let wanted = if name.is_empty() { old } else { name };
     (name != old).then(|| wanted.into())
 }

@@ -48,7 +48,8 @@ pub(super) fn expression_warnings(expressions: &FieldValue<'_>) -> impl Iterator
 
 /// Warnings about deprecated node labels in a metav1.LabelSelector.
 pub(super) fn selector_warnings(selector: &FieldValue<'_>) -> Vec<String> {
-    let (expressions, labels) = (selector.get("matchExpressions"), selector.get("matchLabels"));
+    let expressions = selector.get("matchExpressions");
+    let labels = selector.get("matchLabels");
     let mut warnings: Vec<String> = expression_warnings(&expressions).collect();
     let warning = |label: &str| Some(format!("{}.{label}: {}", labels.path(), deprecation(label)?));
     warnings.extend(labels.entries().filter_map(|(label, _)| warning(label)));

@@ -80,7 +80,8 @@ fn prepared_update_errors(
 ) -> Vec<String> {
     let schema = &storage(resource).schema;
     let mut errors = ErrorList::new();
-    let (field, before) = (FieldValue::root(object, schema), FieldValue::root(old, schema));
+    let field = FieldValue::root(object, schema);
+    let before = FieldValue::root(old, schema);
     resource.validation.validate_update(&field, &before, &context_of(resource, ctx), &mut errors);
     texts(&errors)
 }

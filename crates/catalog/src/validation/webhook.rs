@@ -32,7 +32,8 @@ pub(super) fn has_known_review(versions: &Value) -> bool {
 
 /// Client configuration: exactly one of `url` and `service`.
 pub(super) fn client_config(config: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (url, via) = (config.get("url"), config.get("service"));
+    let url = config.get("url");
+    let via = config.get("service");
     match (url.is_set(), via.is_set()) {
         (true, false) => webhook_url(&url, errors),
         (false, true) => webhook_service(&via, errors),

@@ -108,7 +108,8 @@ fn merge_nulls(size: usize) -> Work {
 }
 
 fn strategic_patch(target: Value, patch: &str) -> Work {
-    let (patch, schema) = (strategic::parse(patch.as_bytes()).unwrap(), schema(&target));
+    let patch = strategic::parse(patch.as_bytes()).unwrap();
+    let schema = schema(&target);
     Box::new(move || strategic::apply(&target, &patch, schema).unwrap())
 }
 
@@ -132,7 +133,8 @@ fn strategic_texts(size: usize) -> Work {
         r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"a","finalizers":[{}]}}}}"#,
         texts(0)
     );
-    let (added, removed) = (texts(size / 2), texts(size / 4));
+    let added = texts(size / 2);
+    let removed = texts(size / 4);
     let patch = format!(r#"{{"metadata":{{"finalizers":[{added}]}}}}"#);
     let added = strategic_patch(document(&target), &patch);
     let patch = format!(r#"{{"metadata":{{"$deleteFromPrimitiveList/finalizers":[{removed}]}}}}"#);

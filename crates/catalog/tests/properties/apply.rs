@@ -163,7 +163,8 @@ fn rest_of_struct(ty: &Struct, value: &Value, other: &Value, keys: &[Str]) -> Op
     if ty.atomic {
         return None;
     }
-    let (map, theirs) = (value.as_map()?, other.as_map()?);
+    let map = value.as_map()?;
+    let theirs = other.as_map()?;
     let mut kept = Map::new();
     for (name, value) in map.iter() {
         let (_, field) = ty.field(name).expect("made by its type");

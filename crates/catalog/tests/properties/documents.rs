@@ -203,7 +203,8 @@ fn set_keys(choices: &mut Choices<'_>, ty: &ListType, keys: &[Str], item: &mut V
 fn once_each(items: List, key: &str) -> List {
     let mut kept: Vec<Value> = Vec::new();
     for item in items.iter() {
-        let (known, is_map) = (item.get(key), item.as_map().is_some());
+        let known = item.get(key);
+        let is_map = item.as_map().is_some();
         let doubled = match is_map {
             true => known.is_none() || kept.iter().any(|other| other.get(key) == known),
             false => kept.contains(item),

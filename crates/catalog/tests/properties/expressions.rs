@@ -233,7 +233,8 @@ fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
         }
         14 => {
             part(choices, "");
-            let (name, variable) = (choices.one_of(&MACROS), choices.one_of(&["x", "y"]));
+            let name = choices.one_of(&MACROS);
+            let variable = choices.one_of(&["x", "y"]);
             part(choices, &format!(".{name}({variable}, "));
             to.push(')');
         }

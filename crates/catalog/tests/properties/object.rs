@@ -120,7 +120,8 @@ impl Kind {
     /// Validates the object as a new one, and as an update of `old` through the main resource and each subresource.
     #[allow(dead_code, reason = "used by the fuzz targets")]
     pub(crate) fn rejections(&self, object: &Value, old: &Value) -> (ErrorList, ErrorList) {
-        let (resource, version) = (&self.resource, self.version());
+        let resource = &self.resource;
+        let version = self.version();
         let storage = resource.storage.as_ref().expect("chosen among the stored ones");
         let namespaced = resource.scope == Scope::Namespaced;
         let ctx = ValidationContext { namespaced, ..ValidationContext::default() };
@@ -128,9 +129,11 @@ impl Kind {
         resource.strategy.prepare_for_create(&mut new, &ctx);
         let hub =
             |object: &Value| form::to_validated_version(resource, storage, version, object).into_owned();
-        let (new, old_hub) = (hub(&new), hub(old));
+        let new = hub(&new);
+        let old_hub = hub(old);
         let before = FieldValue::root(&old_hub, &storage.schema);
-        let (mut created, mut updated) = (ErrorList::new(), ErrorList::new());
+        let mut created = ErrorList::new();
+        let mut updated = ErrorList::new();
         resource.validation.validate(&FieldValue::root(&new, &storage.schema), &ctx, &mut created);
         resource.validation.warnings(&FieldValue::root(&new, &storage.schema), None);
         for subresource in version.subresources.iter().map(|sub| sub.name.as_str()).chain([""]) {

@@ -19,7 +19,8 @@ pub(crate) fn text(value: &Value) -> String {
 fn two_documents(bytes: &[u8]) -> (Kind, Value, Value) {
     let mut choices = Choices(bytes);
     let kind = Kind::chosen(&mut choices);
-    let (one, other) = (kind.document(&mut choices), kind.document(&mut choices));
+    let one = kind.document(&mut choices);
+    let other = kind.document(&mut choices);
     (kind, one, other)
 }
 

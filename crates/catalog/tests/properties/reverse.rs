@@ -64,7 +64,8 @@ pub(crate) fn merge(from: &Value, to: &Value) -> Value {
 /// Strategic merge patch, as kubectl generates it.
 pub(crate) fn strategic(ty: &Struct, from: &Value, to: &Value) -> Value {
     let empty = Map::new();
-    let (old, new) = (from.as_map().unwrap_or(&empty), to.as_map().unwrap_or(&empty));
+    let old = from.as_map().unwrap_or(&empty);
+    let new = to.as_map().unwrap_or(&empty);
     let mut patch: Map =
         old.keys().filter(|key| !new.contains_key(key)).map(|key| (key.clone(), Value::Null)).collect();
     for (key, value) in new.iter() {

@@ -363,7 +363,8 @@ impl<'a> Checker<'a> {
     }
 
     fn map(&mut self, entries: &[Entry]) -> Type {
-        let (mut keys, mut values) = (None, None);
+        let mut keys = None;
+        let mut values = None;
         for entry in entries {
             let key = self.expression(entry.key);
             keys = Some(self.join(keys, key));

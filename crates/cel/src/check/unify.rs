@@ -117,7 +117,8 @@ impl Substitutions {
             },
             Type::List(item) => self.replaced(item, is_final).map(Type::list),
             Type::Map(key, value) => {
-                let (new_key, new_value) = (self.replaced(key, is_final), self.replaced(value, is_final));
+                let new_key = self.replaced(key, is_final);
+                let new_value = self.replaced(value, is_final);
                 if new_key.is_none() && new_value.is_none() {
                     return None;
                 }

@@ -109,7 +109,8 @@ impl<'a> Estimator<'a> {
             ExprKind::Map(entries) => {
                 let mut cost = Range::fixed(30);
                 let none = if entries.is_empty() { Range::default() } else { Range::NONE };
-                let (mut key, mut value) = (none, none);
+                let mut key = none;
+                let mut value = none;
                 for entry in entries {
                     cost = cost.plus(self.cost(entry.key)).plus(self.cost(entry.value));
                     key = key.union(self.size_or_unknown(entry.key));
@@ -163,7 +164,8 @@ impl<'a> Estimator<'a> {
         let target = call.target.filter(|_| is_member);
         let target_cost = target.map_or(Range::default(), |target| self.cost(target));
         let target = target.map(|target| self.node(target));
-        let (mut cost, mut size) = (Range::NONE, None::<SizeEstimate>);
+        let mut cost = Range::NONE;
+        let mut size = None::<SizeEstimate>;
         for overload in overloads {
             let estimate = self.overload(id, call, overload, target.as_ref(), &arguments, &costs);
             cost = cost.union(estimate.cost);
@@ -242,7 +244,8 @@ impl<'a> Estimator<'a> {
                 CallEstimate { cost, size: None }
             }
             ("conditional", _, [_, yes, no]) => {
-                let (yes_id, no_id) = (call.arguments[1], call.arguments[2]);
+                let yes_id = call.arguments[1];
+                let no_id = call.arguments[2];
                 self.join_entries(id, yes_id, no_id);
                 let cost = costs[0].plus(costs[1].union(costs[2]));
                 CallEstimate { cost, size: Some(size(yes).union(size(no))) }
@@ -282,8 +285,8 @@ impl<'a> Estimator<'a> {
         let is_list = entries
             .map_or_else(|| matches!(self.checked.ty(loop_.range), Type::List(_)), |entries| entries.is_list);
         let (key, value) = if is_list { ("@indices", "@items") } else { ("@keys", "@values") };
-        let (key_size, value_size) =
-            (entries.map(|entries| entries.key), entries.map(|entries| entries.value));
+        let key_size = entries.map(|entries| entries.key);
+        let value_size = entries.map(|entries| entries.value);
         if let Some(second) = &loop_.second_variable {
             self.push(&loop_.variable, loop_.range, key, key_size);
             self.push(second, loop_.range, value, value_size);
@@ -331,7 +334,9 @@ impl<'a> Estimator<'a> {
     }
 
     fn bind(&mut self, name: &Str, value: ExprId) {
-        let (path, size, entries) = (self.path(value), self.size(value), self.entries(value));
+        let path = self.path(value);
+        let size = self.size(value);
+        let entries = self.entries(value);
         self.locals.push(Local { name: name.clone(), path, size, entries });
     }
 
@@ -411,7 +416,8 @@ impl<'a> Estimator<'a> {
 
     fn join_entries(&mut self, id: ExprId, first: ExprId, second: ExprId) {
         if let (Some(first), Some(second)) = (self.entries(first), self.entries(second)) {
-            let (key, value) = (first.key.union(second.key), first.value.union(second.value));
+            let key = first.key.union(second.key);
+            let value = first.value.union(second.value);
             self.known_entries.insert(id, Entries { is_list: first.is_list, key, value });
         }
     }

@@ -31,7 +31,8 @@ pub(super) fn by_overload(
             cost(size(first).times(size(second)).scaled(2.0))
         }
         ("list_slice", Some(list), [start, end]) => {
-            let (start, end) = (whole(start, 0), whole(end, size(list).max));
+            let start = whole(start, 0);
+            let end = whole(end, size(list).max);
             new_list(1.0, Range::fixed(end.wrapping_sub(start)))
         }
         ("lists_range", None, [count]) => new_list(1.0, Range::fixed(whole(count, u64::MAX))),

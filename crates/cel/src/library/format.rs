@@ -41,7 +41,8 @@ fn parse(
     count: usize,
     mut visit: impl FnMut(&str, Option<(usize, char, usize)>) -> Result<(), EvalError>,
 ) -> Result<usize, EvalError> {
-    let (mut rest, mut next) = (text, 0);
+    let mut rest = text;
+    let mut next = 0;
     while let Some((before, after)) = rest.split_once('%') {
         if let Some(after) = after.strip_prefix('%') {
             visit(&rest[..=before.len()], None)?;
@@ -112,8 +113,8 @@ fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
         precision = match after[..end].parse() {
             Ok(precision) if precision <= PRECISION_MAX => precision,
             _ => {
-                let (digits, why) =
-                    (&after[..end], if end == 0 { "invalid syntax" } else { "value out of range" });
+                let digits = &after[..end];
+                let why = if end == 0 { "invalid syntax" } else { "value out of range" };
                 let context = "error while parsing precision: error while converting precision to integer";
                 return failed(&format!("{context}: strconv.Atoi: parsing \"{digits}\": {why}"));
             }
@@ -229,7 +230,8 @@ impl Formatter<'_, '_> {
 
 /// `-1,234.50` for `-1234.50`.
 fn with_thousands(number: &str) -> String {
-    let (start, end) = (usize::from(number.starts_with('-')), number.find('.').unwrap_or(number.len()));
+    let start = usize::from(number.starts_with('-'));
+    let end = number.find('.').unwrap_or(number.len());
     let mut grouped = number.to_owned();
     (start + 1..end).rev().filter(|at| (end - at) % 3 == 0).for_each(|at| grouped.insert(at, ','));
     grouped

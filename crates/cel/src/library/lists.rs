@@ -254,7 +254,8 @@ fn sort<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let is_nan = |key: &Val<'_>| matches!(key, Val::Double(number) if number.is_nan());
     let mut order: Vec<usize> = (0..keys.len()).collect();
     order.sort_by(|first, second| {
-        let (first, second) = (&keys[*first], &keys[*second]);
+        let first = &keys[*first];
+        let second = &keys[*second];
         first.compare(second).unwrap_or_else(|| is_nan(first).cmp(&is_nan(second)))
     });
     let items = order.into_iter().map(|at| Ok(list.get(at)?.unwrap_or(Val::Null)));

@@ -162,7 +162,8 @@ impl ExprBuilder<'_> {
                 (self.literal(Literal::Bool(false)), condition, step, result)
             }
             _ => {
-                let (accumulator, one) = (self.accumulator(), self.literal(Literal::Int(1)));
+                let accumulator = self.accumulator();
+                let one = self.literal(Literal::Int(1));
                 let more = self.call(operator::ADD, vec![accumulator, one]);
                 let same = self.accumulator();
                 let step = self.call(operator::CONDITIONAL, vec![test, more, same]);
@@ -192,7 +193,8 @@ impl ExprBuilder<'_> {
         transform: ExprId,
     ) -> Expansion {
         let variables = self.variables(&[variable], "argument is not an identifier")?;
-        let (initial, item) = (self.list(&[]), self.list(&[transform]));
+        let initial = self.list(&[]);
+        let item = self.list(&[transform]);
         let accumulator = self.accumulator();
         let step = self.call(operator::ADD, vec![accumulator, item]);
         Ok(self.collect(range, variables, initial, filter, step))
@@ -211,7 +213,8 @@ impl ExprBuilder<'_> {
             let same = self.accumulator();
             step = self.call(operator::CONDITIONAL, vec![filter, step, same]);
         }
-        let (condition, result) = (self.literal(Literal::Bool(true)), self.accumulator());
+        let condition = self.literal(Literal::Bool(true));
+        let result = self.accumulator();
         let accumulator = ACCUMULATOR.into();
         self.add(ExprKind::Comprehension(Box::new(Comprehension {
             range,
@@ -248,7 +251,8 @@ impl ExprBuilder<'_> {
 
     /// Expression in which `variable` is `value`: a loop over nothing whose accumulator is the variable.
     fn bind(&mut self, variable: Str, value: ExprId, body: ExprId) -> ExprId {
-        let (range, condition) = (self.list(&[]), self.literal(Literal::Bool(false)));
+        let range = self.list(&[]);
+        let condition = self.literal(Literal::Bool(false));
         let step = self.name(&variable);
         self.add(ExprKind::Comprehension(Box::new(Comprehension {
             range,

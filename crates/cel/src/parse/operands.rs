@@ -171,7 +171,8 @@ impl Parser<'_> {
     pub(super) fn field_name(&mut self) -> Parsed<(Str, Position)> {
         self.tokens.expect_one_of(15, TokenSet::of(&[Kind::Identifier, Kind::EscapedIdentifier]))?;
         let token = self.tokens.take()?;
-        let (text, position) = (self.tokens.text(token), Position(token.start));
+        let text = self.tokens.text(token);
+        let position = Position(token.start);
         match token.kind {
             Kind::Identifier => Ok((text.into(), position)),
             Kind::EscapedIdentifier => {

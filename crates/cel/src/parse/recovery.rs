@@ -235,7 +235,8 @@ impl Tokens {
 
     /// Text between two places without the parts that are no tokens.
     fn recognized(&self, start: u32, end: u32) -> String {
-        let (mut text, mut at) = (String::new(), start);
+        let mut text = String::new();
+        let mut at = start;
         for (from, length) in self.unrecognized.iter().filter(|(from, _)| (start..end).contains(from)) {
             text += &self.lexer.text(at, *from);
             at = from + length;

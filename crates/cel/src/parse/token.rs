@@ -102,7 +102,8 @@ impl TokenSet {
     pub(super) const RULE_END: TokenSet = TokenSet(1 << 63);
 
     pub(super) const fn of(kinds: &[Kind]) -> TokenSet {
-        let (mut bits, mut at) = (0, 0);
+        let mut bits = 0;
+        let mut at = 0;
         while at < kinds.len() {
             bits |= 1 << kinds[at] as u64;
             at += 1;

@@ -48,7 +48,8 @@ pub fn interface_address(text: &str) -> Vec<String> {
 /// The warnings for a range in a non-standard form in an older field at `path`.
 pub fn cidr_warnings(path: &str, text: &str) -> Vec<String> {
     let Some(cidr) = Cidr::parse(text) else { return Vec::new() };
-    let (quoted, network) = (go_quote(text), cidr.network());
+    let quoted = go_quote(text);
+    let network = cidr.network();
     let better = go_quote(&network.to_canonical().to_string());
     let mut warnings = Vec::new();
     if cidr != network {

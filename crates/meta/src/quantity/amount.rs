@@ -141,7 +141,8 @@ impl Amount {
 
     /// Compares the absolute values: first the position of the first digit, then the digits.
     fn compare_size(self, other: Amount) -> Ordering {
-        let (a, b) = (self.mantissa.unsigned_abs(), other.mantissa.unsigned_abs());
+        let a = self.mantissa.unsigned_abs();
+        let b = other.mantissa.unsigned_abs();
         let (Some(digits_a), Some(digits_b)) = (a.checked_ilog10(), b.checked_ilog10()) else {
             return a.cmp(&b);
         };
@@ -160,6 +161,7 @@ fn divide_up(number: i128, power: u32) -> (i128, bool) {
     let Some(divisor) = 10i128.checked_pow(power) else {
         return (number.signum(), number == 0);
     };
-    let (quotient, remainder) = (number / divisor, number % divisor);
+    let quotient = number / divisor;
+    let remainder = number % divisor;
     (quotient + remainder.signum(), remainder == 0)
 }

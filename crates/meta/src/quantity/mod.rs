@@ -376,7 +376,8 @@ mod tests {
             ("1Ki", "100m", "1024100m", "1023900m"),
             ("9223372036854775807", "1", "9223372036854775808", "9223372036854775806"),
         ] {
-            let (mut plus, mut minus) = (quantity(a), quantity(a));
+            let mut plus = quantity(a);
+            let mut minus = quantity(a);
             plus.add(&quantity(b));
             minus.sub(&quantity(b));
             assert_eq!((plus.to_string().as_str(), minus.to_string().as_str()), (sum, difference), "{a} {b}");

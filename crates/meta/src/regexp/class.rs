@@ -261,7 +261,8 @@ fn hexadecimal(text: &str) -> Result<(u32, &str), &str> {
             _ => Err(rest),
         };
     }
-    let (mut code, mut digits) = (0, 0);
+    let mut code = 0;
+    let mut digits = 0;
     loop {
         let (found, rest) = next();
         match found {

@@ -117,7 +117,8 @@ fn component<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), DurationEr
 /// The nanoseconds of a decimal fraction of a unit. Go computes them as a float and rounds towards zero, so this does
 /// too.
 fn fraction_nanos(digits: &str, unit: u64) -> u64 {
-    let (mut number, mut scale) = (0u64, 1f64);
+    let mut number = 0u64;
+    let mut scale = 1f64;
     for byte in digits.bytes() {
         let next = number.checked_mul(10).and_then(|tens| tens.checked_add(u64::from(byte - b'0')));
         match next.filter(|next| *next <= 1 << 63) {
@@ -160,7 +161,8 @@ impl fmt::Display for Duration {
 }
 
 fn write_scaled(f: &mut fmt::Formatter<'_>, nanos: u64, unit: u64, name: &str) -> fmt::Result {
-    let (whole, fraction) = (nanos / unit, nanos % unit);
+    let whole = nanos / unit;
+    let fraction = nanos % unit;
     if fraction == 0 {
         return write!(f, "{whole}{name}");
     }

@@ -5,8 +5,10 @@ use super::Duration;
 /// Such as `5s`, `3m20s`, `2d3h` or `5y12d`, and `<invalid>` for a time more than a second in the future.
 pub fn human_duration(duration: Duration) -> String {
     let seconds = duration.seconds();
-    let (minutes, hours) = (seconds / 60, seconds / 3_600);
-    let (days, years) = (hours / 24, hours / 24 / 365);
+    let minutes = seconds / 60;
+    let hours = seconds / 3_600;
+    let days = hours / 24;
+    let years = hours / 24 / 365;
     match seconds {
         ..-1 => "<invalid>".to_owned(),
         -1 => "0s".to_owned(),
@@ -35,7 +37,10 @@ mod tests {
 
     #[test]
     fn ages_match_kubectl() {
-        let (minute, hour, day, year) = (60, 3_600, 86_400, 365 * 86_400);
+        let minute = 60;
+        let hour = 3_600;
+        let day = 86_400;
+        let year = 365 * 86_400;
         for (seconds, wanted) in [
             (-2, "<invalid>"),
             (-1, "0s"),

@@ -177,7 +177,8 @@ impl Reader<'_> {
         if ![h1, h2, m1, m2].iter().all(|byte| byte.is_ascii_digit()) {
             return Err(Problem::Malformed("Z07:00"));
         }
-        let (hours, minutes) = (digit(*h1) * 10 + digit(*h2), digit(*m1) * 10 + digit(*m2));
+        let hours = digit(*h1) * 10 + digit(*h2);
+        let minutes = digit(*m1) * 10 + digit(*m2);
         // Go accepts offsets of 24 hours and of 60 minutes.
         in_range(hours <= 24, "time zone offset hour")?;
         in_range(minutes <= 60, "time zone offset minute")?;

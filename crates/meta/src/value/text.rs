@@ -9,7 +9,9 @@ const REPLACEMENT: &[u8] = "\u{fffd}".as_bytes();
 /// JavaScript produces such escapes when it cuts a text inside an emoji.
 pub fn replace_invalid_text(json: &[u8]) -> Option<Vec<u8>> {
     let mut made: Option<Vec<u8>> = None;
-    let (mut at, mut copied, mut in_string) = (0, 0, false);
+    let mut at = 0;
+    let mut copied = 0;
+    let mut in_string = false;
     while let Some(byte) = json.get(at) {
         let (length, is_text) = match byte {
             b'"' => {

@@ -136,7 +136,8 @@ impl EmbeddedNode {
         for url in &config.client_urls {
             urls.push(self.serve(url, tls.clone()).await?);
         }
-        let (node, stop) = (self.node.clone(), self.stop.clone());
+        let node = self.node.clone();
+        let stop = self.stop.clone();
         self.serving.spawn(async move { stop.run_until_cancelled(announce(node, urls)).await });
         Ok(())
     }
@@ -149,7 +150,8 @@ impl EmbeddedNode {
         tracing::debug!(%url, "serving the etcd API of the embedded storage");
         let services = routes(self.node.clone(), etcd_api::Options::default());
         let services = crate::storage::health::beside(services, self.node.clone());
-        let (serving, at) = (serve(listener, tls, services, self.stop.clone()), url.clone());
+        let serving = serve(listener, tls, services, self.stop.clone());
+        let at = url.clone();
         self.serving.spawn(async move {
             if let Err(error) = serving.await {
                 tracing::error!(%error, url = at, "listener of the embedded storage's etcd API failed; the URL is not served anymore");

@@ -37,7 +37,8 @@ pub(super) async fn disarm(cluster: &Cluster, format: Format) -> Result<(), Fail
     let mut connection = cluster.connect_any().await?;
     let raised = within(connection.timeout(), connection.maintenance.alarm(AlarmRequest::default())).await;
     let raised = raised.map_err(|error| connection.failure(&error))?;
-    let (mut header, mut disarmed) = (Header::of(raised.header.as_ref()), Vec::new());
+    let mut header = Header::of(raised.header.as_ref());
+    let mut disarmed = Vec::new();
     for AlarmMember { member_id, alarm } in raised.alarms {
         let request = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id, alarm };
         let response = within(connection.timeout(), connection.maintenance.alarm(request)).await;

@@ -27,7 +27,8 @@ struct Finding<'a> {
 /// Verifies a data directory, and prints the results. Fails if a file is damaged or the member can't start.
 pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
     let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
-    let (directory, copies) = (args.directory.clone(), scratch.path().to_owned());
+    let directory = args.directory.clone();
+    let copies = scratch.path().to_owned();
     let report = interrupt::run(
         || scratch.remove(),
         move || {

@@ -63,7 +63,8 @@ struct MemberStatus {
 
 /// Prints the status of each member.
 pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
-    let (mut statuses, mut missing) = (Vec::new(), 0);
+    let mut statuses = Vec::new();
+    let mut missing = 0;
     let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
     for address in &targets.addresses {
         match member_status(cluster, address).await {
@@ -158,7 +159,8 @@ fn table(statuses: &[MemberStatus], format: Format) -> Table {
     let mut table = Table::new(&columns);
     for MemberStatus { endpoint, status, versions } in statuses {
         let member = status.header.map_or(0, |header| header.member_id);
-        let (size, in_use) = (status.db_size.max(0), status.db_size_in_use.max(0));
+        let size = status.db_size.max(0);
+        let in_use = status.db_size_in_use.max(0);
         let unused = (size - in_use).max(0).saturating_mul(100).checked_div(size).unwrap_or(0);
         let mut row = vec![
             endpoint.clone(),

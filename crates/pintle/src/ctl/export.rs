@@ -30,7 +30,8 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
         Failure::file(&args.etcd_file, error, "choose a file in a writable directory with enough free space")
     };
     let file = create_private(&part).map_err(|error| unwritable(&error))?;
-    let (backup, path) = (args.file.clone(), part.clone());
+    let backup = args.file.clone();
+    let path = part.clone();
     let exported = interrupt::run(remove, move || {
         let mut progress = Progress::new();
         backup::export(&backup, &path, file, &mut |stage, done, total| {

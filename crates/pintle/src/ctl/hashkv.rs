@@ -35,7 +35,8 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
     let revisions = if needs_shared { revisions(cluster, addresses).await } else { Vec::new() };
     let revision = revisions.iter().map(|(_, revision)| *revision).min().unwrap_or(args.rev);
 
-    let (mut hashes, mut missing) = (Vec::new(), 0);
+    let mut hashes = Vec::new();
+    let mut missing = 0;
     for address in addresses {
         match hash_of(cluster, address, revision).await {
             Ok(hash) => hashes.push((address.to_string(), hash)),

@@ -76,7 +76,9 @@ async fn grant(mut connection: Connection, ttl: i64, format: Format) -> Result<(
     let request = LeaseGrantRequest { ttl, id: 0 };
     let granted = within(connection.timeout(), connection.lease.lease_grant(request)).await;
     let granted = granted.map_err(|error| connection.failure(&error))?;
-    let (header, id, ttl) = (Header::of(granted.header.as_ref()), granted.id, granted.ttl);
+    let header = Header::of(granted.header.as_ref());
+    let id = granted.id;
+    let ttl = granted.ttl;
     match format {
         Format::Json => json(&Granted { header, id, ttl, error: granted.error }),
         Format::Fields => Fields::of(header).value("ID", id).value("TTL", ttl).print(),
@@ -107,7 +109,9 @@ async fn time_to_live(
     let request = LeaseTimeToLiveRequest { id, keys };
     let found = within(connection.timeout(), connection.lease.lease_time_to_live(request)).await;
     let found = found.map_err(|error| connection.failure(&error))?;
-    let (header, ttl, granted_ttl) = (Header::of(found.header.as_ref()), found.ttl, found.granted_ttl);
+    let header = Header::of(found.header.as_ref());
+    let ttl = found.ttl;
+    let granted_ttl = found.granted_ttl;
     match format {
         Format::Json => {
             let keys = Some(found.keys).filter(|keys| !keys.is_empty());
@@ -133,7 +137,8 @@ async fn time_to_live(
 async fn list(mut connection: Connection, format: Format) -> Result<(), Failure> {
     let listed = within(connection.timeout(), connection.lease.lease_leases(LeaseLeasesRequest {})).await;
     let listed = listed.map_err(|error| connection.failure(&error))?;
-    let (header, ids) = (Header::of(listed.header.as_ref()), listed.leases.iter().map(|lease| lease.id));
+    let header = Header::of(listed.header.as_ref());
+    let ids = listed.leases.iter().map(|lease| lease.id);
     match format {
         Format::Json => json(&Leases { header, leases: ids.map(|id| LeaseBody { id }).collect() }),
         Format::Fields => ids.fold(Fields::of(header), |fields, id| fields.value("ID", id)).print(),
@@ -153,7 +158,8 @@ async fn keep_alive(mut connection: Connection, id: i64, once: bool, format: For
         let mut renewed = renewed.map_err(|error| connection.failure(&error))?;
         let response = renewed.message().await.map_err(|status| connection.failure(&status_text(&status)))?;
         let Some(response) = response else { return Err(connection.failure("no response")) };
-        let (header, ttl) = (Header::of(response.header.as_ref()), response.ttl);
+        let header = Header::of(response.header.as_ref());
+        let ttl = response.ttl;
         if ttl <= 0 {
             return Err(failed(format!("lease {id:016x} expired or revoked")));
         }

@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn directory_is_private_and_removed_on_drop() {
         let parent = std::env::temp_dir();
-        let (one, other) = (ScratchDir::make(&parent).unwrap(), ScratchDir::make(&parent).unwrap());
+        let one = ScratchDir::make(&parent).unwrap();
+        let other = ScratchDir::make(&parent).unwrap();
         assert_ne!(one.path(), other.path());
         assert_eq!(fs::metadata(one.path()).unwrap().permissions().mode() & 0o777, 0o700);
         fs::write(one.path().join("copy"), "secret").unwrap();

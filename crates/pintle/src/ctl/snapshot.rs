@@ -107,7 +107,8 @@ async fn receive(
     // Private, because it contains all Secrets.
     let file = create_private(part).map_err(|error| unwritable(part, &error))?;
     let mut file = tokio::fs::File::from_std(file);
-    let (mut received, mut version) = (0, String::new());
+    let mut received = 0;
+    let mut version = String::new();
     while let Some(response) = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| silent())? {
         let response = response.map_err(|status| connection.failure(&status_text(&status)))?;
         file.write_all(&response.blob).await.map_err(|error| unwritable(part, &error))?;

@@ -109,7 +109,8 @@ fn print(response: &WatchResponse, format: Format, hex: bool) -> Result<bool, Fa
             response.events.iter().fold(Fields::of(header), add).print();
         }
         Format::Simple | Format::Table => {
-            let (simple, mut out) = (SimpleFormat { hex, values_only: false }, Vec::new());
+            let simple = SimpleFormat { hex, values_only: false };
+            let mut out = Vec::new();
             for event in &response.events {
                 out.extend(format!("{}\n", event.r#type().as_str_name()).bytes());
                 let both: [&Option<KeyValue>; 2] = [&event.prev_kv, &event.kv];

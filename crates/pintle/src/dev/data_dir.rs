@@ -60,8 +60,8 @@ impl DataDir {
     /// # Errors
     /// If a file can't be removed.
     pub(super) fn reset(&self, is_cluster: bool) -> Result<(), Failure> {
-        let (path, removed) =
-            (if is_cluster { self.cluster() } else { self.storage() }, self.path.join("being-removed"));
+        let path = if is_cluster { self.cluster() } else { self.storage() };
+        let removed = self.path.join("being-removed");
         let absent_is_fine = |done: std::io::Result<()>| match done {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(Failure::file(&path, &error, "remove the directory by hand"))

@@ -26,7 +26,8 @@ pub(super) fn write(
         fs::read(path).map_err(|error| Failure::file(path, &error, "restart: missing files are generated"))
     };
     for (user, files) in &credentials.users {
-        let (certificate, key) = (read(&files.certificate)?, read(&files.key)?);
+        let certificate = read(&files.certificate)?;
+        let key = read(&files.key)?;
         let text = text(servers, credentials.authority_pem.as_bytes(), user.name, &certificate, &key);
         write_atomically(&directory.kubeconfig(user), text.as_bytes())?;
     }
@@ -78,7 +79,8 @@ fn text(
 ) -> String {
     let [authority, certificate, key] = [authority, certificate, key].map(base64::encode);
     let current = servers.first().map_or("", |(name, _)| name.as_str());
-    let (mut clusters, mut contexts) = (String::new(), String::new());
+    let mut clusters = String::new();
+    let mut contexts = String::new();
     for (name, server) in servers {
         clusters.push_str(&format!(
             "\

@@ -34,8 +34,9 @@ fn log(flags: &FlagValues, errors: &mut OptionErrors) -> Option<AuditLogConfig> 
         }
     };
     let mut number = |flag| u64::from(errors.take(count(flags, flag)));
-    let (max_size, max_backups, max_age) =
-        (number("audit-log-maxsize"), number("audit-log-maxbackup"), number("audit-log-maxage"));
+    let max_size = number("audit-log-maxsize");
+    let max_backups = number("audit-log-maxbackup");
+    let max_age = number("audit-log-maxage");
     Some(AuditLogConfig {
         path,
         json,
@@ -83,8 +84,8 @@ fn delivery(flags: &FlagValues, backend: &str, errors: &mut OptionErrors) -> Aud
         }
         number.try_into().unwrap_or(usize::MAX)
     };
-    let (buffer_size, max_batch_size) =
-        (positive("batch-buffer-size", is_batch), positive("batch-max-size", is_batch));
+    let buffer_size = positive("batch-buffer-size", is_batch);
+    let max_batch_size = positive("batch-max-size", is_batch);
     if is_batch && max_batch_size > buffer_size {
         errors.add(format!("--{backend}-batch-max-size must be at most --{backend}-batch-buffer-size"));
     }
@@ -125,7 +126,8 @@ mod tests {
     use super::*;
 
     fn audit(words: &[&str]) -> Result<(AuditConfig, Vec<String>), Vec<String>> {
-        let (mut errors, mut warnings) = (OptionErrors::default(), Vec::new());
+        let mut errors = OptionErrors::default();
+        let mut warnings = Vec::new();
         let config = read(&FlagValues::from_words(words).unwrap(), &mut errors, &mut warnings);
         if errors.0.is_empty() { Ok((config, warnings)) } else { Err(errors.0) }
     }

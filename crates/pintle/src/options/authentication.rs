@@ -153,7 +153,8 @@ fn signing_endpoint(flags: &FlagValues, warnings: &mut Vec<String>) -> Option<Pa
 }
 
 fn oidc(flags: &FlagValues, errors: &mut OptionErrors) -> Option<OidcConfig> {
-    let (issuer_url, client_id) = (flags.text("oidc-issuer-url"), flags.text("oidc-client-id"));
+    let issuer_url = flags.text("oidc-issuer-url");
+    let client_id = flags.text("oidc-client-id");
     let is_set = flags.names().any(|flag| flag.starts_with("oidc-"));
     if is_set && flags.path("authentication-config").is_some() {
         errors.add("--authentication-config and --oidc-* flags are mutually exclusive");

@@ -59,7 +59,8 @@ fn endpoint_reconciler(flags: &FlagValues) -> Result<EndpointReconciler, String>
 fn peer_address(flags: &FlagValues, warnings: &mut Vec<String>) -> Result<Option<SocketAddr>, String> {
     const IP: &str = "peer-advertise-ip";
     const PORT: &str = "peer-advertise-port";
-    let (ip, port) = (flags.text(IP), flags.text(PORT));
+    let ip = flags.text(IP);
+    let port = flags.text(PORT);
     match (ip, port) {
         ("", "") => return Ok(None),
         ("", _) | (_, "") => {
@@ -80,7 +81,8 @@ mod tests {
     use super::*;
 
     fn options(words: &[&str]) -> Result<(MembershipConfig, ExpiryConfig, Vec<String>), Vec<String>> {
-        let (mut errors, mut warnings) = (OptionErrors::default(), Vec::new());
+        let mut errors = OptionErrors::default();
+        let mut warnings = Vec::new();
         let flags = FlagValues::from_words(words).unwrap();
         let membership = read(&flags, &mut errors, &mut warnings);
         let expiry = expiry(&flags, &mut errors);

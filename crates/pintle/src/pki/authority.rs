@@ -63,7 +63,8 @@ impl Authority {
         renewal: Renewal,
         now: OffsetDateTime,
     ) -> Result<Authority, Failure> {
-        let (certificate, key) = (directory.join("ca.crt"), directory.join("ca.key"));
+        let certificate = directory.join("ca.crt");
+        let key = directory.join("ca.key");
         if let (Some(pem), Some(key)) = (file::read(&certificate)?, file::read(&key)?)
             && verify::is_reusable_ca(&pem, &key, now + LEAF_LIFE)
         {
@@ -127,7 +128,8 @@ pub(super) fn self_signed_certificate(
 /// # Errors
 /// If the files can't be read or written.
 pub(crate) fn key_pair(directory: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
-    let (public, key) = (directory.join(format!("{name}.pub")), directory.join(format!("{name}.key")));
+    let public = directory.join(format!("{name}.pub"));
+    let key = directory.join(format!("{name}.key"));
     let have = file::read(&key)?.and_then(|pem| KeyPair::from_pem(&pem).ok());
     let pair = match have {
         Some(pair) => pair,

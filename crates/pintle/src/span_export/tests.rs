@@ -47,10 +47,8 @@ fn headers(trace_parent: &'static str) -> HeaderMap {
 fn handle(headers: &HeaderMap, caller: Caller) -> HeaderMap {
     let mut sent = HeaderMap::new();
     if let Some(sampling) = Sampling::new(headers) {
-        let (request, authentication) = (
-            info_span!(target: REQUEST, parent: None, "request"),
-            info_span!(target: REQUEST, parent: None, "authentication"),
-        );
+        let request = info_span!(target: REQUEST, parent: None, "request");
+        let authentication = info_span!(target: REQUEST, parent: None, "authentication");
         let request = sampling.connect(request, headers, caller);
         trace::nest(authentication, &request);
         request.in_scope(|| trace::inject(&info_span!(target: STAGE, "stage"), &mut sent));
@@ -70,7 +68,8 @@ fn trusted_clients_decide_about_sampling() {
     for stage in &spans[..2] {
         assert_eq!(stage.parent_span_id, request.span_context.span_id());
     }
-    let (trace, stage) = (request.span_context.trace_id(), spans[1].span_context.span_id());
+    let trace = request.span_context.trace_id();
+    let stage = spans[1].span_context.span_id();
     assert_eq!(sent["traceparent"], format!("00-{trace}-{stage}-01"));
     assert!(exported(|| drop(handle(&headers(UNSAMPLED), Caller::Trusted))).is_empty());
 }

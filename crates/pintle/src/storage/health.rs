@@ -139,7 +139,8 @@ struct RecordedCheck {
 
 impl RecordedCheck {
     fn new(kind: &'static str, check: Check) -> RecordedCheck {
-        let (kind, name) = (("type", kind), ("name", check.name()));
+        let kind = ("type", kind);
+        let name = ("name", check.name());
         RecordedCheck {
             check,
             last: gauge!("etcd_server_healthcheck", &[kind, name]),
@@ -172,7 +173,8 @@ impl CheckPage {
             return method_not_allowed();
         }
         let query = query.unwrap_or_default();
-        let (mut text, mut is_healthy) = (String::new(), true);
+        let mut text = String::new();
+        let mut is_healthy = true;
         for check in
             page.checks.iter().filter(|check| page.checks.len() == 1 || !excludes(&query, check.check))
         {

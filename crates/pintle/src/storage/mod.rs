@@ -108,7 +108,8 @@ struct Member {
 impl Member {
     async fn start(args: &StorageArgs) -> Result<Member, Failure> {
         etcd_data_dir::reject(&args.data_dir)?;
-        let (options, retention) = (args.options()?, args.retention()?);
+        let options = args.options()?;
+        let retention = args.retention()?;
         let others = args.peers()?;
         let protocol = args.tls_protocol()?;
         let client_tls = args.client_tls(&protocol)?;
@@ -169,7 +170,8 @@ impl Member {
             Ok(())
         });
         let node = member.node.clone();
-        let (name, urls) = (args.name.clone(), args.advertise_client_urls.clone());
+        let name = args.name.clone();
+        let urls = args.advertise_client_urls.clone();
         member.serving.spawn(async move {
             announce(&node, &name, urls).await;
             in_touch(&node).await;

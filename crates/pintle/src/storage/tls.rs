@@ -38,12 +38,10 @@ impl StorageArgs {
     ///
     /// Upstream: embed.configureClientListeners, embed.configurePeerListeners
     pub(super) fn warn_of_open_urls(&self) {
-        let (client, peer) = (
-            self.client_cert_auth || self.cert_file.is_some() || self.trusted_ca_file.is_some(),
-            self.peer_client_cert_auth
-                || self.peer_cert_file.is_some()
-                || self.peer_trusted_ca_file.is_some(),
-        );
+        let client = self.client_cert_auth || self.cert_file.is_some() || self.trusted_ca_file.is_some();
+        let peer = self.peer_client_cert_auth
+            || self.peer_cert_file.is_some()
+            || self.peer_trusted_ca_file.is_some();
         let is_open = |url: &&String| url.starts_with("http://");
         for url in self.listen_client_urls.iter().filter(is_open).filter(|_| client) {
             tracing::warn!(
@@ -116,7 +114,9 @@ fn server(
     match (certificate, key) {
         (None, None) => Ok(None),
         (Some(certificate), Some(key)) => {
-            let (certificate, key, client_ca) = (certificate.clone(), key.clone(), client_ca.clone());
+            let certificate = certificate.clone();
+            let key = key.clone();
+            let client_ca = client_ca.clone();
             let files =
                 TlsFiles { certificate, key, client_ca, require_client, allowed, ..TlsFiles::default() };
             ServerTls::load_with(files, protocol.clone()).map(Some).map_err(failed)

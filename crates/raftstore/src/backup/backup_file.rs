@@ -129,7 +129,9 @@ type Digest = [u8; SHA256_OUTPUT_LEN];
 
 /// Returns the hashes of the first `size` bytes and of the first `whole` bytes.
 fn hash(file: &dyn File, size: u64, whole: u64, progress: Progress<'_>) -> io::Result<(Digest, Digest)> {
-    let (mut context, mut offset, mut of_snapshot) = (Context::new(&SHA256), 0, None);
+    let mut context = Context::new(&SHA256);
+    let mut offset = 0;
+    let mut of_snapshot = None;
     let mut buffer = vec![0; AT_ONCE];
     while offset < whole {
         let end = if offset < size { size } else { whole };

@@ -67,7 +67,8 @@ enum ExportError {
 
 /// Appends the hash of a file and syncs it.
 fn add_hash(mut file: File) -> io::Result<()> {
-    let (mut context, mut buffer) = (Context::new(&SHA256), vec![0; AT_ONCE]);
+    let mut context = Context::new(&SHA256);
+    let mut buffer = vec![0; AT_ONCE];
     file.seek(SeekFrom::Start(0))?;
     loop {
         match file.read(&mut buffer)? {

@@ -240,7 +240,9 @@ pub(super) fn select_records(
     only_last: bool,
     progress: Progress<'_>,
 ) -> Result<(SnapshotHeader, RecordFilter), SnapshotError> {
-    let (mut last, mut count, mut read) = (HashMap::new(), 0, 0);
+    let mut last = HashMap::new();
+    let mut count = 0;
+    let mut read = 0;
     let header = content.visit::<SnapshotError>(&mut |record| {
         count += 1;
         read += record.encoded_len() as u64;

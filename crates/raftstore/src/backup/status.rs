@@ -43,7 +43,9 @@ pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError
     let size =
         std::fs::metadata(path).map_err(|source| BackupError::Io { path: path.to_owned(), source })?.len();
     let content = BackupFile::open(path, progress)?;
-    let (mut live, mut records, mut read) = (HashSet::<Bytes>::new(), 0, 0);
+    let mut live = HashSet::<Bytes>::new();
+    let mut records = 0;
+    let mut read = 0;
     let header = content.visit::<SnapshotError>(&mut |record| {
         records += 1;
         read += record.encoded_len() as u64;

@@ -229,7 +229,8 @@ mod tests {
 
     #[test]
     fn pending_changes_are_readable_and_written_once_there_is_space() {
-        let (below, free) = (MemoryDisk::default(), Arc::new(AtomicU64::new(u64::MAX >> 1)));
+        let below = MemoryDisk::default();
+        let free = Arc::new(AtomicU64::new(u64::MAX >> 1));
         let measured = Arc::clone(&free);
         let disk = BufferedDisk::new(
             Box::new(below.clone()),

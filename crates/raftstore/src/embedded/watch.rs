@@ -86,7 +86,8 @@ fn update(batch: EventBatch) -> WatchUpdate {
 }
 
 fn event(event: &StoreEvent) -> Event {
-    let (record, prev) = (event.record(), event.prev.as_ref().map(key_value));
+    let record = event.record();
+    let prev = event.prev.as_ref().map(key_value);
     if record.version.is_deletion() {
         return Event::Delete {
             key: record.key.clone(),

@@ -104,7 +104,8 @@ impl EtcdSnapshot {
     /// Opens an etcd snapshot and reads its keys. `None` if it is not a bbolt file.
     pub(crate) fn open(file: &dyn File) -> Result<Option<EtcdSnapshot>, EtcdSnapshotError> {
         let Some(bolt) = BoltFile::open(file)? else { return Ok(None) };
-        let (mut last, mut revision) = (HashMap::new(), 1);
+        let mut last = HashMap::new();
+        let mut revision = 1;
         let mut previous = None;
         bolt.bucket(KEYS, &mut |key, value| {
             let (at, is_deletion) = decode_revision(key)?;
@@ -181,7 +182,8 @@ impl EtcdSnapshot {
 
     fn record(&self, at: ChangeId, change: KeyValue) -> Result<Record, EtcdSnapshotError> {
         let KeyValue { key, value, create_revision, version, lease, .. } = change;
-        let (created, version) = (positive(create_revision)?, positive(version)?);
+        let created = positive(create_revision)?;
+        let version = positive(version)?;
         // As in etcd, a key with an unknown lease is kept, but no lease would ever delete it. So it gets none.
         let is_leased = self.header.leases.binary_search_by_key(&lease, |lease| lease.id).is_ok();
         let version = Version { at, created, version, lease: if is_leased { lease } else { 0 } };

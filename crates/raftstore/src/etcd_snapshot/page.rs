@@ -82,10 +82,15 @@ impl Meta {
             return None;
         }
         let mut rest = checked;
-        let (magic, version, page_size, _flags) =
-            (rest.get_u32_le(), rest.get_u32_le(), rest.get_u32_le(), rest.get_u32_le());
-        let (root, _sequence, free_list, pages, transaction) =
-            (rest.get_u64_le(), rest.get_u64_le(), rest.get_u64_le(), rest.get_u64_le(), rest.get_u64_le());
+        let magic = rest.get_u32_le();
+        let version = rest.get_u32_le();
+        let page_size = rest.get_u32_le();
+        let _flags = rest.get_u32_le();
+        let root = rest.get_u64_le();
+        let _sequence = rest.get_u64_le();
+        let free_list = rest.get_u64_le();
+        let pages = rest.get_u64_le();
+        let transaction = rest.get_u64_le();
         (magic == MAGIC && version == VERSION).then_some(Meta {
             page_size,
             root,

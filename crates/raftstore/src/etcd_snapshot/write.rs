@@ -65,7 +65,8 @@ impl<W: Write + Seek> BoltWriter<W> {
     }
 
     fn leaf(&mut self, elements: &[Element], flags: u32) -> io::Result<u64> {
-        let (mut heads, mut bodies) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut bodies = Vec::new();
         for (at, (key, value)) in elements.iter().enumerate() {
             let position = (elements.len() - at) * ELEMENT + bodies.len();
             for number in [flags, long(position)?, long(key.len())?, long(value.len())?] {
@@ -79,7 +80,8 @@ impl<W: Write + Seek> BoltWriter<W> {
     }
 
     fn branch(&mut self, children: &[(Vec<u8>, u64)]) -> io::Result<u64> {
-        let (mut heads, mut bodies) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut bodies = Vec::new();
         for (at, (key, page)) in children.iter().enumerate() {
             let position = (children.len() - at) * ELEMENT + bodies.len();
             heads.extend_from_slice(&long(position)?.to_le_bytes());

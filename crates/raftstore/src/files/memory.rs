@@ -116,7 +116,8 @@ impl MemoryFiles {
             };
             files.iter().map(copy).collect()
         };
-        let (files, durable) = (copied(&disk.files), copied(&disk.durable));
+        let files = copied(&disk.files);
+        let durable = copied(&disk.durable);
         MemoryFiles(Arc::new(Mutex::new(Disk { files, durable, ..Disk::default() })))
     }
 

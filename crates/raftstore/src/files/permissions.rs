@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn only_the_owner_keeps_permissions_and_links_are_not_followed() {
         let root = std::env::temp_dir().join(format!("pintle-permissions-{}", std::process::id()));
-        let (directory, outside) = (root.join("member"), root.join("outside"));
+        let directory = root.join("member");
+        let outside = root.join("outside");
         fs::create_dir_all(directory.join("state/1")).unwrap();
         fs::create_dir_all(&outside).unwrap();
         for file in ["member/state/1/db", "member/other", "outside/file"] {

@@ -201,7 +201,8 @@ mod tests {
     fn compaction_keeps_exactly_the_visible_versions() {
         for revision in 1..=10 {
             let whole = chain(&[put(2), put(4), deleted(6), put(8), deleted(9)]);
-            let (mut compacted, mut forgotten) = (whole.clone(), Vec::new());
+            let mut compacted = whole.clone();
+            let mut forgotten = Vec::new();
             let gone = compacted.compact(revision, |change| forgotten.push(change.at.revision));
             assert_eq!(gone, revision > 9, "{revision}");
             for at in revision..12 {

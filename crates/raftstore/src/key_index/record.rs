@@ -64,12 +64,15 @@ impl Record {
         if bytes.len() < FRAME {
             return None;
         }
-        let (mut content, mut crc) = (bytes.slice(..bytes.len() - 4), bytes.slice(bytes.len() - 4..));
+        let mut content = bytes.slice(..bytes.len() - 4);
+        let mut crc = bytes.slice(bytes.len() - 4..);
         if checksum(at, &content) != crc.get_u32_le() {
             return None;
         }
         let is_deletion = content.get_u8() == 1;
-        let (created, version, lease) = (content.get_u64_le(), content.get_u64_le(), content.get_i64_le());
+        let created = content.get_u64_le();
+        let version = content.get_u64_le();
+        let lease = content.get_i64_le();
         let length = usize::try_from(content.get_u32_le()).ok()?;
         if length > content.len() || is_deletion != (version == 0) {
             return None;

@@ -21,7 +21,8 @@ pub(super) fn find_record(
     progress: &mut Progress,
 ) -> Option<usize> {
     let checksums = LazyCell::new(|| RangeChecksum::new(bytes));
-    let (first, total) = (range.start, range.len());
+    let first = range.start;
+    let total = range.len();
     for start in range {
         if (start - first).is_multiple_of(REPORT_EVERY) && progress.is_due() {
             let searched = start - first;

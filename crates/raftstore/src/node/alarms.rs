@@ -71,7 +71,8 @@ impl Node {
 
     /// Returns the active alarms that this member knows of.
     pub fn alarms(&self) -> Vec<Alarm> {
-        let (own, members) = (self.inner.identity.member, self.inner.consensus.members());
+        let own = self.inner.identity.member;
+        let members = self.inner.consensus.members();
         let corrupt = members.iter().filter(|member| member.member.corrupt);
         let mut alarms: Vec<_> =
             corrupt.map(|member| Alarm { member: member.id, kind: AlarmKind::Corrupt }).collect();

@@ -146,7 +146,8 @@ pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duratio
 
 /// Asks the other initial members until it is known whether this one is new.
 async fn is_new(inner: &Inner) -> bool {
-    let (mut reported, mut missing) = (Instant::now(), Vec::new());
+    let mut reported = Instant::now();
+    let mut missing = Vec::new();
     loop {
         match ask_initial_members(inner).await {
             Finding::Unknown(now) if reported.elapsed() > REPORT_EVERY && now != missing => {
@@ -202,7 +203,9 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
         (member, peer.introduce().await)
     });
     let responses = join_all(requests).await;
-    let (mut missing, others, cluster) = (Vec::new(), responses.len(), inner.identity.cluster);
+    let mut missing = Vec::new();
+    let others = responses.len();
+    let cluster = inner.identity.cluster;
     for (member, response) in responses {
         if response
             .as_ref()

@@ -43,7 +43,8 @@ impl Inner {
 /// Reports that there is no leader when that has lasted three election timeouts, as etcd does, and reports when there
 /// is one again.
 pub(super) async fn watch_leadership(inner: Arc<Inner>) {
-    let (election, mut since) = (inner.settings.election, Instant::now());
+    let election = inner.settings.election;
+    let mut since = Instant::now();
     let mut leader = None;
     loop {
         let leadership = inner.consensus.leadership();
@@ -74,7 +75,8 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
 
 /// Measures free disk space, and reserves some of it for when other programs fill the disk.
 pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
-    let (mut reserved, mut is_measured) = (ReservedSpace::default(), true);
+    let mut reserved = ReservedSpace::default();
+    let mut is_measured = true;
     loop {
         let applied = inner.consensus.progress().applied;
         let measured = inner.measure_and_reserve(&mut reserved).await;

@@ -107,7 +107,8 @@ impl Node {
         let id = self.inner.identity.member;
         let known = || self.inner.member(id).map(|own| own.member).ok_or(NodeError::MemberNotFound);
         let announced = |known: Member| {
-            let (name, client_urls) = (name.to_owned(), client_urls.clone());
+            let name = name.to_owned();
+            let client_urls = client_urls.clone();
             Member { name, client_urls, understands: self.max_cluster_version(), ..known }
         };
         if announced(known()?) == known()? {

@@ -175,7 +175,8 @@ impl Inner {
         members: &[MemberStatus],
         check: impl Fn(&[MemberHealth]) -> Result<()>,
     ) -> Result<()> {
-        let (started, timeout) = (Instant::now(), 2 * self.settings.election);
+        let started = Instant::now();
+        let timeout = 2 * self.settings.election;
         let ack_age = |id: u64| self.consensus.last_ack_age(id);
         let health = |is_reachable: &dyn Fn(u64) -> bool| {
             let health = members.iter().map(|member| MemberHealth {

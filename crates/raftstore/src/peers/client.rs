@@ -39,7 +39,8 @@ impl GrpcTransport {
     /// # Errors
     /// If the certificate files can't be used.
     pub fn new(tls: PeerTls) -> Result<GrpcTransport, ConfigError> {
-        let (none, advice) = (tls == PeerTls::default(), TlsAdvice::new(&tls));
+        let none = tls == PeerTls::default();
+        let advice = TlsAdvice::new(&tls);
         Ok(GrpcTransport { tls: if none { None } else { Some(Arc::new(MemberTls::load(tls)?)) }, advice })
     }
 }
@@ -60,7 +61,8 @@ impl raft::Transport for GrpcTransport {
     }
 
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers> {
-        let (tls, advice) = (self.tls.clone(), self.advice);
+        let tls = self.tls.clone();
+        let advice = self.advice;
         Arc::new(GrpcPeers { tls, advice, cluster, member, known: Mutex::default() })
     }
 }

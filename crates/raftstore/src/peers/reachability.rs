@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn logs_once_that_a_member_is_down_and_once_that_it_is_back() {
-        let (mut state, begun) = (State::default(), Instant::now());
+        let mut state = State::default();
+        let begun = Instant::now();
         let at = |millis| begun + Duration::from_millis(millis);
         let unreachable = Contact::Unreachable("connection refused");
         assert_eq!(state.end(&Contact::Responded, at(0)), None, "nothing has changed");
@@ -153,7 +154,8 @@ mod tests {
 
     #[test]
     fn detects_a_frozen_member() {
-        let (mut state, begun) = (State::default(), Instant::now());
+        let mut state = State::default();
+        let begun = Instant::now();
         let changes: Vec<_> =
             (0..100).filter_map(|tried| state.ask(begun + Duration::from_millis(tried * 100))).collect();
         assert_eq!(changes, [Change::Unreachable("no response".to_owned())]);
@@ -161,7 +163,8 @@ mod tests {
 
     #[test]
     fn ignores_requests_abandoned_long_ago() {
-        let (mut state, begun) = (State::default(), Instant::now());
+        let mut state = State::default();
+        let begun = Instant::now();
         for minute in 0..10 {
             assert_eq!(state.ask(begun + Duration::from_secs(minute * 60)), None);
         }
@@ -169,7 +172,8 @@ mod tests {
 
     #[test]
     fn logs_a_rejection_once_with_its_cause() {
-        let (mut state, now) = (State::default(), Instant::now());
+        let mut state = State::default();
+        let now = Instant::now();
         let rejected = Contact::Rejected("it belongs to cluster a, this member to cluster b");
         assert!(matches!(state.end(&rejected, now), Some(Change::Rejects(why)) if why.contains("cluster a")));
         assert_eq!(state.end(&rejected, now), None);

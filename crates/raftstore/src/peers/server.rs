@@ -199,7 +199,8 @@ impl Peer for PeerService {
         &self,
         request: Request<wire::HashRequest>,
     ) -> Result<Response<wire::HashResponse>, Status> {
-        let (request, node) = (self.admit(request).await?, self.node().clone());
+        let request = self.admit(request).await?;
+        let node = self.node().clone();
         let hashing = tokio::task::spawn_blocking(move || node.hash_for_peer(&request));
         respond(hashing.await.map_err(|error| Status::internal(error.to_string()))?)
     }

@@ -81,7 +81,9 @@ mod tests {
     fn drops_the_log_only_without_the_applied_entry() {
         let applied = EntryId { term: 2, index: 4 };
         let has_it = [1, 1, 2, 2, 2, 2, 3];
-        let (conflicts, is_short, is_short_and_newer) = ([1; 9], [1, 1, 2], [1, 1, 3]);
+        let conflicts = [1; 9];
+        let is_short = [1, 1, 2];
+        let is_short_and_newer = [1, 1, 3];
         for (terms, stays) in [
             (has_it.as_slice(), true),
             (conflicts.as_slice(), false),

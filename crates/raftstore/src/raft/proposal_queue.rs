@@ -187,8 +187,8 @@ mod tests {
     async fn admits_a_single_proposal_of_any_size_and_others_in_order() {
         let queue = ProposalQueue::new();
         let first = queue.enter(LARGE, later()).now_or_never().flatten().expect("it is the only one");
-        let (mut second, mut third) =
-            (Box::pin(queue.enter(LARGE, later())), Box::pin(queue.enter(1, later())));
+        let mut second = Box::pin(queue.enter(LARGE, later()));
+        let mut third = Box::pin(queue.enter(1, later()));
         assert!((&mut second).now_or_never().is_none());
         assert!((&mut third).now_or_never().is_none(), "a small one does not overtake");
         drop(first);

@@ -69,7 +69,8 @@ impl Applier {
 
     /// Applies entries in order. Work that waits for the disk runs on a blocking thread.
     async fn apply_in_batches(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
-        let (mut turn, mut bytes) = (Vec::with_capacity(entries.len()), 0);
+        let mut turn = Vec::with_capacity(entries.len());
+        let mut bytes = 0;
         for (entry, responder) in entries {
             let size = match &entry.payload {
                 EntryPayload::Normal(proposal) => proposal.0.len(),

@@ -61,7 +61,8 @@ fn at_key(kind: u8, at: ChangeId) -> Vec<u8> {
 
 /// First record of the block, and number of the piece, from the key of a piece.
 pub(super) fn read_block_key(key: &[u8]) -> Option<(ChangeId, u16)> {
-    let (at, mut piece) = (read_at_key(b'b', key.get(..13)?)?, key.get(13..)?);
+    let at = read_at_key(b'b', key.get(..13)?)?;
+    let mut piece = key.get(13..)?;
     Some((at, piece.try_get_u16().ok().filter(|_| piece.is_empty())?))
 }
 

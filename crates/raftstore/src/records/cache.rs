@@ -37,7 +37,8 @@ impl Cache {
     }
 
     pub(super) fn insert(&mut self, record: Record) {
-        let (at, size) = (record.version.at, size(&record));
+        let at = record.version.at;
+        let size = size(&record);
         if size > self.bytes_max / PART || self.slots.contains_key(&at) {
             return;
         }

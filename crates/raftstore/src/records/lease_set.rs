@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn reads_what_was_written_and_detects_damage() {
-        let (mut written, mut batch) = (LeaseChecksums::default(), Batch::default());
+        let mut written = LeaseChecksums::default();
+        let mut batch = Batch::default();
         let checkpoint = Some(Checkpoint { number: 9, remaining_millis: 1500 });
         let leases = [LeaseRecord::new(1, 60), LeaseRecord { id: 5, ttl: 3600, checkpoint }];
         leases.iter().for_each(|lease| written.add(lease, &mut batch));
@@ -165,7 +166,8 @@ mod tests {
     /// Bytes that the first release wrote.
     #[test]
     fn reads_leases_of_the_first_release() {
-        let (id, ttl) = (7i64, 60i64);
+        let id = 7i64;
+        let ttl = 60i64;
         let mut value = ttl.to_le_bytes().to_vec();
         let crc = crc32c::crc32c(&[id.to_le_bytes(), ttl.to_le_bytes()].concat());
         value.extend(crc.to_le_bytes());

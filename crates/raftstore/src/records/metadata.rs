@@ -63,7 +63,8 @@ impl StateMetadata {
 
     pub(crate) fn decode(from: &mut Bytes) -> Result<StateMetadata, TryGetError> {
         let applied = get_entry_id(from)?;
-        let (revision, compacted) = (from.try_get_u64_le()?, from.try_get_u64_le()?);
+        let revision = from.try_get_u64_le()?;
+        let compacted = from.try_get_u64_le()?;
         let cluster_version = from.try_get_u32_le()?;
         let entry_id = get_entry_id(from)?.unwrap_or_default();
         let membership = match from.try_get_u32_le()? {
@@ -104,7 +105,8 @@ impl DiskMetadata {
     pub(super) fn decode(bytes: Vec<u8>) -> Result<DiskMetadata, String> {
         let bytes = Bytes::from(bytes);
         let Some(length) = bytes.len().checked_sub(4) else { return Err("cut short".to_owned()) };
-        let (mut content, mut crc) = (bytes.slice(..length), bytes.slice(length..));
+        let mut content = bytes.slice(..length);
+        let mut crc = bytes.slice(length..);
         if crc32c::crc32c(&content) != crc.get_u32_le() {
             return Err("a wrong checksum".to_owned());
         }
@@ -119,7 +121,8 @@ impl DiskMetadata {
         let metadata = StateMetadata::decode(&mut content)?;
         let mut set_checksum =
             || Ok(SetChecksum { count: content.try_get_u64_le()?, sum: content.try_get_u128_le()? });
-        let (records, leases) = (set_checksum()?, set_checksum()?);
+        let records = set_checksum()?;
+        let leases = set_checksum()?;
         let checkpoints = if metadata.has_checkpoints() { set_checksum()? } else { SetChecksum::default() };
         Ok(DiskMetadata { metadata, records, leases: LeaseChecksums { leases, checkpoints } })
     }

@@ -229,7 +229,9 @@ impl Queue {
 
 impl Waiting {
     fn drain(&mut self, is_calm: bool) -> QueuedWork {
-        let (mut items, mut bytes, mut counted) = (Vec::new(), 0, 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
+        let mut counted = 0;
         while let Some((item, _)) = self.items.front() {
             let size = size(item);
             if bytes > 0 && bytes + size > BATCH_BYTES {

@@ -118,7 +118,8 @@ impl Shared {
         };
         let end = ChangeId { revision: last.revision + 1, sub: 0 };
         let neighbours = self.block_index.read().between(*from, end, BLOCKS_AT_ONCE.min(2 * sorted.len()));
-        let (mut wanted, mut rest) = (Vec::new(), sorted);
+        let mut wanted = Vec::new();
+        let mut rest = sorted;
         for (index, (first, entry)) in neighbours.into_iter().enumerate() {
             let inside = rest.iter().take_while(|(at, _)| *at <= entry.last).count();
             if index > 2 * wanted.len() + 1 {

@@ -150,8 +150,10 @@ impl Accepting {
         while self.handshakes.len() >= HANDSHAKES_MAX {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        let (config, ready) = (tls.current().await, self.ready.clone());
-        let (rejections, url) = (Arc::clone(&self.rejections), Arc::clone(&self.url));
+        let config = tls.current().await;
+        let ready = self.ready.clone();
+        let rejections = Arc::clone(&self.rejections);
+        let url = Arc::clone(&self.url);
         let memory = self.memory.clone();
         self.handshakes.spawn(async move {
             let handshake = TlsAcceptor::from(config).accept(connection);

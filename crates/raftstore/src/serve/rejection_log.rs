@@ -52,7 +52,8 @@ mod tests {
 
     #[test]
     fn logs_an_address_once_per_interval() {
-        let (rejections, now) = (Rejections::default(), Instant::now());
+        let rejections = Rejections::default();
+        let now = Instant::now();
         let address = |number: usize| IpAddr::from([10, 0, (number / 256) as u8, (number % 256) as u8]);
         assert!(rejections.is_due(address(0), now));
         assert!(!rejections.is_due(address(0), now + SILENCE / 2));

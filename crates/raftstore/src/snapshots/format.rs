@@ -117,7 +117,8 @@ impl SnapshotHeader {
         }
         if metadata.has_checkpoints() {
             for lease in &mut leases {
-                let (number, remaining_millis) = (body.try_get_u64_le()?, body.try_get_u64_le()?);
+                let number = body.try_get_u64_le()?;
+                let remaining_millis = body.try_get_u64_le()?;
                 lease.checkpoint = (number > 0).then_some(Checkpoint { number, remaining_millis });
             }
         }

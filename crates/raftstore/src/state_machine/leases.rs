@@ -55,7 +55,8 @@ impl Leases {
             // early.
             let follows = lease.checkpoint.is_some_and(|last| last.number == *previous);
             if follows || *remaining_millis == 0 {
-                let (number, remaining_millis) = (command.number, *remaining_millis);
+                let number = command.number;
+                let remaining_millis = *remaining_millis;
                 lease.checkpoint = Some(Checkpoint { number, remaining_millis });
             }
         }

@@ -33,7 +33,8 @@ impl Store {
         // Only now: the copy that this one has waited for may have taken the space.
         self.make_space_for_snapshot()?;
 
-        let (compacted, revision) = (header.metadata.compacted, header.metadata.revision);
+        let compacted = header.metadata.compacted;
+        let revision = header.metadata.revision;
         let files = &*self.shared.options.snapshots;
         let snapshot = snapshots::write::<SnapshotError>(files, &header, &self.shared.copied_bytes, |add| {
             for_each_visible(&self.shared, &records, compacted, revision, &mut |record| add(record))

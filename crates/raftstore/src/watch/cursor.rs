@@ -147,7 +147,8 @@ impl Cursor {
         let read = records.history(self.position, to, HISTORY_BYTES);
         self.check(self.position)?;
         let history = read?;
-        let (mut collected, mut through) = (Collected::default(), history.through);
+        let mut collected = Collected::default();
+        let mut through = history.through;
         for revision in history.revisions {
             if collected.is_full(max_bytes) {
                 through = revision.number() - 1;

@@ -134,7 +134,8 @@ fn damage_in_sleds_files_is_detected_and_repaired() {
     world.grow(&mut rng, 100);
     world.catch_up(&store, &mut rng).unwrap();
     drop(store);
-    let (mut found, mut harmless) = (0, 0);
+    let mut found = 0;
+    let mut harmless = 0;
     for file in files(&original.0.join("state")) {
         let length = fs::metadata(original.0.join(&file)).unwrap().len();
         for region in regions(length) {

@@ -121,7 +121,8 @@ impl Model {
             let version = compression::CLUSTER_VERSION;
             return encode(Body::ClusterVersion(ClusterVersion { version }));
         }
-        let (number, mut leases) = (self.checkpoints, Vec::new());
+        let number = self.checkpoints;
+        let mut leases = Vec::new();
         for (id, lease) in &mut self.leases {
             let previous = lease.checkpoint.map_or(0, |last| last.number);
             let is_outdated = previous == 0 || rng.one_in(4);
@@ -175,7 +176,8 @@ impl Model {
 
     fn carry_out(&mut self, steps: Vec<Step>) -> Bytes {
         let revision = self.revision() + 1;
-        let (mut keys, mut changed) = (Keys::clone(self.now()), false);
+        let mut keys = Keys::clone(self.now());
+        let mut changed = false;
         let mut operations = Vec::new();
         for step in steps {
             let request = match step {
@@ -213,11 +215,12 @@ impl Model {
     pub(crate) fn observed(&self, span: &Span, from: u64, to: u64) -> Vec<ObservedEvent> {
         let mut observed = Vec::new();
         for revision in from.max(2)..=to {
-            let (before, after) =
-                (&self.revisions[revision as usize - 1], &self.revisions[revision as usize]);
+            let before = &self.revisions[revision as usize - 1];
+            let after = &self.revisions[revision as usize];
             let keys: BTreeSet<&Bytes> = before.keys().chain(after.keys()).collect();
             for key in keys.into_iter().filter(|key| span.contains(key)) {
-                let (kv, prev) = (after.get(key), before.get(key));
+                let kv = after.get(key);
+                let prev = before.get(key);
                 let put = kv.filter(|kv| kv.mod_revision == revision as i64);
                 if put.is_some() || (kv.is_none() && prev.is_some()) {
                     observed.push(ObservedEvent {

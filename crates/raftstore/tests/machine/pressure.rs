@@ -165,7 +165,8 @@ fn apply_waits_for_a_slow_disk_while_reads_continue() {
             done.store(true, Ordering::SeqCst);
         });
         // Apply stops when the unwritten bytes exceed the limit by at most one batch.
-        let (mut applied, mut calm) = (None, 0);
+        let mut applied = None;
+        let mut calm = 0;
         while calm < 200 {
             let now = store.applied();
             calm = if now.is_some() && now == applied { calm + 1 } else { 0 };

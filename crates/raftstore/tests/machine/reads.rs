@@ -34,7 +34,8 @@ fn a_range_is_correct_or_rejected_during_a_compaction() {
     let (world, models) = (&world, &world.models);
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| {
-            let (mut rng, mut read) = (Rng::new(8), 0u64);
+            let mut rng = Rng::new(8);
+            let mut read = 0u64;
             let last = models.last().unwrap();
             while !stop.load(Ordering::Relaxed) {
                 let revision = store.revision().saturating_sub(rng.below(6)).max(1);
@@ -65,7 +66,8 @@ fn hashes_do_not_depend_on_removed_unwritten_or_cached_records() {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         world.grow(&mut rng, 300);
-        let (one, other) = (world.open().unwrap(), World::new());
+        let one = world.open().unwrap();
+        let other = World::new();
         let other = other.open().unwrap();
         world.catch_up(&one, &mut rng).unwrap();
         one.wait_for_compaction_gc();

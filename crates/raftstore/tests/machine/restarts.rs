@@ -49,7 +49,8 @@ fn lose_power(world: &World, rng: &mut Rng, store: pintle_raftstore::store::Stor
     disk.fail_after(rng.below(3));
     drop(store);
     // Keep nothing, everything, a prefix, or a random part.
-    let (luck, mut left) = (rng.below(4), rng.below(20));
+    let luck = rng.below(4);
+    let mut left = rng.below(20);
     disk.lose_power(|| match luck {
         0 => false,
         1 => true,

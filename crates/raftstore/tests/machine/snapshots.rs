@@ -227,7 +227,8 @@ fn members_create_identical_snapshots_regardless_of_removals() {
     let mut rng = Rng::new(4);
     let mut world = World::new();
     world.grow(&mut rng, 400);
-    let (one, other) = (world.open().unwrap(), World::new());
+    let one = world.open().unwrap();
+    let other = World::new();
     world.catch_up(&one, &mut rng).unwrap();
     one.wait_for_compaction_gc();
     let store = other.open().unwrap();

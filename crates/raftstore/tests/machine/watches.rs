@@ -164,7 +164,8 @@ fn every_watch_gets_each_change_once_or_a_compaction_error() {
                 }
             }
             let feeding = Arc::clone(&store);
-            let (mut feeder, log) = (Rng::new(seed + 1000), world);
+            let mut feeder = Rng::new(seed + 1000);
+            let log = world;
             let fed = tokio::task::spawn_blocking(move || {
                 log.catch_up(&feeding, &mut feeder).unwrap();
                 log

@@ -68,7 +68,9 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
 /// Returns restore options for the member at `index`, with the name and URLs used by these tests.
 pub(crate) fn order(backup: &Path, directory: PathBuf, index: usize, peer_urls: &[String]) -> RestoreOptions {
     let members = options(Path::new(""), index, peer_urls).members;
-    let (backup, name, token) = (backup.to_owned(), index.to_string(), Some("test".to_owned()));
+    let backup = backup.to_owned();
+    let name = index.to_string();
+    let token = Some("test".to_owned());
     RestoreOptions {
         backup,
         directory,

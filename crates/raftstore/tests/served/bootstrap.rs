@@ -37,7 +37,8 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
     let mut members = Members::start(3).await;
     announce_all(&members).await;
     // Two of three members have the write. With the votes of the other two it could be lost.
-    let (lost, behind) = (2, (members.leader().await + 1) % 3);
+    let lost = 2;
+    let behind = (members.leader().await + 1) % 3;
     let (lost, behind) = if behind == lost { (1, behind) } else { (lost, behind) };
     members.stop(behind).await;
     members.leader().await;
@@ -104,7 +105,8 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
     for index in 0..3 {
         members.stop(index).await;
     }
-    let (lost, empty) = ((leader + 1) % 3, (leader + 2) % 3);
+    let lost = (leader + 1) % 3;
+    let empty = (leader + 2) % 3;
     for index in [lost, empty] {
         std::fs::remove_dir_all(members.path(index)).unwrap();
         members.restart(index).await;

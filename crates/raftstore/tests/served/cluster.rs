@@ -18,7 +18,8 @@ fn wire_put(key: &str) -> PutRequest {
 async fn any_member_accepts_writes_and_all_others_read_them_immediately() {
     let members = Members::start(3).await;
     for round in 0..30 {
-        let (writer, reader) = (round % 3, (round + 1) % 3);
+        let writer = round % 3;
+        let reader = (round + 1) % 3;
         let key = format!("key-{round}");
         let written = members.node(writer).put(wire_put(&key)).await.unwrap();
         let range = WireRange { key: key.into(), ..WireRange::default() };

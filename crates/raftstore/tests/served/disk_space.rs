@@ -392,7 +392,8 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deletes_continue_when_other_programs_use_all_free_space() {
     let cluster = Cluster::start(1, bounds(), None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     until("space is reserved", async || disk.held.load(Ordering::Relaxed) > 0).await;
     disk.set_free(disk.held.load(Ordering::Relaxed));
     cluster.until_known_full(&[0]).await;
@@ -413,7 +414,8 @@ async fn overwrite(node: &Node) {
 async fn constant_data_never_fills_a_disk_for_good() {
     // The reserve has to take what is written between two measurements.
     let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 3 << 20, ..bounds() }, None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     disk.set_free(20 << 20);
     disk.counts_files.store(true, Ordering::Relaxed);
 
@@ -432,7 +434,8 @@ async fn constant_data_never_fills_a_disk_for_good() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_is_freed_without_free_space() {
     let cluster = Cluster::start(1, bounds(), None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     for _ in 0..2 {
         overwrite(node).await;
         node.snapshot_now().await.unwrap();
@@ -451,7 +454,8 @@ async fn a_full_disk_is_freed_without_free_space() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
     let cluster = Cluster::start(1, bounds(), None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     for key in ["a", "b"] {
         node.put(put(key, 1000)).await.unwrap();
         node.snapshot_now().await.unwrap();
@@ -469,7 +473,8 @@ async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
     let cluster = Cluster::start(1, bounds(), None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     for key in ["a", "b"] {
         node.put(put(key, 1000)).await.unwrap();
         node.snapshot_now().await.unwrap();
@@ -492,7 +497,8 @@ async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
 async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
     let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..bounds() }, None).await;
     let leader = cluster.leader().await;
-    let (node, disk) = (&cluster.nodes[leader], &cluster.disks[leader]);
+    let node = &cluster.nodes[leader];
+    let disk = &cluster.disks[leader];
     for _ in 0..2 {
         overwrite(node).await;
         node.snapshot_now().await.unwrap();
@@ -510,7 +516,8 @@ async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
 async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
     let cluster = Cluster::start(3, bounds(), None).await;
     let leader = cluster.leader().await;
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     // It accepts no more entries; the others are a majority.
     cluster.disks[one].set_free(0);
     cluster.until_known_full(&[one]).await;
@@ -581,7 +588,8 @@ async fn the_reported_quota_is_the_flag_or_follows_the_disk() {
     assert_eq!(cluster.nodes[0].quota_bytes(), 4 << 20);
 
     let cluster = Cluster::start(1, bounds(), None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     node.store().flush().unwrap();
     assert!((PLENTY / 6..PLENTY).contains(&node.quota_bytes()), "{}", node.quota_bytes());
 
@@ -612,7 +620,8 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     /// Maximum bytes waiting for the disk: what it writes in slightly more than a second.
     const BACKLOG_MAX: u64 = 48 << 20;
     let cluster = Cluster::start(1, bounds(), Some(SPEED)).await;
-    let (node, written) = (&cluster.nodes[0], &cluster.disks[0].written);
+    let node = &cluster.nodes[0];
+    let written = &cluster.disks[0].written;
     let mut done = 0;
     for round in 0..60 {
         // A busy machine may need more rounds for its first acknowledgement.

@@ -72,7 +72,8 @@ async fn a_removed_member_stops_and_says_why() {
     let others: Vec<usize> = (0..5).filter(|index| *index != leader).collect();
     let id = |members: &Members, index: usize| members.node(index).identity().member;
     // A stopped member learns it from the others when it starts.
-    let (stopped, asked) = (others[0], others[1]);
+    let stopped = others[0];
+    let asked = others[1];
     let gone = id(&members, stopped);
     members.stop(stopped).await;
     members.node(asked).remove_member(gone).await.unwrap();
@@ -163,7 +164,8 @@ async fn a_member_that_lost_its_state_finds_members_added_later() {
     let mut members = Members::start(3).await;
     members.node(0).put(put("key")).await.unwrap();
     let leader = members.leader().await;
-    let (gone, lost) = ((leader + 1) % 3, (leader + 2) % 3);
+    let gone = (leader + 1) % 3;
+    let lost = (leader + 2) % 3;
     let id = members.node(gone).identity().member;
     members.node(leader).remove_member(id).await.unwrap();
     members.stop(gone).await;

@@ -115,9 +115,11 @@ impl Members {
 
         let scheme = if setup.tls.is_some() { "https" } else { "http" };
         // Bind the sockets first: member IDs depend on the URLs.
-        let (peers, clients) = (sockets(count, scheme).await, sockets(count, scheme).await);
+        let peers = sockets(count, scheme).await;
+        let clients = sockets(count, scheme).await;
         let urls = |sockets: &[Listener]| sockets.iter().map(|socket| socket.url.clone()).collect();
-        let (peer_urls, client_urls) = (urls(&peers), urls(&clients));
+        let peer_urls = urls(&peers);
+        let client_urls = urls(&clients);
         let mut members =
             Members { running: Vec::new(), peer_urls, client_urls, directory: Directory::new(), setup };
         ready(&members.peer_urls, &members.directory.0);
@@ -242,7 +244,8 @@ impl Members {
         }
         let others = GrpcTransport::new(shown).unwrap();
         let node = start_when_unlocked(options, &others).await;
-        let (mut serving, closing) = (JoinSet::new(), CancellationToken::new());
+        let mut serving = JoinSet::new();
+        let closing = CancellationToken::new();
         let options = etcd_api::Options { progress_every: Duration::from_millis(100) };
         let clients = etcd_api::routes(node.clone(), options);
         let members = peers::routes(node.clone());

@@ -62,8 +62,10 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
 async fn no_member_can_vote_for_another() {
     let members = Members::start(3).await;
     let leader = members.leader().await;
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (one, other) = (members.node(one).identity().member, members.node(other).identity().member);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
+    let one = members.node(one).identity().member;
+    let other = members.node(other).identity().member;
     let vote = Some(Vote { term: 1 << 40, node: other, committed: false });
     let result = connect(&members, one, leader).vote(VoteRequest { vote, ..VoteRequest::default() }).await;
     assert!(matches!(result, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{result:?}");

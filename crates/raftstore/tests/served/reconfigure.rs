@@ -38,8 +38,11 @@ async fn votes(node: &Node, id: u64) -> bool {
 async fn a_change_that_would_lose_the_quorum_is_rejected() {
     let mut members = Members::start(3).await;
     let leader = members.leader().await;
-    let (down, healthy) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (down_id, healthy_id, leader_id) = (id(&members, down), id(&members, healthy), id(&members, leader));
+    let down = (leader + 1) % 3;
+    let healthy = (leader + 2) % 3;
+    let down_id = id(&members, down);
+    let healthy_id = id(&members, healthy);
+    let leader_id = id(&members, leader);
     members.stop(down).await;
     let before = members.node(leader).members(true).await.unwrap();
     for asked in [leader, healthy] {
@@ -65,7 +68,8 @@ async fn a_change_that_would_lose_the_quorum_is_rejected() {
 async fn without_the_strict_check_only_impossible_changes_are_rejected() {
     let mut members = Members::start(3).await;
     let leader = members.leader().await;
-    let (down, healthy) = ((leader + 1) % 3, (leader + 2) % 3);
+    let down = (leader + 1) % 3;
+    let healthy = (leader + 2) % 3;
     let healthy_id = id(&members, healthy);
     members.stop(down).await;
     members.node(leader).set_strict_reconfig_check(false).await;

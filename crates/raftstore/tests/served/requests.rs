@@ -22,7 +22,8 @@ fn txn(request: Request) -> TxnRequest {
 }
 
 async fn count(node: &Node, key: &str, range_end: &str) -> i64 {
-    let (key, range_end) = (Bytes::from(key.to_owned()), Bytes::from(range_end.to_owned()));
+    let key = Bytes::from(key.to_owned());
+    let range_end = Bytes::from(range_end.to_owned());
     let range = RangeRequest { key, range_end, count_only: true, ..RangeRequest::default() };
     node.range(&range).await.unwrap().count
 }
@@ -43,7 +44,8 @@ async fn is_over(node: &Node, id: i64, ttl: i64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nested_transaction_is_rejected_or_applied_by_every_member() {
     let members = Members::start(3).await;
-    let (mut accepted, mut rejected) = (0, 0);
+    let mut accepted = 0;
+    let mut rejected = 0;
     for levels in 40..60 {
         let key = format!("nested-{levels}");
         let inner = txn(Request::RequestPut(put(&key, 0)));
@@ -125,7 +127,8 @@ async fn reads_during_deletion(node: &Node, keys: usize) -> usize {
         node.txn(TxnRequest { success: puts.collect(), ..TxnRequest::default() }).await.unwrap();
     }
 
-    let (key, range_end) = (Bytes::from_static(b"many/"), Bytes::from_static(b"many0"));
+    let key = Bytes::from_static(b"many/");
+    let range_end = Bytes::from_static(b"many0");
     let deletion = node.delete_range(DeleteRangeRequest { key, range_end, prev_kv: false });
     tokio::pin!(deletion);
     let mut reads = 0;

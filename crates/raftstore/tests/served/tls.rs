@@ -73,7 +73,8 @@ async fn introduced(members: &Members, tls: PeerTls) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_clients_with_a_certificate_of_the_authority_are_accepted() {
-    let (ours, theirs) = (Authority::new(), Authority::new());
+    let ours = Authority::new();
+    let theirs = Authority::new();
     let members = three(&ours, AllowedClients::Any).await;
     let pki = members.pki();
     assert!(client(&members, pki.client(Some("client"))).revision().await.is_ok());
@@ -112,11 +113,13 @@ async fn members_can_be_restricted_by_name_or_host() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificates_are_reloaded_while_members_serve() {
-    let (old, new) = (Authority::new(), Authority::new());
+    let old = Authority::new();
+    let new = Authority::new();
     let mut members = three(&old, AllowedClients::Any).await;
     let pki = members.pki();
     let storage = Arc::new(client(&members, pki.client(Some("client"))));
-    let (writing, written) = (Arc::clone(&storage), watch::Sender::new(0u32));
+    let writing = Arc::clone(&storage);
+    let written = watch::Sender::new(0u32);
     let mut seen = written.subscribe();
     let mut traffic = tokio::task::JoinSet::new();
     traffic.spawn(async move {

@@ -204,13 +204,15 @@ async fn clients_resume_after_any_response_without_missing_events() {
         written
     }]);
     // Indexed by watch ID.
-    let (mut seen, mut next) = ([Vec::new(), Vec::new()], [2, 2]);
+    let mut seen = [Vec::new(), Vec::new()];
+    let mut next = [2, 2];
     for round in 1.. {
         let mut watch = WatchStream::open(&members).await;
         watch.create(1, "even/", next[0]).await;
         watch.request_progress().await;
         watch.create(2, "odd/", next[1]).await;
-        let (mut responses, mut is_created) = (0, [false; 2]);
+        let mut responses = 0;
+        let mut is_created = [false; 2];
         while responses < round % 7 + 2 {
             watch.request_progress().await;
             let response = watch.next().await.unwrap();

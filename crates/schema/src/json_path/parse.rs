@@ -20,7 +20,8 @@ impl JsonPath {
 
 /// Actions in braces of a template.
 fn template(text: &str) -> Result<Vec<Vec<Node>>, String> {
-    let (mut rest, mut actions) = (text, Vec::new());
+    let mut rest = text;
+    let mut actions = Vec::new();
     while let Some((_, action)) = rest.split_once('{') {
         let mut nodes = Vec::new();
         rest = steps(action, &mut nodes)?;
@@ -129,7 +130,8 @@ fn quoted<'t>(text: &'t str, quote: char, nodes: &mut Vec<Node>) -> Result<&'t s
 
 /// Text without its escapes. Invalid ones stay as they are.
 fn unescaped(text: &str) -> String {
-    let (mut out, mut letters) = (String::with_capacity(text.len()), text.chars());
+    let mut out = String::with_capacity(text.len());
+    let mut letters = text.chars();
     while let Some(letter) = letters.next() {
         out.push(match (letter, letters.clone().next()) {
             ('\\', Some(escaped @ ('\\' | '\'' | '"' | 'n' | 'r' | 't'))) => {
@@ -176,7 +178,9 @@ fn slice(text: &str) -> Result<Slice, String> {
             text.parse::<i64>().map(Some).map_err(|_| format!("array index {text} is not a number"))
         }
     };
-    let (start, end, step) = (bound(0)?, bound(1)?, bound(2)?);
+    let start = bound(0)?;
+    let end = bound(1)?;
+    let step = bound(2)?;
     Ok(Slice {
         start: start.unwrap_or_default(),
         end: match end {
@@ -191,7 +195,8 @@ fn slice(text: &str) -> Result<Slice, String> {
 /// Filter expression `[?(@.a == "b")]`, after its opening parenthesis.
 fn filter<'t>(text: &'t str, nodes: &mut Vec<Node>) -> Result<&'t str, String> {
     let end = end_of_filter(text).ok_or("unterminated filter")?;
-    let (inner, rest) = (&text[..end], &text[end + 1..]);
+    let inner = &text[..end];
+    let rest = &text[end + 1..];
     let rest = rest.strip_prefix(']').ok_or("unclosed array expect ]")?;
     let is_operator = |letter: char| matches!(letter, '!' | '<' | '>' | '=');
     let start = inner.find(is_operator).filter(|start| *start > 0);
@@ -211,7 +216,9 @@ fn filter<'t>(text: &'t str, nodes: &mut Vec<Node>) -> Result<&'t str, String> {
 
 /// Position of the closing parenthesis outside quotes. A filter has one quoted text.
 fn end_of_filter(text: &str) -> Option<usize> {
-    let (mut quote, mut closed, mut before) = (None, false, '(');
+    let mut quote = None;
+    let mut closed = false;
+    let mut before = '(';
     for (at, letter) in text.char_indices() {
         match letter {
             '\n' => return None,

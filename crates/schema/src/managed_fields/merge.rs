@@ -41,14 +41,16 @@ fn value(field_type: FieldType<'_>, live: Option<&Value>, new: &Value) -> Result
     }
     match shape {
         Shape::List(ty) => {
-            let (old_items, new_items) = (items(live), items(Some(new)));
+            let old_items = items(live);
+            let new_items = items(Some(new));
             if old_items.is_empty() && new_items.is_empty() {
                 return Ok(either(old, new));
             }
             list(ty, old_items, new_items)
         }
         shape if shape.has_members(new) => {
-            let (old_members, new_members) = (shape::members(live), shape::members(Some(new)));
+            let old_members = shape::members(live);
+            let new_members = shape::members(Some(new));
             if old_members.is_none() && new_members.is_none() {
                 return Ok(either(old, new));
             }
@@ -65,7 +67,8 @@ fn either(old: &Value, new: &Value) -> Merged {
 
 /// Merged members, those of the live value first.
 fn members(shape: Shape<'_>, live: Option<&Map>, config: Option<&Map>) -> Result<Merged, Unkeyed> {
-    let (mut set, mut gone) = (Vec::new(), BTreeSet::new());
+    let mut set = Vec::new();
+    let mut gone = BTreeSet::new();
     for (name, new) in config.into_iter().flat_map(Map::iter) {
         let Some(field_type) = shape.member(name) else { continue };
         match value(field_type, live.and_then(|map| map.get(name)), new)? {
@@ -101,7 +104,8 @@ fn list(ty: &ListType, live: &[Value], config: &[Value]) -> Result<Merged, Unkey
         return pairs(FieldType::of(&ty.item), live, config);
     }
     let mut merge = ListMerge::new(ty, (known, live), (wanted, config));
-    let (mut at_live, mut at_config) = (0, 0);
+    let mut at_live = 0;
+    let mut at_config = 0;
     while at_live < live.len() || at_config < config.len() {
         if let (Some(old), Some(new)) = (merge.live.get(at_live), merge.config.get(at_config)) {
             if old == new {

@@ -175,7 +175,8 @@ pub(super) fn tag_and_scope(path: &str) -> (String, String) {
         (first, _) => return (identifier(first.unwrap_or_default(), false), String::new()),
     };
     let group = group.strip_suffix(".k8s.io").unwrap_or(group);
-    let (mut tag, mut scope) = (identifier(group, false), identifier(group, true));
+    let mut tag = identifier(group, false);
+    let mut scope = identifier(group, true);
     if let Some(version) = version {
         tag.push('_');
         tag.push_str(&identifier(version, false));

@@ -103,7 +103,8 @@ impl Operation {
 
     /// Webhooks and policies report these errors, so they have the words of kube-apiserver's library.
     fn apply(&self, draft: &mut Draft, copied: &mut usize) -> Result<(), PatchError> {
-        let (op, fail) = (self.op.as_str(), PatchError::DoesNotApply);
+        let op = self.op.as_str();
+        let fail = PatchError::DoesNotApply;
         if !matches!(op, "add" | "remove" | "replace" | "test" | "move" | "copy") {
             return Err(fail(format!("Unexpected kind: {}", if op.is_empty() { "unknown" } else { op })));
         }

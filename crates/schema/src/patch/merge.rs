@@ -31,7 +31,8 @@ fn merged(target: &Value, patch: &Value) -> Value {
         (_, patch) => return without_nulls(patch),
     };
     let mut map = map.clone();
-    let (mut removed, mut added): (Vec<&str>, Vec<(Str, Value)>) = (Vec::new(), Vec::new());
+    let mut removed: Vec<&str> = Vec::new();
+    let mut added: Vec<(Str, Value)> = Vec::new();
     for (key, change) in patch.iter() {
         match (change, map.get_mut(key)) {
             (Value::Null, _) => removed.push(key),

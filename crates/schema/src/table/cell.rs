@@ -237,10 +237,8 @@ mod tests {
             );
             let nothing = Value::map();
             let null = parse(br#"{"m":null}"#).unwrap();
-            let (absent, null) = (
-                value(&column("", source(path("m"))), &ty(), &nothing, now, &mut 1_000),
-                value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000),
-            );
+            let absent = value(&column("", source(path("m"))), &ty(), &nothing, now, &mut 1_000);
+            let null = value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000);
             assert_eq!(absent, null);
         }
     }

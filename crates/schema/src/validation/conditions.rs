@@ -25,7 +25,8 @@ pub fn conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: apimachinery/apis/meta/v1.ValidateCondition
 fn one_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (ty, status) = (condition.get("type"), condition.get("status"));
+    let ty = condition.get("type");
+    let status = condition.get("status");
     errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
     if !matches!(status.text(), "True" | "False" | "Unknown") {
         errors.push(status.not_supported(&["False", "True", "Unknown"]));
@@ -37,7 +38,8 @@ fn one_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
     if !condition.get("lastTransitionTime").is_set() {
         errors.push(condition.get("lastTransitionTime").required(""));
     }
-    let (reason, message) = (condition.get("reason"), condition.get("message"));
+    let reason = condition.get("reason");
+    let message = condition.get("message");
     if reason.text().is_empty() {
         errors.push(reason.required(""));
     } else if !is_reason(reason.text()) {

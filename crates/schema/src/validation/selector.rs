@@ -15,7 +15,8 @@ pub fn label_selector(selector: &FieldValue<'_>, lenient: bool, errors: &mut Err
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabelSelectorRequirement
 pub fn requirement(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    let (key, operator) = (requirement.get("key"), requirement.get("operator"));
+    let key = requirement.get("key");
+    let operator = requirement.get("operator");
     let values = requirement.get("values");
     match operator.text() {
         "In" | "NotIn" if values.is_empty() => {

@@ -17,7 +17,8 @@ const LINES_MAX: usize = 20_000;
 pub(super) fn unified(old: &[String], new: &[String]) -> String {
     let mut text = String::new();
     for hunk in hunks(&blocks(old, new), old.len(), new.len()) {
-        let (first, last) = (&hunk[0], &hunk[hunk.len() - 1]);
+        let first = &hunk[0];
+        let last = &hunk[hunk.len() - 1];
         let ranges = [first.old.start..last.old.end, first.new.start..last.new.end].map(range_text);
         text.push_str(&format!("@@ -{} +{} @@\n", ranges[0], ranges[1]));
         for part in &hunk {
@@ -56,8 +57,10 @@ fn range_text(range: Range<usize>) -> String {
 
 /// The parts with changes and some lines around them; changes that are close to each other together.
 fn hunks(blocks: &[Block], old_len: usize, new_len: usize) -> Vec<Vec<Part>> {
-    let (mut hunks, mut hunk) = (Vec::new(), Vec::new());
-    let (mut old_at, mut new_at) = (0, 0);
+    let mut hunks = Vec::new();
+    let mut hunk = Vec::new();
+    let mut old_at = 0;
+    let mut new_at = 0;
     for (old, new, len) in blocks.iter().copied().chain([(old_len, new_len, 0)]) {
         if old_at < old || new_at < new {
             hunk.push(Part { is_kept: false, old: old_at..old, new: new_at..new });
@@ -123,7 +126,8 @@ fn joined(blocks: Vec<Block>) -> Vec<Block> {
 /// Common start and end of both texts.
 fn ends(old: &[String], new: &[String]) -> Vec<Block> {
     let begin = old.iter().zip(new).take_while(|(old, new)| old == new).count();
-    let (rest, new_rest) = (&old[begin..], &new[begin..]);
+    let rest = &old[begin..];
+    let new_rest = &new[begin..];
     let end = rest.iter().rev().zip(new_rest.iter().rev()).take_while(|(old, new)| old == new).count();
     let blocks = [(0, 0, begin), (old.len() - end, new.len() - end, end)];
     blocks.into_iter().filter(|(.., len)| *len > 0).collect()
@@ -149,7 +153,9 @@ fn longest(
     in_old: &Range<usize>,
     in_new: &Range<usize>,
 ) -> Block {
-    let (mut old_at, mut new_at, mut len) = (in_old.start, in_new.start, 0);
+    let mut old_at = in_old.start;
+    let mut new_at = in_new.start;
+    let mut len = 0;
     // How long the run is that ends at each line of `new`, up to the line of `old` before this one.
     let mut runs: HashMap<usize, usize> = HashMap::new();
     for at in in_old.clone() {

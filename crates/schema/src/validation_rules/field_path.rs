@@ -32,7 +32,9 @@ pub fn find_field<'a>(
     schema: &'a Structural,
 ) -> Result<(String, &'a Structural), FieldPathError> {
     const END: &str = "unexpected end of JSON path";
-    let (mut path, mut rest, mut schema) = (String::new(), text, schema);
+    let mut path = String::new();
+    let mut rest = text;
+    let mut schema = schema;
     while let Some(token) = next_token(&mut rest) {
         let name = match token {
             "[" => {
@@ -83,7 +85,8 @@ fn next_token<'a>(rest: &mut &'a str) -> Option<&'a str> {
 
 /// Upstream: schema/cel.unescapeSingleQuote
 fn unescaped(text: &str) -> Result<String, FieldPathError> {
-    let (mut made, mut letters) = (String::with_capacity(text.len()), text.chars());
+    let mut made = String::with_capacity(text.len());
+    let mut letters = text.chars();
     while let Some(letter) = letters.next() {
         if letter != '\\' {
             made.push(letter);

@@ -67,7 +67,8 @@ impl Target {
             match key_text(&key) {
                 Ok(text) => entries.push((text, value)),
                 Err(go_type) => {
-                    let (key, value) = (go_syntax::plain(&key), go_syntax::value(&value));
+                    let key = go_syntax::plain(&key);
+                    let value = go_syntax::value(&value);
                     let text = format!("unsupported map key of type: {go_type}, key: {key}, value: {value}");
                     return Err(text);
                 }

@@ -41,7 +41,9 @@ enum Wrong {
 }
 
 fn decode<'a>(bytes: &[u8], start: usize, next: impl Fn(&[u8]) -> Step) -> Text<'a> {
-    let (mut text, mut at, mut from) = (String::new(), start, 0);
+    let mut text = String::new();
+    let mut at = start;
+    let mut from = 0;
     loop {
         let end = bytes.len().min(from + WINDOW);
         let kept = text.len();

@@ -29,7 +29,8 @@ async fn killed_leader_loses_no_writes_or_events() {
     let client = Arc::new(Etcd::new(options).expect("the options are valid"));
     let start = timeout(TIMEOUT, first_write(&client)).await.expect("the cluster serves");
 
-    let (mut watching, mut writing) = (JoinSet::new(), JoinSet::new());
+    let mut watching = JoinSet::new();
+    let mut writing = JoinSet::new();
     watching.spawn(watch_to_the_end(Arc::clone(&client), start));
     writing.spawn(count_up(Arc::clone(&client)));
     while value(&read(&client).await) < WRITES / 3 {

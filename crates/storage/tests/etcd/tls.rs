@@ -36,7 +36,8 @@ async fn client_certificates_are_required_and_reloaded() {
     if let Err(reason) = version() {
         return pintle_skip::skip(reason);
     }
-    let (authority, strange) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let strange = Authority::new();
     let directory = new_directory();
     write(&directory.join("ca.crt"), &authority.0.pem());
     authority.issue(&directory, "server");

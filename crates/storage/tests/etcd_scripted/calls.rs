@@ -72,11 +72,14 @@ async fn timeout_of_write_is_unknown_and_of_read_not_applied() {
 
 /// Fails this many times, then responds as before.
 fn fail_first(fake: &Fake, times: usize, error: &Status) {
-    let (usual_txn, usual_range) = (fake.script.txn.lock().clone(), fake.script.range.lock().clone());
-    let (left, error) = (AtomicUsize::new(times), error.clone());
+    let usual_txn = fake.script.txn.lock().clone();
+    let usual_range = fake.script.range.lock().clone();
+    let left = AtomicUsize::new(times);
+    let error = error.clone();
     let fails = move || left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
     let fails = Arc::new(fails);
-    let (txn_fails, txn_error) = (Arc::clone(&fails), error.clone());
+    let txn_fails = Arc::clone(&fails);
+    let txn_error = error.clone();
     fake.on_txn(move |txn| if txn_fails() { Some(Err(txn_error.clone())) } else { usual_txn(txn) });
     fake.on_range(move |range| if fails() { Some(Err(error.clone())) } else { usual_range(range) });
 }

@@ -140,7 +140,8 @@ async fn read_is_retried_on_other_member_after_connection_loss() {
 
 #[tokio::test]
 async fn unreachable_member_is_skipped() {
-    let (gone, there) = (Fake::start(), Fake::start());
+    let gone = Fake::start();
+    let there = Fake::start();
     let options = Options::new([gone.endpoint(), there.endpoint()]);
     drop(gone);
     let client = Etcd::new(options).expect("the options are valid");
@@ -167,7 +168,8 @@ async fn concurrent_calls_are_spread_over_members() {
 
 #[tokio::test]
 async fn progress_requires_reliable_versions_on_all_members() {
-    let (new, old) = (Fake::start(), Fake::start());
+    let new = Fake::start();
+    let old = Fake::start();
     *old.script.version.lock() = "3.5.12";
     let client = Etcd::new(new.options()).expect("the options are valid");
     assert_eq!(client.features(), Features { progress: false }, "no member has responded yet");

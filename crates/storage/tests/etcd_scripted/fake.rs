@@ -189,7 +189,8 @@ impl Drop for Fake {
 
 /// Two members, and a client that is connected to both.
 pub(crate) async fn two(options: impl FnOnce(Options) -> Options) -> (Fake, Fake, Etcd) {
-    let (one, other) = (Fake::start(), Fake::start());
+    let one = Fake::start();
+    let other = Fake::start();
     let options = options(Options::new([one.endpoint(), other.endpoint()]));
     let client = Etcd::new(options).expect("the options are valid");
     until(|| client.connected() == 2).await;

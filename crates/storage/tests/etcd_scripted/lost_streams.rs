@@ -12,7 +12,8 @@ use super::watches::{create, events, everything, open, revisions};
 #[tokio::test]
 async fn watches_end_with_their_stream_and_next_opens_another() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut one, one_id) = open(&mut fake, &client, &mut call, everything()).await;
     let (mut two, _) = open(&mut fake, &client, &mut call, everything()).await;
     let call = call.expect("there is a stream");
@@ -31,7 +32,8 @@ async fn watches_end_with_their_stream_and_next_opens_another() {
 async fn watch_can_be_reopened_after_member_restart() {
     let mut fake = Fake::start();
     let address = fake.address();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut watch, _) = open(&mut fake, &client, &mut call, everything()).await;
     drop(fake);
     assert_eq!(watch.next().await, Some(Err(Error::LeaderLost)));
@@ -43,7 +45,8 @@ async fn watch_can_be_reopened_after_member_restart() {
 #[tokio::test]
 async fn dropping_the_client_ends_its_watches() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut watch, _) = open(&mut fake, &client, &mut call, everything()).await;
     drop(client);
     assert_eq!(watch.next().await, Some(Err(Error::LeaderLost)));
@@ -122,7 +125,8 @@ async fn fragments_are_requested_after_too_large_response() {
 #[tokio::test]
 async fn watch_dropped_before_creation_is_cancelled() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut stays, stays_id) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
     let dropped_id = tokio::select! {

@@ -27,7 +27,8 @@ async fn flood(call: &mut WatchCall, id: i64) {
 #[tokio::test]
 async fn full_queue_pauses_only_its_watch_which_resumes_without_loss() {
     let mut fake = Fake::start();
-    let (client, mut call) = (tight(&fake), None);
+    let client = tight(&fake);
+    let mut call = None;
     let (mut slow, slow_id) = open(&mut fake, &client, &mut call, everything()).await;
     let (mut quick, quick_id) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
@@ -60,7 +61,8 @@ async fn full_queue_pauses_only_its_watch_which_resumes_without_loss() {
 #[tokio::test]
 async fn paused_watch_ends_when_compacted() {
     let mut fake = Fake::start();
-    let (client, mut call) = (tight(&fake), None);
+    let client = tight(&fake);
+    let mut call = None;
     let (mut slow, id) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
     flood(&mut call, id).await;
@@ -89,7 +91,8 @@ async fn paused_watch_ends_when_compacted() {
 #[tokio::test]
 async fn paused_watch_delivers_queued_events_before_stream_end() {
     let mut fake = Fake::start();
-    let (client, mut call) = (tight(&fake), None);
+    let client = tight(&fake);
+    let mut call = None;
     let (mut slow, id) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
     flood(&mut call, id).await;
@@ -113,7 +116,8 @@ async fn paused_watch_delivers_queued_events_before_stream_end() {
 #[tokio::test]
 async fn dropped_paused_watch_sends_no_request() {
     let mut fake = Fake::start();
-    let (client, mut call) = (tight(&fake), None);
+    let client = tight(&fake);
+    let mut call = None;
     let (slow, id) = open(&mut fake, &client, &mut call, everything()).await;
     let (_stays, _) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");

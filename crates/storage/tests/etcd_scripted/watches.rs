@@ -153,7 +153,8 @@ async fn watch_request_has_all_fields() {
 #[tokio::test]
 async fn progress_during_fragments_is_ignored() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut watch, id) = open(&mut fake, &client, &mut call, everything()).await;
     let call = call.expect("there is a stream");
     call.send(fragment(id, &[8, 9, 10])).await;
@@ -170,7 +171,8 @@ async fn progress_during_fragments_is_ignored() {
 #[tokio::test]
 async fn events_include_previous_values() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut watch, id) = open(&mut fake, &client, &mut call, everything().with_prev()).await;
     let mut response = events(id, &[8, 9], 3);
     response.events[1].r#type = mvccpb::event::EventType::Delete.into();
@@ -213,7 +215,8 @@ async fn cancelled_watch_ends_with_the_reason() {
 #[tokio::test]
 async fn rejected_watch_does_not_affect_others() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut stays, stays_id) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
     let reject = async {
@@ -255,7 +258,8 @@ async fn watches_share_streams_up_to_the_limit() {
 #[tokio::test]
 async fn dropped_watch_is_cancelled_and_last_one_closes_stream() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (first, first_id) = open(&mut fake, &client, &mut call, everything()).await;
     let (second, _) = open(&mut fake, &client, &mut call, everything()).await;
     let mut call = call.expect("there is a stream");
@@ -289,7 +293,8 @@ async fn progress_request_reaches_all_streams_and_watches() {
 #[tokio::test]
 async fn replaying_watch_ignores_response_to_earlier_progress_request() {
     let mut fake = Fake::start();
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut older, _) = open(&mut fake, &client, &mut call, everything()).await;
     client.request_progress().await.expect("progress can be requested");
     progress_request(call.as_mut().expect("there is a stream")).await;
@@ -310,7 +315,8 @@ async fn replaying_watch_ignores_response_to_earlier_progress_request() {
 async fn no_progress_is_requested_from_unreliable_versions() {
     let mut fake = Fake::start();
     *fake.script.version.lock() = "3.4.23";
-    let (client, mut call) = (fake.client(), None);
+    let client = fake.client();
+    let mut call = None;
     let (mut watch, id) = open(&mut fake, &client, &mut call, everything()).await;
     client.request_progress().await.expect("a request without watches succeeds");
     let call = call.as_mut().expect("there is a stream");

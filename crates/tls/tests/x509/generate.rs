@@ -217,7 +217,8 @@ fn name(common: &str, organizations: &[&str]) -> Vec<u8> {
 
 fn time(seconds: i64) -> Vec<u8> {
     let time = time::OffsetDateTime::from_unix_timestamp(seconds).unwrap();
-    let (date, clock) = (time.date(), time.time());
+    let date = time.date();
+    let clock = time.time();
     let text = format!(
         "{:04}{:02}{:02}{:02}{:02}{:02}Z",
         date.year(),

@@ -193,7 +193,8 @@ async fn invalid_certificate_is_only_skipped_in_bundles_for_servers() {
 #[tokio::test]
 async fn errors_match_go() {
     let directory = Directory::new();
-    let (ca, other) = (Identity::new("ca"), Identity::new("other"));
+    let ca = Identity::new("ca");
+    let other = Identity::new("other");
     let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let both = Template { usages: &[SERVER, CLIENT], ..Template::client() };
     let identity = Identity::new("server");
@@ -258,7 +259,8 @@ async fn client_certificates_are_restricted_by_name() {
 #[tokio::test]
 async fn changed_files_are_reloaded_if_valid() {
     let directory = Directory::new();
-    let (ca, next) = (Identity::new("ca"), Identity::new("ca"));
+    let ca = Identity::new("ca");
+    let next = Identity::new("ca");
     let both = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
     let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let identity = Identity::new("server");
@@ -270,9 +272,11 @@ async fn changed_files_are_reloaded_if_valid() {
         client_auth: ClientAuth::Request,
         ..ServerFiles::default()
     };
-    let (server, client) = (ServerTls::load(files).unwrap(), client(&directory, None));
+    let server = ServerTls::load(files).unwrap();
+    let client = client(&directory, None);
     connect_and_echo(&server, &client).await.unwrap();
-    let (config, authorities) = (server.current().await, server.authorities().unwrap());
+    let config = server.current().await;
+    let authorities = server.authorities().unwrap();
     tokio::time::pause();
     let second = Duration::from_secs(1);
     // Write a certificate with the previous private key, and a truncated CA file.

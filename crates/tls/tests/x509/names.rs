@@ -12,7 +12,8 @@ fn verify(roots: Vec<Certificate>, leaf: &Certificate, server: &str) -> String {
 
 #[test]
 fn server_must_match_subject_alternative_names() {
-    let (ca, server) = (Identity::new("ca"), Identity::new("node-1"));
+    let ca = Identity::new("ca");
+    let server = Identity::new("node-1");
     let root = || vec![ca.certificate(&ca, &Template::authority())];
     let named = Template {
         usages: &[SERVER],
@@ -57,7 +58,8 @@ fn server_must_match_subject_alternative_names() {
 
 #[test]
 fn name_constraints_of_a_ca_are_enforced() {
-    let (ca, server) = (Identity::new("ca"), Identity::new("server"));
+    let ca = Identity::new("ca");
+    let server = Identity::new("server");
     for (permitted, excluded, name, is_allowed) in [
         (&["example"][..], &[][..], "example", true),
         (&["example"], &[], "a.example", true),

@@ -26,7 +26,8 @@ fn expect(case: &str, outcome: &str, expected: &str) {
 
 #[test]
 fn leaf_certificates() {
-    let (ca, client) = (Identity::new("ca"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let client = Identity::new("client");
     let ordinary = Template::client();
     let cases = [
         ("an ordinary client", ordinary.clone(), OK),
@@ -71,7 +72,8 @@ const ECDSA_SHA1: rustls::pki_types::AlgorithmIdentifier =
 
 #[test]
 fn root_certificates() {
-    let (ca, client) = (Identity::new("ca"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let client = Identity::new("client");
     let ordinary = Template::authority();
     let cases = [
         ("an ordinary authority", ordinary.clone(), OK),
@@ -104,7 +106,9 @@ fn root_certificates() {
 
 #[test]
 fn intermediate_certificates() {
-    let (ca, middle, client) = (Identity::new("ca"), Identity::new("middle"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let middle = Identity::new("middle");
+    let client = Identity::new("client");
     let ordinary = Template::authority();
     let root = |template: &Template| ca.certificate(&ca, template);
     let leaf = client.certificate(&middle, &Template::client());
@@ -138,7 +142,9 @@ fn intermediate_certificates() {
 
 #[test]
 fn untrusted_certificates() {
-    let (ca, other, client) = (Identity::new("ca"), Identity::new("ca"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let other = Identity::new("ca");
+    let client = Identity::new("client");
     let leaf = client.certificate(&ca, &Template::client());
     let same_name = other.certificate(&other, &Template::authority());
     expect("no trusted certificates", &verify(vec![], &[], &leaf), UNKNOWN);
@@ -165,7 +171,8 @@ fn untrusted_certificates() {
 
 #[test]
 fn rsa_keys_of_1024_bits() {
-    let (ca, client) = (Identity::with_small_rsa("ca"), Identity::with_small_rsa("client"));
+    let ca = Identity::with_small_rsa("ca");
+    let client = Identity::with_small_rsa("client");
     let root = ca.certificate(&ca, &Template::authority());
     expect("RSA 1024", &verify(vec![root], &[], &client.certificate(&ca, &Template::client())), OK);
     let same_name = Identity::with_small_rsa("ca");
@@ -190,7 +197,8 @@ fn number_of_verified_signatures_is_limited() {
 
 #[test]
 fn chain_is_valid_until_first_expiry() {
-    let (ca, client) = (Identity::new("ca"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let client = Identity::new("client");
     let root = ca.certificate(&ca, &Template { valid: (-DAY, 60), ..Template::authority() });
     let leaf = client.certificate(&ca, &Template::client());
     let now = Duration::from_secs(NOW as u64);
@@ -200,7 +208,8 @@ fn chain_is_valid_until_first_expiry() {
 
 #[test]
 fn malformed_certificates_are_rejected() {
-    let (ca, client) = (Identity::new("ca"), Identity::new("client"));
+    let ca = Identity::new("ca");
+    let client = Identity::new("client");
     let good = client.signed_by(&ca, &Template::client()).to_vec();
     let twice = vec![(99, false, vec![5, 0]), (99, false, vec![5, 0])];
     let constraints = vec![(19, true, vec![0x30, 5])];

@@ -226,7 +226,8 @@ impl Fixture {
     }
 
     pub(crate) fn start(storage: Arc<TestStorage>, config: Config) -> Fixture {
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let cache = WatchCache::start(storage.clone(), config, &tasks, stop.clone());
         Fixture { storage, cache, tasks, stop }
     }

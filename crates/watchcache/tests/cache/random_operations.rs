@@ -135,7 +135,8 @@ impl RandomRun {
                 changed |= map.remove(&key).is_some();
                 txn = txn.then(Op::delete(key));
             } else {
-                let (app, node) = (self.random.one(&APPS), self.random.one(&NODES));
+                let app = self.random.one(&APPS);
+                let node = self.random.one(&NODES);
                 txn = txn.then(Op::put(key.clone(), pod(app, node)));
                 map.insert(key, (app, node, next));
                 changed = true;
@@ -241,7 +242,8 @@ impl RandomRun {
         let interest = &client.interest;
         let chosen = |key: &str, app: &str, node: &str| {
             let mut segments = key.rsplit('/');
-            let (name, namespace) = (segments.next().unwrap(), segments.next().unwrap());
+            let name = segments.next().unwrap();
+            let namespace = segments.next().unwrap();
             interest.name.as_ref().is_none_or(|wanted| wanted == name)
                 && interest.namespace.as_ref().is_none_or(|wanted| wanted == namespace)
                 && interest.field.as_ref().is_none_or(|(_, wanted)| wanted == node)
@@ -295,7 +297,8 @@ impl RandomRun {
             }
             Delivery::Event(event) => event,
         };
-        let (key, shown) = (text(event.entry.key()), event.entry.mod_revision().get());
+        let key = text(event.entry.key());
+        let shown = event.entry.mod_revision().get();
         if client.listing {
             assert_eq!(event.kind, EventKind::Added, "{label}");
             assert!(client.objects.last_key_value().is_none_or(|(last, _)| *last < key), "{label}: order");

@@ -33,7 +33,8 @@ fn main() -> Result<(), Box<dyn Error>> {
                     (false, true) => "server_stream",
                     (true, true) => "bidi_stream",
                 };
-                let (service, name) = (format!("{}.{}", file.package(), service.name()), method.name());
+                let service = format!("{}.{}", file.package(), service.name());
+                let name = method.name();
                 write!(methods, "GrpcMethod {{ service: {service:?}, name: {name:?}, kind: {kind:?} }},")?;
             }
         }

@@ -105,7 +105,8 @@ impl Watch {
 /// Response of a healthy webhook.
 fn converted(question: &str) -> String {
     let question = parse(question.as_bytes()).unwrap();
-    let (request, to) = (&question["request"], question.text_at(&["request", "desiredAPIVersion"]));
+    let request = &question["request"];
+    let to = question.text_at(&["request", "desiredAPIVersion"]);
     let (old, new) = if to.ends_with("v2") { ("a", "b") } else { ("b", "a") };
     let objects = request["objects"].as_list().unwrap().iter().map(|object| {
         let mut object = object.clone();

@@ -13,11 +13,13 @@ type StreamData = (u32, Vec<u8>);
 
 pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
     let (from, to) = split(io);
-    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to));
+    let mut reader = Reader::new(from);
+    let mut writer = Writer::new(to);
     let (data_sender, mut data) = channel::<StreamData>(16);
     let (reply_sender, mut reply_receiver) = channel::<u32>(16);
     let reading = async {
-        let (mut pods, mut tasks) = (HashMap::<u32, OwnedWriteHalf>::new(), JoinSet::new());
+        let mut pods = HashMap::<u32, OwnedWriteHalf>::new();
+        let mut tasks = JoinSet::new();
         while let Ok(frame) = reader.next().await {
             match frame {
                 Frame::Opened { stream, headers } => {

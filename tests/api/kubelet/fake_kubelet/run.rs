@@ -80,7 +80,8 @@ async fn process(
         );
     };
     let mut stdin = child.stdin.take();
-    let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
+    let stdout = child.stdout.take().unwrap();
+    let stderr = child.stderr.take().unwrap();
     let reading = async {
         while let Some(input) = input.recv().await {
             match (input, &mut stdin) {

@@ -96,7 +96,8 @@ fn certificates(directory: &Directory) -> (ServerConfig, Files) {
             CertificateParams::new(vec![name.to_owned()]).unwrap().signed_by(&key, &issuer).unwrap();
         (certificate.pem(), key.serialize_pem())
     };
-    let ((own, own_key), (client, client_key)) = (signed("127.0.0.1"), signed("kube-apiserver"));
+    let (own, own_key) = signed("127.0.0.1");
+    let (client, client_key) = signed("kube-apiserver");
     let files = Files {
         ca: directory.write("ca.crt", &ca_pem),
         certificate: directory.write("client.crt", &client),
@@ -117,7 +118,8 @@ async fn serve(listener: TcpListener, acceptor: TlsAcceptor, shared: Arc<Shared>
     let mut connections = JoinSet::new();
     loop {
         let (tcp, _) = listener.accept().await.unwrap();
-        let (acceptor, shared) = (acceptor.clone(), Arc::clone(&shared));
+        let acceptor = acceptor.clone();
+        let shared = Arc::clone(&shared);
         connections.spawn(async move {
             // Connections without a client certificate are closed.
             let Ok(tls) = acceptor.accept(tcp).await else { return };
@@ -156,7 +158,8 @@ fn respond(
         let values = request.headers().get_all(name).iter().map(|value| value.to_str().unwrap());
         values.collect::<Vec<_>>().join(",")
     };
-    let (upgrade, key) = (header("upgrade"), header("sec-websocket-key"));
+    let upgrade = header("upgrade");
+    let key = header("sec-websocket-key");
     let is_websocket = upgrade == "websocket";
     let offered = header(if is_websocket { "sec-websocket-protocol" } else { "x-stream-protocol-version" });
     shared.spoken.lock().push(format!("{upgrade} {offered}"));
@@ -167,7 +170,8 @@ fn respond(
         _ => "v4.channel.k8s.io",
     };
     assert!(offered.split(',').any(|protocol| protocol.trim() == wanted), "{offered}");
-    let (client, directory) = (hyper::upgrade::on(&mut request), shared.container());
+    let client = hyper::upgrade::on(&mut request);
+    let directory = shared.container();
     streams.lock().spawn(async move {
         let client = TokioIo::new(client.await.unwrap());
         let forwards = target.what() == "portForward";

@@ -21,15 +21,18 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
     directory: PathBuf,
 ) {
     let (from, to) = split(io);
-    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to));
+    let mut reader = Reader::new(from);
+    let mut writer = Writer::new(to);
     let mut streams = HashMap::new();
     while streams.len() < expected(&target) {
         let Frame::Opened { stream, headers } = reader.next().await.unwrap() else { continue };
         writer.reply(stream).await.unwrap();
         streams.insert(headers["streamtype"].clone(), stream);
     }
-    let ((input_sender, input), (output_sender, mut output)) = (channel(4), channel(4));
-    let (stdin, resize) = (streams.get("stdin").copied(), streams.get("resize").copied());
+    let (input_sender, input) = channel(4);
+    let (output_sender, mut output) = channel(4);
+    let stdin = streams.get("stdin").copied();
+    let resize = streams.get("resize").copied();
     let reading = async {
         listen(&mut reader, stdin, resize, input_sender).await;
         std::future::pending::<()>().await;

@@ -18,7 +18,8 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send,
 {
     let (mut to_client, mut from_client) = client.split();
-    let ((input_sender, input), (output_sender, mut output)) = (channel(4), channel(4));
+    let (input_sender, input) = channel(4);
+    let (output_sender, mut output) = channel(4);
     let reading = async {
         while let Some(Ok(Message::Binary(bytes))) = from_client.next().await {
             let input = match bytes[0] {
@@ -58,7 +59,8 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send,
 {
     let (ours, theirs) = duplex(64 * 1024);
-    let ((mut to_client, mut from_client), (mut from_us, mut to_us)) = (client.split(), split(ours));
+    let (mut to_client, mut from_client) = client.split();
+    let (mut from_us, mut to_us) = split(ours);
     let up = async {
         while let Some(Ok(Message::Binary(bytes))) = from_client.next().await {
             to_us.write_all(&bytes).await.unwrap();

@@ -28,7 +28,8 @@ pub(super) struct User {
 
 impl User {
     pub(super) fn new(client: Client, journal: Arc<Journal>) -> User {
-        let (mirrors, config_maps) = (mirrors(&client), config_maps(&client));
+        let mirrors = mirrors(&client);
+        let config_maps = config_maps(&client);
         User { mirrors, config_maps, journal, wanted: BTreeMap::new(), deleted: BTreeSet::new() }
     }
 

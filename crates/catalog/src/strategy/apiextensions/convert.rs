@@ -189,7 +189,8 @@ mod tests {
                     {"strategy":"Webhook","webhookClientConfig":{"url":"u"},"conversionReviewVersions":["v1"]}}}"#,
             ),
         ] {
-            let (v1, v1beta1) = (parse(v1.as_bytes()).unwrap(), parse(v1beta1.as_bytes()).unwrap());
+            let v1 = parse(v1.as_bytes()).unwrap();
+            let v1beta1 = parse(v1beta1.as_bytes()).unwrap();
             let mut object = v1.clone();
             to_v1beta1(&mut object);
             assert_eq!(object, v1beta1);

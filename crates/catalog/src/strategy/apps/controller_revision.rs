@@ -17,7 +17,8 @@ impl Strategy for ControllerRevision {
 
 /// `kind.group/name`; kind and group are lowercase.
 fn controller_text(owner: &Value) -> String {
-    let (kind, name) = (owner.text_at(&["kind"]), owner.text_at(&["name"]));
+    let kind = owner.text_at(&["kind"]);
+    let name = owner.text_at(&["name"]);
     let group = GroupVersion::parse(owner.text_at(&["apiVersion"])).map(|version| version.group);
     match group {
         Ok(group) if !group.is_empty() => format!("{}/{name}", format!("{kind}.{group}").to_lowercase()),

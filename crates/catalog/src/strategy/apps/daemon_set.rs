@@ -62,7 +62,8 @@ impl Strategy for DaemonSet {
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
-        let (new, before) = (FieldValue::root(object, ty()), FieldValue::root(old, ty()));
+        let new = FieldValue::root(object, ty());
+        let before = FieldValue::root(old, ty());
         let changed = !new.get("spec.template").is_equal(&before.get("spec.template"));
         let number = generation(old).saturating_add(i64::from(changed));
         set_at(ty(), object, &GENERATION, number.to_string());

@@ -121,7 +121,8 @@ mod tests {
             ),
             (r#"[{"type":"Resource","resource":{"name":"cpu","target":{}}}]"#, "[]", "cpu: <unknown>/<auto>"),
         ] {
-            let (wanted, shown) = (parse(wanted.as_bytes()).unwrap(), parse(shown.as_bytes()).unwrap());
+            let wanted = parse(wanted.as_bytes()).unwrap();
+            let shown = parse(shown.as_bytes()).unwrap();
             assert_eq!(targets(wanted.items_at(&[]), shown.items_at(&[])), text);
         }
     }

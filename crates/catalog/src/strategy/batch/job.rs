@@ -129,7 +129,8 @@ fn shares_labels(object: &Value) -> bool {
 /// Adds the generated labels to the pod template, and the selector for them. Wrong values of the client stay, and
 /// validation rejects them.
 fn generate_selector(object: &mut Value) {
-    let (name, uid) = (object.name().to_owned(), object.uid().to_owned());
+    let name = object.name().to_owned();
+    let uid = object.uid().to_owned();
     let labels =
         NAME_LABELS.map(|label| (label, &name)).into_iter().chain(UID_LABELS.map(|label| (label, &uid)));
     for (label, value) in labels {
@@ -172,8 +173,8 @@ mod tests {
                    "backoffLimit":2147483647,"podReplacementPolicy":"Failed""#,
             ),
         ] {
-            let (given, wanted) =
-                (format!(r#"{{"spec":{{{spec}}}}}"#), format!(r#"{{"spec":{{{wanted},{rest}}}}}"#));
+            let given = format!(r#"{{"spec":{{{spec}}}}}"#);
+            let wanted = format!(r#"{{"spec":{{{wanted},{rest}}}}}"#);
             check_default(&Job, "v1", &[(&given, &wanted)]);
         }
     }

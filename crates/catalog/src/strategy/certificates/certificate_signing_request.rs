@@ -140,9 +140,10 @@ mod tests {
         let old = parse(
             br#"{"status":{"conditions":[{"type":"Approved","status":"True","reason":"a","lastUpdateTime":"t","lastTransitionTime":"t"}]}}"#,
         );
-        let (old, mut object) = (old.unwrap(), parse(
+        let old = old.unwrap();
+        let mut object = parse(
             br#"{"status":{"conditions":[{"type":"Failed","status":"True"},{"type":"Approved","status":"True","reason":"b"}]}}"#,
-        ).unwrap());
+        ).unwrap();
         let ctx =
             ValidationContext { subresource: "status", now_unix_seconds: 1, ..ValidationContext::default() };
         CertificateSigningRequest.prepare_for_subresource_update(&mut object, &old, &ctx);

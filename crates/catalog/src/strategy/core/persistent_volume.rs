@@ -42,7 +42,8 @@ impl Strategy for PersistentVolume {
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         const PHASE: [&str; 2] = ["status", "phase"];
         const SINCE: [&str; 2] = ["status", "lastPhaseTransitionTime"];
-        let (is_said, is_new) = (is_set(object, &SINCE), object.at(&SINCE) != old.at(&SINCE));
+        let is_said = is_set(object, &SINCE);
+        let is_new = object.at(&SINCE) != old.at(&SINCE);
         let since = match object.text_at(&PHASE) == old.text_at(&PHASE) {
             true if !is_said => old.at(&SINCE).cloned().unwrap_or_default(),
             false if !is_said || !is_new => Time::from_unix(ctx.now_unix_seconds).to_value(),

@@ -181,7 +181,8 @@ fn load_balancers(service: &Value) -> String {
 /// `port[:nodePort]/protocol,...`
 fn ports(service: &Value) -> String {
     let port = |port: &Value| {
-        let (number, protocol) = (count_at(port, &["port"]), port.text_at(&["protocol"]));
+        let number = count_at(port, &["port"]);
+        let protocol = port.text_at(&["protocol"]);
         match count_at(port, &["nodePort"]) {
             node if node > 0 => format!("{number}:{node}/{protocol}"),
             _ => format!("{number}/{protocol}"),

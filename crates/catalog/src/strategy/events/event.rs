@@ -170,7 +170,8 @@ mod tests {
         let core = r#"{"apiVersion":"v1","involvedObject":{"kind":"Pod"},"message":"n","count":1,
             "reportingComponent":"c","reason":"r","source":{}}"#;
         for (from, to) in [(new, core), (core, new)] {
-            let (mut made, mut wanted) = (parse(from.as_bytes()).unwrap(), parse(to.as_bytes()).unwrap());
+            let mut made = parse(from.as_bytes()).unwrap();
+            let mut wanted = parse(to.as_bytes()).unwrap();
             Event.convert("v1", "v1", &mut made);
             // The caller sets it.
             for object in [&mut made, &mut wanted] {

@@ -26,7 +26,8 @@ impl Strategy for Ingress {
 
 /// The first hosts. All rules after them are counted, even without a host.
 fn hosts(rules: &[Value]) -> String {
-    let (mut named, mut more) = (Vec::new(), false);
+    let mut named = Vec::new();
+    let mut more = false;
     for rule in rules {
         more |= named.len() == HOSTS_MAX;
         let host = rule.text_at(&["host"]);

@@ -24,7 +24,8 @@ impl Strategy for IngressClass {
 /// `Kind.group/name`
 fn parameters(reference: Option<&Value>) -> String {
     let Some(reference) = reference.filter(|value| !value.is_null()) else { return "<none>".to_owned() };
-    let (kind, name) = (reference.text_at(&["kind"]), reference.text_at(&["name"]));
+    let kind = reference.text_at(&["kind"]);
+    let name = reference.text_at(&["name"]);
     match reference.get("apiGroup").and_then(Value::as_str) {
         Some(group) => format!("{kind}.{group}/{name}"),
         None => format!("{kind}/{name}"),

@@ -89,7 +89,8 @@ mod tests {
     }
 
     fn check(convert: fn(&str, &str, &mut Value, &[&str]), nested: &str, flat: &str) {
-        let (nested, flat) = (parse(nested.as_bytes()).unwrap(), parse(flat.as_bytes()).unwrap());
+        let nested = parse(nested.as_bytes()).unwrap();
+        let flat = parse(flat.as_bytes()).unwrap();
         let mut object = nested.clone();
         convert("v1", "v1beta2", &mut object, &["r"]);
         assert_eq!(object, nested);

@@ -100,7 +100,8 @@ fn drop_deallocated_status(claim: &mut Value, old: &Value) {
 
 fn state(object: &Value) -> String {
     let given = |path: &[&str]| object.at(path).is_some_and(|value| !value.is_null());
-    let (deleted, allocated) = (given(&["metadata", "deletionTimestamp"]), given(&["status", "allocation"]));
+    let deleted = given(&["metadata", "deletionTimestamp"]);
+    let allocated = given(&["status", "allocation"]);
     let reserved = allocated && !object.items_at(&["status", "reservedFor"]).is_empty();
     let words = [
         (deleted, "deleted"),
@@ -124,7 +125,8 @@ mod tests {
                 let device = |name: &&str| format!(r#"{{"driver":"d","pool":"p","device":"{name}"}}"#);
                 names.iter().map(device).collect::<Vec<_>>().join(",")
             };
-            let (allocated, statuses) = (list(allocated), list(statuses));
+            let allocated = list(allocated);
+            let statuses = list(statuses);
             let text = format!(
                 r#"{{"status":{{"allocation":{{"devices":{{"results":[{allocated}]}}}},"devices":[{statuses}]}}}}"#
             );

@@ -43,7 +43,8 @@ pub(super) fn mutating_operations(field: &FieldValue<'_>, errors: &mut ErrorList
 
 /// Upstream: admissionregistration.validateNamedRuleWithOperations
 fn named_rule(rule: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (objects, mut seen) = (rule.get("resourceNames"), Lookup::new());
+    let objects = rule.get("resourceNames");
+    let mut seen = Lookup::new();
     for (name, value) in objects.items().zip(objects.list()) {
         errors.extend(name.each_invalid(names::path_segment_name(name.text())));
         if !seen.add(value.as_str().unwrap_or_default()) {
@@ -94,7 +95,8 @@ fn rule_resources(list: &FieldValue<'_>, errors: &mut ErrorList) {
     if list.is_empty() {
         errors.push(list.required(""));
     }
-    let (mut all_of_resource, mut of_all_resources) = (Lookup::new(), Lookup::new());
+    let mut all_of_resource = Lookup::new();
+    let mut of_all_resources = Lookup::new();
     let mut last_is_bare = false;
     for (item, value) in list.items().zip(list.list()) {
         let text = value.as_str().unwrap_or_default();

@@ -28,7 +28,8 @@ impl Validation for ValidatingAdmissionPolicy {
         metadata_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
         let compiler = policy_spec(&spec, |_, _| {}, errors);
-        let (validations, annotations) = (spec.get("validations"), spec.get("auditAnnotations"));
+        let validations = spec.get("validations");
+        let annotations = spec.get("auditAnnotations");
         if validations.is_empty() && annotations.is_empty() {
             let words = "validations or auditAnnotations must contain at least one item";
             errors.push(validations.required(words));
@@ -108,7 +109,8 @@ fn policy_spec(
     } else {
         errors.push(constraints.required(""));
     }
-    let (has_params, variables) = (spec.get("paramKind").is_set(), spec.get("variables"));
+    let has_params = spec.get("paramKind").is_set();
+    let variables = spec.get("variables");
     match_conditions(&spec.get("matchConditions"), has_params, errors);
     let mut compiler = Compiler::new(has_params);
     if !variables.is_empty() {
@@ -120,7 +122,8 @@ fn policy_spec(
 
 /// Upstream: admissionregistration.validateParamKind
 fn param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (api_version, kind) = (field.get("apiVersion"), field.get("kind"));
+    let api_version = field.get("apiVersion");
+    let kind = field.get("kind");
     let mut part = |text: &str, messages: Vec<String>| {
         if !messages.is_empty() {
             errors.push(api_version.with_value(&Value::from(text)).invalid(messages.join(",")));
@@ -164,7 +167,8 @@ fn validation(validation: &FieldValue<'_>, compiler: &Compiler, errors: &mut Err
         );
     }
     let is_blank = |field: &FieldValue<'_>| !field.is_empty() && field.text().trim().is_empty();
-    let (computed, message) = (validation.get("messageExpression"), validation.get("message"));
+    let computed = validation.get("messageExpression");
+    let message = validation.get("message");
     if is_blank(&computed) {
         errors.push(computed.invalid("must be non-empty if specified"));
     } else if !computed.is_empty() {
@@ -196,7 +200,8 @@ fn audit_annotations(
     }
     let mut seen = Lookup::new();
     for (annotation, value) in annotations.items().zip(annotations.list()) {
-        let (key, expression) = (annotation.get("key"), annotation.get("valueExpression"));
+        let key = annotation.get("key");
+        let expression = annotation.get("valueExpression");
         if policy.is_empty() {
             errors.push(key.invalid("requires metadata.name be non-empty"));
         } else {
@@ -226,7 +231,8 @@ fn audit_annotations(
 /// Upstream: admissionregistration.validateFieldRef
 fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     for warning in status.get("typeChecking.expressionWarnings").items() {
-        let (text, field) = (warning.get("warning"), warning.get("fieldRef"));
+        let text = warning.get("warning");
+        let field = warning.get("fieldRef");
         if text.is_empty() {
             errors.push(text.required(""));
         }

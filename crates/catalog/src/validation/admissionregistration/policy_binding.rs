@@ -84,7 +84,8 @@ fn binding_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: admissionregistration.validateParamRef
 fn param_ref(reference: &FieldValue<'_>, errors: &mut ErrorList) {
     const BOTH: &str = "name and selector are mutually exclusive";
-    let (name, selector) = (reference.get("name"), reference.get("selector"));
+    let name = reference.get("name");
+    let selector = reference.get("selector");
     if !name.is_empty() {
         errors.extend(name.each_invalid(names::path_segment_name(name.text())));
         errors.extend(selector.is_set().then(|| name.forbidden(BOTH)));

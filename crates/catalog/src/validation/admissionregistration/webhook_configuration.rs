@@ -52,7 +52,8 @@ impl ValidationOptions {
     /// Upstream: admissionregistration.mutatingWebhookHasInvalidLabelValueInSelector
     fn after(old: &FieldValue<'_>) -> ValidationOptions {
         let hooks = old.get("webhooks");
-        let (mut found, mut seen) = (ValidationOptions::default(), Lookup::new());
+        let mut found = ValidationOptions::default();
+        let mut seen = Lookup::new();
         for (hook, value) in hooks.items().zip(hooks.list()) {
             found.allow_side_effects |= !WITHOUT_SIDE_EFFECTS.contains(&hook.get("sideEffects").text());
             let reviews = hook.get("admissionReviewVersions");
@@ -76,7 +77,8 @@ fn configuration(
     errors: &mut ErrorList,
 ) {
     metadata_with_any_finalizer(object, ctx, errors);
-    let (hooks, mut seen) = (object.get("webhooks"), Lookup::new());
+    let hooks = object.get("webhooks");
+    let mut seen = Lookup::new();
     for (hook, value) in hooks.items().zip(hooks.list()) {
         webhook(&hook, strictness, errors);
         review_versions(&hook.get("admissionReviewVersions"), strictness, errors);

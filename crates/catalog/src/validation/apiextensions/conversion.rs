@@ -16,8 +16,8 @@ pub(super) fn conversion(conversion: &FieldValue<'_>, options: &Options<'_>, err
         "None" | "Webhook" => {}
         _ => errors.push(strategy.not_supported(&["None", "Webhook"])),
     }
-    let (config, reviews) =
-        (conversion.get("webhookClientConfig"), conversion.get("conversionReviewVersions"));
+    let config = conversion.get("webhookClientConfig");
+    let reviews = conversion.get("conversionReviewVersions");
     if strategy.text() != "Webhook" {
         let words = "should not be set when strategy is not set to Webhook";
         if config.is_set() {

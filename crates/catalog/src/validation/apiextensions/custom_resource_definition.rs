@@ -17,7 +17,8 @@ pub(super) struct CustomResourceDefinition;
 impl Validation for CustomResourceDefinition {
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinition
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        let (spec, value) = (object.get("spec"), object.value());
+        let spec = object.get("spec");
+        let value = object.value();
         let wanted =
             format!("{}.{}", value.text_at(&["spec", "names", "plural"]), value.text_at(&["spec", "group"]));
         let name_check = |name: &str, is_prefix: bool| {
@@ -49,7 +50,8 @@ impl Validation for CustomResourceDefinition {
             return status(object, errors);
         }
         let mut of_spec = ErrorList::new();
-        let (new_spec, old_spec) = (object.get("spec"), old.get("spec"));
+        let new_spec = object.get("spec");
+        let old_spec = old.get("spec");
         spec::spec(&new_spec, &Options::strict_after(old), &mut of_spec);
         if !of_spec.is_empty() {
             // Only now it matters which errors the old CRD has: finding them takes as long as validation.
@@ -112,7 +114,8 @@ fn stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
         return errors.push(stored.invalid("must have at least one stored version"));
     }
     let names = || stored.list().iter().map(|name| name.as_str().unwrap_or_default());
-    let (last, mut declared) = (Lookup::last(names()), Lookup::new());
+    let last = Lookup::last(names());
+    let mut declared = Lookup::new();
     for version in object.value().items_at(&["spec", "versions"]) {
         let name = version.text_at(&["name"]);
         // A second version of the same name does not count as stored.

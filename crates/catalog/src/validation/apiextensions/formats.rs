@@ -17,10 +17,12 @@ pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) ->
 
 /// Formats that are not checked, each once.
 fn unrecognized<'a>(crd: &FieldValue<'a>) -> Vec<&'a str> {
-    let (mut found, mut seen) = (Vec::new(), Lookup::new());
+    let mut found = Vec::new();
+    let mut seen = Lookup::new();
     for schema in crd.value().get("spec").into_iter().flat_map(of_spec) {
         walk::each(schema, &mut |schema: &'a Value| {
-            let (ty, format) = (schema.text_at(&["type"]), schema.text_at(&["format"]));
+            let ty = schema.text_at(&["type"]);
+            let format = schema.text_at(&["format"]);
             let is_checked = (ty.is_empty() || SchemaType::parse(ty).is_some())
                 && Format::of(format, SchemaType::parse(ty)).is_some();
             if !format.is_empty() && !is_checked && seen.add(format) {

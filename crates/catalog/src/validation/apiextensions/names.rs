@@ -22,7 +22,8 @@ pub(super) fn names(names: &FieldValue<'_>, errors: &mut ErrorList) {
     }
     let short_names = names.get("shortNames");
     short_names.items().for_each(|name| label(&name, name.text(), "", errors));
-    let (kind, list_kind) = (names.get("kind"), names.get("listKind"));
+    let kind = names.get("kind");
+    let list_kind = names.get("listKind");
     if !kind.is_empty() && kind.text() == list_kind.text() {
         errors.push(list_kind.invalid("kind and listKind may not be the same"));
     }

@@ -90,7 +90,8 @@ fn had_too_many(holder: &FieldValue<'_>, location: SchemaLocation, options: &Opt
     });
     let fields = |holder: &Value| holder.get("selectableFields").cloned().unwrap_or_default();
     old.is_some_and(|old| {
-        let (old, new) = (fields(old), fields(holder.value()));
+        let old = fields(old);
+        let new = fields(holder.value());
         old == new && old.as_list().is_some_and(|old| old.len() > FIELDS_MAX)
     })
 }

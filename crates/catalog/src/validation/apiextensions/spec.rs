@@ -37,7 +37,9 @@ pub(super) fn spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut Er
     let versions = spec.get("versions");
     // Without any in a version, the subresources in the spec are those of all versions.
     let have_own = versions.list().iter().any(|version| is_set(version, &["subresources"]));
-    let (mut seen, mut is_unique, mut stored) = (Lookup::new(), true, 0);
+    let mut seen = Lookup::new();
+    let mut is_unique = true;
+    let mut stored = 0;
     for (field, value) in versions.items().zip(versions.list()) {
         stored += usize::from(field.get("storage").flag());
         is_unique &= seen.add(value.text_at(&["name"]));

@@ -398,9 +398,8 @@ fn update_keeps_errors_of_old_schema() {
 
 #[test]
 fn established_crd_keeps_scope_and_kind() {
-    let (old, changed) = (schema(r#"{"type":"object"}"#), |from: &str, to: &str| {
-        schema(r#"{"type":"object"}"#).replace(from, to)
-    });
+    let old = schema(r#"{"type":"object"}"#);
+    let changed = |from: &str, to: &str| schema(r#"{"type":"object"}"#).replace(from, to);
     assert_eq!(update_errors(KIND, &old, &changed("Namespaced", "Cluster")), [""; 0]);
     let group = changed(r#""group":"example.com""#, r#""group":"a.com""#);
     assert_eq!(

@@ -103,8 +103,10 @@ fn path_error(path: &str) -> Option<&'static str> {
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceColumnDefinition
 pub(super) fn columns(columns: &FieldValue<'_>, errors: &mut ErrorList) {
     for column in columns.items() {
-        let (name, ty, format, path) =
-            (column.get("name"), column.get("type"), column.get("format"), column.get("JSONPath"));
+        let name = column.get("name");
+        let ty = column.get("type");
+        let format = column.get("format");
+        let path = column.get("JSONPath");
         if name.is_empty() {
             errors.push(name.required(""));
         }

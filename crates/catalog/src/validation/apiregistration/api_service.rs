@@ -20,7 +20,8 @@ impl Validation for ApiService {
     /// Upstream: kube-aggregator/apis/apiregistration.ValidateAPIService
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let spec = object.get("spec");
-        let (group, version) = (spec.get("group"), spec.get("version"));
+        let group = spec.get("group");
+        let version = spec.get("version");
         let validate_name = |name: &str, _prefix: bool| name_errors(name, group.text(), version.text());
         errors.extend(object_meta::validate(object.value(), false, validate_name));
         if !group.text().is_empty() {
@@ -77,8 +78,9 @@ fn priority(field: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
 
 /// Service of an extension API server. Without one the API is served locally.
 fn server(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (service, bundle, insecure) =
-        (spec.get("service"), spec.get("caBundle"), spec.get("insecureSkipTLSVerify"));
+    let service = spec.get("service");
+    let bundle = spec.get("caBundle");
+    let insecure = spec.get("insecureSkipTLSVerify");
     if !service.is_set() {
         if !bundle.text().is_empty() {
             let size = base64::decode(bundle.text().as_bytes()).map_or(0, |bytes| bytes.len());

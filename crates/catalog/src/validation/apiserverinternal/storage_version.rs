@@ -56,8 +56,10 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: apiserverinternal.validateServerStorageVersion
 fn server_versions(server: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (id, written) = (server.get("apiServerID"), server.get("encodingVersion"));
-    let (read, served) = (server.get("decodableVersions"), server.get("servedVersions"));
+    let id = server.get("apiServerID");
+    let written = server.get("encodingVersion");
+    let read = server.get("decodableVersions");
+    let served = server.get("servedVersions");
     errors.extend(id.each_invalid(names::dns1123_subdomain(id.text())));
     api_version(&written, errors);
     read.items().for_each(|version| api_version(&version, errors));

@@ -40,7 +40,8 @@ impl Validation for ControllerRevision {
         metadata(object, ctx, errors);
         non_negative(&object.get("revision"), errors);
         // The encoded bytes are compared: the same members in another order are a change.
-        let (data, before) = (object.get("data"), old.get("data"));
+        let data = object.get("data");
+        let before = old.get("data");
         if reprinted(data.value()) != reprinted(before.value())
             || raw::hides_change(data.value(), before.value())
         {

@@ -57,7 +57,8 @@ fn spec(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let (selector, template) = (spec.get("selector"), spec.get("template"));
+    let selector = spec.get("selector");
+    let template = spec.get("template");
     ratcheted_selector(&selector, old_selector, errors);
     if let Ok(selector) = LabelSelector::from_document(selector.value()) {
         matches_template(&selector, &template, errors);

@@ -7,7 +7,8 @@ use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
 ///
 /// Upstream: apps.ValidateRollingUpdateDeployment
 pub(super) fn of_deployment(update: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (unavailable, surge) = (update.get("maxUnavailable"), update.get("maxSurge"));
+    let unavailable = update.get("maxUnavailable");
+    let surge = update.get("maxSurge");
     int_or_percent(&unavailable, errors);
     int_or_percent(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {
@@ -20,7 +21,8 @@ pub(super) fn of_deployment(update: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: apps.ValidateRollingUpdateDaemonSet
 pub(super) fn of_daemon_set(update: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (unavailable, surge) = (update.get("maxUnavailable"), update.get("maxSurge"));
+    let unavailable = update.get("maxUnavailable");
+    let surge = update.get("maxSurge");
     int_or_percent(&unavailable, errors);
     int_or_percent(&surge, errors);
     at_most_100_percent(&unavailable, errors);

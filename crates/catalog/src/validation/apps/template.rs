@@ -9,7 +9,8 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 ///
 /// Upstream: apps.ValidatePodTemplateSpecForReplicaSet
 pub(super) fn replica_template(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    let (selector, template) = (spec.get("selector"), spec.get("template"));
+    let selector = spec.get("selector");
+    let template = spec.get("template");
     match LabelSelector::from_document(selector.value()) {
         Err(_) => errors.push(selector.invalid("invalid label selector")),
         Ok(selector) => {
@@ -22,7 +23,8 @@ pub(super) fn replica_template(spec: &FieldValue<'_>, options: &PodOptions<'_>, 
 
 /// `restartPolicy` is Always, and there is no `activeDeadlineSeconds`.
 pub(super) fn restart_always(template: &FieldValue<'_>, kind: &str, errors: &mut ErrorList) {
-    let (policy, deadline) = (template.get("spec.restartPolicy"), template.get("spec.activeDeadlineSeconds"));
+    let policy = template.get("spec.restartPolicy");
+    let deadline = template.get("spec.activeDeadlineSeconds");
     if policy.text() != "Always" {
         errors.push(policy.not_supported(&["Always"]));
     }

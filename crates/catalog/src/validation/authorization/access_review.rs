@@ -35,8 +35,8 @@ impl Validation for AccessReview {
         if !is_local {
             return;
         }
-        let (resource, path) =
-            (object.get("spec.resourceAttributes"), object.get("spec.nonResourceAttributes"));
+        let resource = object.get("spec.resourceAttributes");
+        let path = object.get("spec.nonResourceAttributes");
         let namespace = resource.get("namespace");
         if resource.is_set() && namespace.text() != metadata.get("namespace").text() {
             let text = Value::from(namespace.text());
@@ -51,7 +51,8 @@ impl Validation for AccessReview {
 impl AccessReview {
     /// Upstream: authorization.ValidateSubjectAccessReviewSpec, authorization.ValidateSelfSubjectAccessReviewSpec
     fn spec(self, spec: &FieldValue<'_>, errors: &mut ErrorList) {
-        let (resource, path) = (spec.get("resourceAttributes"), spec.get("nonResourceAttributes"));
+        let resource = spec.get("resourceAttributes");
+        let path = spec.get("nonResourceAttributes");
         if resource.is_set() && path.is_set() {
             errors.push(path.invalid("cannot be specified in combination with resourceAttributes"));
         }
@@ -60,7 +61,8 @@ impl AccessReview {
             errors.push(resource.with_value(&Value::Null).invalid(detail));
         }
         if self != AccessReview::SelfSubject {
-            let (user, groups) = (spec.get("user"), spec.get("groups"));
+            let user = spec.get("user");
+            let groups = spec.get("groups");
             if user.text().is_empty() && groups.is_empty() {
                 let empty = Value::from("");
                 errors
@@ -85,7 +87,8 @@ fn selector(
     if !selector.is_set() {
         return;
     }
-    let (raw, requirements) = (selector.get("rawSelector"), selector.get("requirements"));
+    let raw = selector.get("rawSelector");
+    let requirements = selector.get("requirements");
     match (raw.text().is_empty(), requirements.is_empty()) {
         (false, false) => errors.push(raw.invalid("may not specified at the same time as requirements")),
         (true, true) => {

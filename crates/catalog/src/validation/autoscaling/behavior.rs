@@ -14,7 +14,8 @@ pub(super) fn scaling_rules(rules: &FieldValue<'_>, errors: &mut ErrorList) {
     if !rules.is_set() {
         return;
     }
-    let (window, select) = (rules.get("stabilizationWindowSeconds"), rules.get("selectPolicy"));
+    let window = rules.get("stabilizationWindowSeconds");
+    let select = rules.get("selectPolicy");
     if window.int() < 0 {
         errors.push(window.invalid("must be greater than or equal to zero"));
     }
@@ -36,7 +37,8 @@ pub(super) fn scaling_rules(rules: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: autoscaling.validateScalingPolicy
 fn policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (ty, period) = (policy.get("type"), policy.get("periodSeconds"));
+    let ty = policy.get("type");
+    let period = policy.get("periodSeconds");
     if !matches!(ty.text(), "Pods" | "Percent") {
         errors.push(ty.not_supported(&["Percent", "Pods"]));
     }

@@ -48,8 +48,8 @@ fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates
     let metrics = spec.get("metrics");
     let described = old.map_or(VersionRule::Any, described_version_rule);
     metrics.items().for_each(|item| metric(&item, described, errors));
-    let (min, mut types) =
-        (spec.get("minReplicas"), metrics.list().iter().map(|metric| metric.text_at(&["type"])));
+    let min = spec.get("minReplicas");
+    let mut types = metrics.list().iter().map(|metric| metric.text_at(&["type"]));
     // Without pods there are no resource metrics of them.
     if min.is_set() && min.int() == 0 && !types.any(|ty| matches!(ty, "Object" | "External")) {
         let detail =
@@ -66,7 +66,8 @@ fn replicas(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let (min, max) = (spec.get("minReplicas"), spec.get("maxReplicas"));
+    let min = spec.get("minReplicas");
+    let max = spec.get("maxReplicas");
     let had_zero = old.is_some_and(|old| {
         let min = old.get("minReplicas");
         min.is_set() && min.int() == 0

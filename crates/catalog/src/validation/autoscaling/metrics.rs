@@ -136,7 +136,8 @@ fn one_of_targets(source: &FieldValue<'_>, members: [&str; 2], detail: &str, err
 /// Upstream: autoscaling.validateMetricTarget
 fn target(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let target = source.get("target");
-    let (ty, utilization) = (target.get("type"), target.get("averageUtilization"));
+    let ty = target.get("type");
+    let utilization = target.get("averageUtilization");
     if ty.text().is_empty() {
         errors.push(ty.required("must specify a metric target type"));
     }

@@ -64,7 +64,8 @@ impl Validation for CertificateSigningRequest {
         check(object, Some(old), errors);
         let updated = object.get("status.conditions");
         conditions::changes(&updated, &old.get("status.conditions"), ctx.subresource, errors);
-        let (certificate, before) = (object.get("status.certificate"), old.get("status.certificate"));
+        let certificate = object.get("status.certificate");
+        let before = old.get("status.certificate");
         if certificate.value() != before.value() {
             if ctx.subresource != "status" {
                 errors.push(certificate.forbidden("updates may not set certificate content"));
@@ -80,8 +81,10 @@ impl Validation for CertificateSigningRequest {
 fn check(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     errors.extend(object_meta::validate(object.value(), false, |_, _| Vec::new()));
     errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
-    let (spec, old_spec) = (object.get("spec"), old.map(|old| old.get("spec")));
-    let (request, seconds) = (spec.get("request"), spec.get("expirationSeconds"));
+    let spec = object.get("spec");
+    let old_spec = old.map(|old| old.get("spec"));
+    let request = spec.get("request");
+    let seconds = spec.get("expirationSeconds");
     if let Err(problem) = pkcs10::check(&bytes(&request)) {
         errors.push(request.invalid(problem));
     }
@@ -93,8 +96,8 @@ fn check(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Err
     }
     let old_conditions = old.map(|old| old.get("status.conditions"));
     conditions::conditions(&object.get("status.conditions"), old_conditions.as_ref(), errors);
-    let (certificate, before) =
-        (object.get("status.certificate"), old.map(|old| old.get("status.certificate")));
+    let certificate = object.get("status.certificate");
+    let before = old.map(|old| old.get("status.certificate"));
     if before
         .is_some_and(|old| old.value() == certificate.value() || certificate_problem(&bytes(&old)).is_some())
     {

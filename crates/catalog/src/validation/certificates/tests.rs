@@ -102,7 +102,8 @@ fn status_errors(conditions: &[String]) -> String {
 
 #[test]
 fn conditions_change_only_by_approval() {
-    let (approved, denied) = (condition("Approved", "True"), condition("Denied", "True"));
+    let approved = condition("Approved", "True");
+    let denied = condition("Denied", "True");
     let yes = status_errors(std::slice::from_ref(&approved));
     check_update(KIND, "approval", &good(""), &yes, &[]);
     check_update(

@@ -32,14 +32,16 @@ impl Validation for Lease {
 
 /// Upstream: coordination.ValidateLeaseSpec
 fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (duration, transitions) = (spec.get("leaseDurationSeconds"), spec.get("leaseTransitions"));
+    let duration = spec.get("leaseDurationSeconds");
+    let transitions = spec.get("leaseTransitions");
     if duration.is_set() && duration.int() <= 0 {
         errors.push(duration.invalid("must be greater than 0"));
     }
     if transitions.int() < 0 {
         errors.push(transitions.invalid("must be greater than or equal to 0"));
     }
-    let (way, preferred) = (spec.get("strategy"), spec.get("preferredHolder"));
+    let way = spec.get("strategy");
+    let preferred = spec.get("preferredHolder");
     if way.is_set() {
         strategy(&way, errors);
     }

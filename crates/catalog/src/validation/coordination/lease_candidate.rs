@@ -44,7 +44,8 @@ fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     if lease.text().is_empty() {
         errors.push(lease.required(""));
     }
-    let (emulated, binary) = (spec.get("emulationVersion"), spec.get("binaryVersion"));
+    let emulated = spec.get("emulationVersion");
+    let binary = spec.get("binaryVersion");
     let emulation = version(&emulated, errors);
     if binary.text().is_empty() {
         errors.push(binary.required(""));

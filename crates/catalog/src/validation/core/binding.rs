@@ -10,7 +10,8 @@ impl Validation for Binding {
     /// Upstream: core.ValidatePodBinding
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let target = object.get("target");
-        let (kind, name) = (target.get("kind"), target.get("name"));
+        let kind = target.get("kind");
+        let name = target.get("name");
         if !matches!(kind.text(), "" | "Node") {
             errors.push(kind.not_supported(&["Node", "<empty>"]));
         }

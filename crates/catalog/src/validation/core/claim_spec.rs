@@ -47,7 +47,8 @@ fn selector(selector: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mu
 
 /// Known access modes. ReadWriteOncePod excludes others.
 pub(in crate::validation) fn access_modes(modes: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (mut alone, mut shared) = (false, false);
+    let mut alone = false;
+    let mut shared = false;
     for mode in modes.list() {
         match mode.as_str().unwrap_or_default() {
             "ReadWriteOncePod" => alone = true,
@@ -61,9 +62,11 @@ pub(in crate::validation) fn access_modes(modes: &FieldValue<'_>, errors: &mut E
 }
 
 fn size(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (requests, resources) = (spec.get("resources.requests"), spec.get("resources"));
+    let requests = spec.get("resources.requests");
+    let resources = spec.get("resources");
     // kube-apiserver reports the path without `requests`.
-    let (size, field) = (requests.key("storage"), resources.key("storage"));
+    let size = requests.key("storage");
+    let field = resources.key("storage");
     if size.is_set() {
         positive_quantity(&size.reported_at(&field), errors);
     } else {
@@ -79,7 +82,8 @@ fn class(class: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// `dataSource` and `dataSourceRef`, which must agree.
 fn data_sources(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    let (source, reference) = (spec.get("dataSource"), spec.get("dataSourceRef"));
+    let source = spec.get("dataSource");
+    let reference = spec.get("dataSourceRef");
     for field in [&source, &reference].into_iter().filter(|field| field.is_set()) {
         data_source(field, old, errors);
     }
@@ -98,7 +102,8 @@ fn data_sources(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mu
 
 /// Upstream: core.validateDataSource, core.validateDataSourceRef
 fn data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    let (kind, group) = (source.get("kind"), source.get("apiGroup"));
+    let kind = source.get("kind");
+    let group = source.get("apiGroup");
     for member in [&source.get("name"), &kind] {
         if member.text().is_empty() {
             errors.push(member.required(""));

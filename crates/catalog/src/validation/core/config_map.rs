@@ -16,7 +16,8 @@ impl Validation for ConfigMap {
     /// Upstream: core.ValidateConfigMap
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (data, binary) = (object.get("data"), object.get("binaryData"));
+        let data = object.get("data");
+        let binary = object.get("binaryData");
         let mut size = 0;
         for (key, value) in data.entries() {
             errors.extend(value.with_value(&key.into()).each_invalid(names::config_map_key(key)));

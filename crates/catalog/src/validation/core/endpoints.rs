@@ -57,7 +57,8 @@ impl Validation for Endpoints {
 
 /// Upstream: core.validateEndpointSubsets
 fn subset(subset: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    let (ready, not_ready) = (subset.get("addresses"), subset.get("notReadyAddresses"));
+    let ready = subset.get("addresses");
+    let not_ready = subset.get("notReadyAddresses");
     if ready.is_empty() && not_ready.is_empty() {
         errors.push(subset.required("must specify `addresses` or `notReadyAddresses`"));
     }
@@ -69,7 +70,9 @@ fn subset(subset: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) 
 
 /// Upstream: core.validateEndpointAddress
 fn address(address: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    let (ip, hostname, node) = (address.get("ip"), address.get("hostname"), address.get("nodeName"));
+    let ip = address.get("ip");
+    let hostname = address.get("hostname");
+    let node = address.get("nodeName");
     legacy_ip(&ip, &Lookup::new(), gates, errors);
     if !hostname.text().is_empty() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
@@ -82,7 +85,8 @@ fn address(address: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList
 
 /// Upstream: core.validateEndpointPort
 fn port(port: &FieldValue<'_>, needs_name: bool, errors: &mut ErrorList) {
-    let (name, number) = (port.get("name"), port.get("port"));
+    let name = port.get("name");
+    let number = port.get("port");
     if !name.text().is_empty() {
         errors.extend(name.each_invalid(names::dns1123_label(name.text())));
     } else if needs_name {

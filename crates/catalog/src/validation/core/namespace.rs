@@ -54,7 +54,8 @@ fn finalizer(name: &FieldValue<'_>, errors: &mut ErrorList) {
 
 fn phase(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let status = object.get("status");
-    let (phase, error_path) = (status.get("phase"), status.error_path("Phase"));
+    let phase = status.get("phase");
+    let error_path = status.error_path("Phase");
     let is_deleted = object.get("metadata.deletionTimestamp").is_set();
     let (wanted, deletion) = if is_deleted { ("Terminating", "not empty") } else { ("Active", "empty") };
     if phase.text() != wanted {

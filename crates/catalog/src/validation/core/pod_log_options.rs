@@ -13,7 +13,8 @@ impl Validation for PodLogOptions {
     /// Upstream: core.ValidatePodLogOptions
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         non_negative(&object.get("tailLines"), errors);
-        let (limit, since) = (object.get("limitBytes"), object.get("sinceSeconds"));
+        let limit = object.get("limitBytes");
+        let since = object.get("sinceSeconds");
         if limit.is_set() && limit.int() < 1 {
             errors.push(limit.invalid("must be greater than 0"));
         }

@@ -54,7 +54,8 @@ impl Validation for ReplicationController {
 /// Upstream: core.ValidateReplicationControllerSpec, core.ValidateNonEmptySelector, core.ValidatePodTemplateSpecForRC
 fn spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     non_negative(&spec.get("minReadySeconds"), errors);
-    let (selector, replicas) = (spec.get("selector"), spec.get("replicas"));
+    let selector = spec.get("selector");
+    let replicas = spec.get("replicas");
     if selector.is_empty() {
         errors.push(selector.required(""));
     }
@@ -105,7 +106,8 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Fields that annotations keep are immutable.
 fn non_convertible(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (selector, before) = (object.get("spec.selector"), old.get("spec.selector"));
+    let selector = object.get("spec.selector");
+    let before = old.get("spec.selector");
     let annotations = old.get("metadata.annotations");
     for (key, value) in annotations.entries().filter(|(key, _)| key.starts_with(NON_CONVERTIBLE)) {
         let Some((_, member)) = key.split_once('/').filter(|(_, member)| !member.contains('/')) else {

@@ -34,7 +34,8 @@ fn endpoint(endpoint: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &m
         errors.push(addresses.too_many(ADDRESSES_MAX));
     }
     addresses.items().for_each(|item| address(&item, &addresses, ty, gates, errors));
-    let (node, hostname) = (endpoint.get("nodeName"), endpoint.get("hostname"));
+    let node = endpoint.get("nodeName");
+    let hostname = endpoint.get("hostname");
     if node.is_set() {
         errors.extend(node.each_invalid(names::dns1123_subdomain(node.text())));
     }

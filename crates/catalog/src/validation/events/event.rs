@@ -67,7 +67,8 @@ impl Validation for Event {
         ] {
             immutable(&object.get(name), &old.get(name), errors);
         }
-        let (reporter, error_path) = (object.get("reportingComponent"), object.error_path(REPORTER));
+        let reporter = object.get("reportingComponent");
+        let error_path = object.error_path(REPORTER);
         immutable(&reporter.reported_at(&error_path), &old.get("reportingComponent"), errors);
         immutable(&object.get("reportingInstance"), &old.get("reportingInstance"), errors);
     }

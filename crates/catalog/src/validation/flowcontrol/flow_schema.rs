@@ -15,7 +15,8 @@ impl Validation for FlowSchema {
     /// Upstream: flowcontrol.ValidateFlowSchema, flowcontrol.ValidateFlowSchemaSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (name, spec) = (object.value().name(), object.get("spec"));
+        let name = object.value().name();
+        let spec = object.get("spec");
         precedence(&spec.get("matchingPrecedence"), name, errors);
         distinguisher(&spec.get("distinguisherMethod"), errors);
         let level = spec.get("priorityLevelConfiguration.name");

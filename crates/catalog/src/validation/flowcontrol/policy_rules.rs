@@ -17,7 +17,8 @@ pub(super) fn with_subjects(rule: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.push(subjects.required("subjects must contain at least one value"));
     }
     subjects.items().for_each(|item| subject(&item, errors));
-    let (resources, paths) = (rule.get("resourceRules"), rule.get("nonResourceRules"));
+    let resources = rule.get("resourceRules");
+    let paths = rule.get("nonResourceRules");
     if resources.len() + paths.len() == 0 {
         errors.push(rule.required("at least one of resourceRules and nonResourceRules has to be non-empty"));
     }
@@ -28,8 +29,9 @@ pub(super) fn with_subjects(rule: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: flowcontrol.ValidateFlowSchemaResourcePolicyRule
 fn for_resources(rule: &FieldValue<'_>, errors: &mut ErrorList) {
     verbs(&rule.get("verbs"), errors);
-    let (groups, resources, namespaces) =
-        (rule.get("apiGroups"), rule.get("resources"), rule.get("namespaces"));
+    let groups = rule.get("apiGroups");
+    let resources = rule.get("resources");
+    let namespaces = rule.get("namespaces");
     non_empty(&groups, "resource rules must supply at least one api group", errors);
     wildcard_alone(&groups, "api groups", errors);
     non_empty(&resources, "resource rules must supply at least one resource", errors);

@@ -21,7 +21,8 @@ impl Validation for PriorityLevelConfiguration {
         if annotations.key(PRESERVED_ZERO).is_set() {
             errors.push(annotations.forbidden(format!("annotation '{PRESERVED_ZERO}' is forbidden")));
         }
-        let (name, spec) = (object.value().name(), object.get("spec"));
+        let name = object.value().name();
+        let spec = object.get("spec");
         level(&spec, name, errors);
         fixed(&spec, name, errors);
         conditions(&object.get("status.conditions"), errors);
@@ -46,7 +47,9 @@ impl Validation for PriorityLevelConfiguration {
 /// Upstream: flowcontrol.ValidatePriorityLevelConfigurationSpec, flowcontrol.ValidateLimitedPriorityLevelConfiguration
 /// Upstream: flowcontrol.ValidateExemptPriorityLevelConfiguration
 fn level(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
-    let (ty, limited, exempt) = (spec.get("type"), spec.get("limited"), spec.get("exempt"));
+    let ty = spec.get("type");
+    let limited = spec.get("limited");
+    let exempt = spec.get("exempt");
     if (name == EXEMPT) != (ty.text() == "Exempt") {
         errors.push(ty.invalid("must be 'Exempt' if and only if `name` is 'exempt'"));
     }

@@ -11,7 +11,8 @@ const HASH_BITS: f64 = 60.0;
 ///
 /// Upstream: flowcontrol.ValidateLimitResponse
 pub(super) fn limit_response(response: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (ty, queuing) = (response.get("type"), response.get("queuing"));
+    let ty = response.get("type");
+    let queuing = response.get("queuing");
     match (ty.text(), queuing.is_set()) {
         ("Reject", true) => {
             errors.push(queuing.forbidden("must be nil if limited.limitResponse.type is not Limited"));
@@ -27,9 +28,11 @@ pub(super) fn limit_response(response: &FieldValue<'_>, errors: &mut ErrorList) 
 
 /// Upstream: flowcontrol.ValidatePriorityLevelQueuingConfiguration
 fn queues(queuing: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (length, queues, hand) =
-        (queuing.get("queueLengthLimit"), queuing.get("queues"), queuing.get("handSize"));
-    let (count, size) = (queues.int(), hand.int());
+    let length = queuing.get("queueLengthLimit");
+    let queues = queuing.get("queues");
+    let hand = queuing.get("handSize");
+    let count = queues.int();
+    let size = hand.int();
     if length.int() <= 0 {
         errors.push(length.invalid("must be positive"));
     }

@@ -34,7 +34,8 @@ pub(super) fn subject(subject: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: flowcontrol.ValidateServiceAccountSubject
 fn service_account(account: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (name, namespace) = (account.get("name"), account.get("namespace"));
+    let name = account.get("name");
+    let namespace = account.get("namespace");
     match name.text() {
         "" => errors.push(name.required("")),
         "*" => {}

@@ -22,7 +22,8 @@ impl Validation for Ingress {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         spec(&object.get("spec"), None, ctx.gates, errors);
-        let (annotation, class) = (class_annotation(object), object.get("spec.ingressClassName"));
+        let annotation = class_annotation(object);
+        let class = object.get("spec.ingressClassName");
         if annotation.is_set() && class.is_set() && annotation.value() != class.value() {
             let field = object.error_path("annotations");
             let detail = "must match `ingressClassName` when both are specified";
@@ -72,8 +73,9 @@ fn class_annotation<'a>(object: &'a FieldValue<'a>) -> FieldValue<'a> {
 
 /// Upstream: networking.ValidateIngressSpec, networking.validateIngressRules
 fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates, errors: &mut ErrorList) {
-    let (default, rules, class) =
-        (spec.get("defaultBackend"), spec.get("rules"), spec.get("ingressClassName"));
+    let default = spec.get("defaultBackend");
+    let rules = spec.get("rules");
+    let class = spec.get("ingressClassName");
     if rules.is_empty() && !default.is_set() {
         let error = rules.invalid("either `defaultBackend` or `rules` must be specified");
         errors.push(FieldError { path: spec.path(), ..error });
@@ -163,7 +165,8 @@ fn addresses(balancer: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGate
     let before = old.get("ingress");
     let known = Lookup::of(before.list().iter().map(|point| point.text_at(&["ip"])));
     for point in balancer.get("ingress").items() {
-        let (ip, host) = (point.get("ip"), point.get("hostname"));
+        let ip = point.get("ip");
+        let host = point.get("hostname");
         if !ip.text().is_empty() {
             legacy_ip(&ip, &known, gates, errors);
         }

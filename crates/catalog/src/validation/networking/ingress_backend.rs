@@ -26,7 +26,8 @@ pub(super) fn rule_value(rule: &FieldValue<'_>, service_name: NameRule, errors: 
 
 /// Upstream: networking.validateHTTPIngressPath
 fn http_path(item: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorList) {
-    let (path, kind) = (item.get("path"), item.get("pathType"));
+    let path = item.get("path");
+    let kind = item.get("pathType");
     if !kind.is_set() {
         errors.push(kind.required("pathType must be specified"));
         return;
@@ -56,7 +57,8 @@ fn http_path(item: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorLi
 ///
 /// Upstream: networking.validateIngressBackend
 pub(super) fn backend(backend: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorList) {
-    let (resource, service) = (backend.get("resource"), backend.get("service"));
+    let resource = backend.get("resource");
+    let service = backend.get("service");
     let invalid = |detail: &str| backend.with_value(&"".into()).invalid(detail);
     match (resource.is_set(), service.is_set()) {
         (true, true) => errors.push(invalid("cannot set both resource and service backends")),
@@ -69,7 +71,8 @@ pub(super) fn backend(backend: &FieldValue<'_>, service_name: NameRule, errors: 
             } else {
                 errors.extend(name.each_invalid(service_name(name.text(), false)));
             }
-            let (port, number) = (service.get("port.name"), service.get("port.number"));
+            let port = service.get("port.name");
+            let number = service.get("port.number");
             match (port.text(), number.int()) {
                 ("", 0) => errors.push(backend.required("port name or number is required")),
                 ("", value) => errors.extend(number.each_invalid(names::port_number(value))),

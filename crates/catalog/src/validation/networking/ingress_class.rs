@@ -17,7 +17,8 @@ impl Validation for IngressClass {
     /// Upstream: networking.ValidateIngressClass, networking.validateIngressClassSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (controller, settings) = (object.get("spec.controller"), object.get("spec.parameters"));
+        let controller = object.get("spec.controller");
+        let settings = object.get("spec.parameters");
         if controller.byte_len() > CONTROLLER_MAX {
             errors.push(controller.too_long(CONTROLLER_MAX));
         }
@@ -44,7 +45,8 @@ impl Validation for IngressClass {
 /// Upstream: networking.validateIngressClassParametersReference
 fn parameters(settings: &FieldValue<'_>, errors: &mut ErrorList) {
     reference::typed_reference(settings, errors);
-    let (scope, namespace) = (settings.get("scope"), settings.get("namespace"));
+    let scope = settings.get("scope");
+    let namespace = settings.get("namespace");
     match scope.text() {
         _ if !scope.is_set() => errors.push(scope.required("")),
         "Namespace" if !namespace.is_set() => {

@@ -23,7 +23,8 @@ impl Validation for IpAddress {
             errors.push(parent.required(""));
             return;
         }
-        let (group, namespace) = (parent.get("group"), parent.get("namespace"));
+        let group = parent.get("group");
+        let namespace = parent.get("namespace");
         if !group.text().is_empty() {
             errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
         }

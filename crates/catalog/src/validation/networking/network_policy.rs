@@ -55,7 +55,8 @@ impl Validation for NetworkPolicy {
         for (direction, peers) in DIRECTIONS {
             for rule in spec.get(direction).items() {
                 for peer in rule.get(peers).items() {
-                    let (cidr, except) = (peer.get("ipBlock.cidr"), peer.get("ipBlock.except"));
+                    let cidr = peer.get("ipBlock.cidr");
+                    let except = peer.get("ipBlock.except");
                     warnings.extend(names::cidr_warnings(&cidr.path(), cidr.text()));
                     let more =
                         except.items().flat_map(|cidr| names::cidr_warnings(&cidr.path(), cidr.text()));
@@ -106,7 +107,9 @@ fn spec(spec: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut Error
 
 /// Upstream: networking.ValidateNetworkPolicyPort
 fn port(item: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (protocol, port, end) = (item.get("protocol"), item.get("port"), item.get("endPort"));
+    let protocol = item.get("protocol");
+    let port = item.get("port");
+    let end = item.get("endPort");
     if protocol.is_set() && !matches!(protocol.text(), "TCP" | "UDP" | "SCTP") {
         errors.push(protocol.not_supported(&["TCP", "UDP", "SCTP"]));
     }
@@ -136,8 +139,9 @@ fn port(item: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: networking.ValidateNetworkPolicyPeer
 fn peer(peer: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
-    let (pods, namespaces, block) =
-        (peer.get("podSelector"), peer.get("namespaceSelector"), peer.get("ipBlock"));
+    let pods = peer.get("podSelector");
+    let namespaces = peer.get("namespaceSelector");
+    let block = peer.get("ipBlock");
     label_selector(&pods, known.lenient, errors);
     label_selector(&namespaces, known.lenient, errors);
     if block.is_set() {

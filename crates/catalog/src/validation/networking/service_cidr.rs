@@ -29,7 +29,8 @@ impl Validation for ServiceCidr {
         if ctx.subresource == "status" {
             return;
         }
-        let (cidrs, before) = (object.get("spec.cidrs"), old.get("spec.cidrs"));
+        let cidrs = object.get("spec.cidrs");
+        let before = old.get("spec.cidrs");
         match (before.len(), cidrs.len()) {
             (was, is) if was == is => {
                 (0..is).for_each(|index| immutable(&cidrs.item(index), &before.item(index), errors));
@@ -91,8 +92,8 @@ mod tests {
 
     #[test]
     fn second_cidr_can_be_added() {
-        let (one, two) =
-            (r#"{"spec":{"cidrs":["10.0.0.0/8"]}}"#, r#"{"spec":{"cidrs":["10.0.0.0/8","fd00::/64"]}}"#);
+        let one = r#"{"spec":{"cidrs":["10.0.0.0/8"]}}"#;
+        let two = r#"{"spec":{"cidrs":["10.0.0.0/8","fd00::/64"]}}"#;
         check_update(KIND, "", one, two, &[]);
         check_update(
             KIND,

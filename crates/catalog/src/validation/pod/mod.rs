@@ -45,9 +45,11 @@ use steps::{matches_rule, optional_name, required_enum};
 ///
 /// Upstream: core.ValidatePodTemplateSpec
 pub(super) fn template(template: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    let (metadata, pod_spec) = (template.get("metadata"), template.get("spec"));
+    let metadata = template.get("metadata");
+    let pod_spec = template.get("spec");
     // kube-apiserver reports these two paths without `metadata`.
-    let (notes, error_path) = (metadata.get("annotations"), template.error_path("annotations"));
+    let notes = metadata.get("annotations");
+    let error_path = template.error_path("annotations");
     let notes = notes.reported_at(&error_path);
     labels(&metadata.get("labels").reported_at(&template.error_path("labels")), errors);
     validation::annotations(&notes, errors);

@@ -20,7 +20,8 @@ const HOSTNAME_MAX: usize = 64;
 /// Upstream: core.validatePodDNSConfig
 pub(super) fn dns_config(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let config = spec.get("dnsConfig");
-    let (servers, searches) = (config.get("nameservers"), config.get("searches"));
+    let servers = config.get("nameservers");
+    let searches = config.get("searches");
     if spec.get("dnsPolicy").text() == "None" {
         if !config.is_set() {
             errors.push(config.required("must provide `dnsConfig` when `dnsPolicy` is None"));

@@ -39,7 +39,8 @@ const BYTES: [&str; 13] = ["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi"
 ///
 /// Upstream: core.validateObjectFieldSelector
 pub(super) fn field(reference: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
-    let (version, path) = (reference.get("apiVersion"), reference.get("fieldPath"));
+    let version = reference.get("apiVersion");
+    let path = reference.get("fieldPath");
     for member in [&version, &path] {
         if member.text().is_empty() {
             errors.push(member.required(""));
@@ -80,7 +81,8 @@ fn one_of_a_map(reference: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
 ///
 /// Upstream: core.validateContainerResourceFieldSelector
 pub(super) fn resource(reference: &FieldValue<'_>, in_file: bool, errors: &mut ErrorList) {
-    let (container, resource) = (reference.get("containerName"), reference.get("resource"));
+    let container = reference.get("containerName");
+    let resource = reference.get("resource");
     let name = resource.text();
     let is_huge_page = name.starts_with("requests.hugepages-") || name.starts_with("limits.hugepages-");
     if in_file && container.text().is_empty() {

@@ -76,8 +76,10 @@ fn cluster_role(object: &FieldValue<'_>, ctx: &ValidationContext<'_>, lenient: b
 ///
 /// Upstream: rbac.ValidatePolicyRule
 fn policy_rule(rule: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
-    let (verbs, urls) = (rule.get("verbs"), rule.get("nonResourceURLs"));
-    let (groups, resources) = (rule.get("apiGroups"), rule.get("resources"));
+    let verbs = rule.get("verbs");
+    let urls = rule.get("nonResourceURLs");
+    let groups = rule.get("apiGroups");
+    let resources = rule.get("resources");
     if verbs.is_empty() {
         errors.push(verbs.required("verbs must contain at least one value"));
     }

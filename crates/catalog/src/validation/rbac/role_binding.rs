@@ -16,7 +16,9 @@ impl Validation for Binding {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         let role = object.get("roleRef");
-        let (group, kind, name) = (role.get("apiGroup"), role.get("kind"), role.get("name"));
+        let group = role.get("apiGroup");
+        let kind = role.get("kind");
+        let name = role.get("name");
         if group.text() != GROUP {
             errors.push(group.not_supported(&[GROUP]));
         }
@@ -55,7 +57,9 @@ impl Validation for Binding {
 ///
 /// Upstream: rbac.ValidateRoleBindingSubject
 fn subject(subject: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
-    let (kind, name, group) = (subject.get("kind"), subject.get("name"), subject.get("apiGroup"));
+    let kind = subject.get("kind");
+    let name = subject.get("name");
+    let group = subject.get("apiGroup");
     if name.text().is_empty() {
         errors.push(name.required(""));
     }

@@ -47,13 +47,15 @@ pub(super) fn allocation(allocation: &FieldValue<'_>, devices: &Value, errors: &
 ///
 /// Upstream: resource.validateDeviceBindingParameters
 pub(super) fn binding(device: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (conditions, failures) = (device.get("bindingConditions"), device.get("bindingFailureConditions"));
+    let conditions = device.get("bindingConditions");
+    let failures = device.get("bindingFailureConditions");
     for all in [&conditions, &failures] {
         list(all, BINDING_MAX, errors, |one, errors| {
             errors.extend(one.each_invalid(names::qualified_name(one.text())));
         });
     }
-    let (mut wanted, mut unwanted) = (Lookup::new(), Lookup::new());
+    let mut wanted = Lookup::new();
+    let mut unwanted = Lookup::new();
     for (one, value) in conditions.items().zip(conditions.list()) {
         errors.extend((!wanted.add(value.as_str().unwrap_or_default())).then(|| one.duplicate()));
     }

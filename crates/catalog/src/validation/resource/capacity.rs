@@ -17,8 +17,9 @@ pub(super) fn capacity(capacity: &FieldValue<'_>, shared: bool, errors: &mut Err
     if !shared {
         return errors.push(policy.forbidden("allowMultipleAllocations must be true"));
     }
-    let (values, range, default) =
-        (policy.get("validValues"), policy.get("validRange"), policy.get("default"));
+    let values = policy.get("validValues");
+    let range = policy.get("validRange");
+    let default = policy.get("default");
     let all = quantity(&capacity.get("value"));
     match (!values.is_empty(), range.is_set()) {
         (true, true) => errors.push(policy.forbidden(
@@ -78,7 +79,9 @@ fn each_option(values: &FieldValue<'_>, amounts: &[Quantity], all: &Quantity, er
 ///
 /// Upstream: resource.validateRequestPolicyRange, resource.validateRequestPolicyRangeStep
 fn valid_range(range: &FieldValue<'_>, default: &FieldValue<'_>, all: &Quantity, errors: &mut ErrorList) {
-    let (min, max, step) = (range.get("min"), range.get("max"), range.get("step"));
+    let min = range.get("min");
+    let max = range.get("max");
+    let step = range.get("step");
     if !min.is_set() {
         return errors.push(min.required("required when validRange is defined"));
     }

@@ -19,7 +19,8 @@ const ADDRESSES_MAX: usize = 16;
 ///
 /// Upstream: resource.validateResourceClaimStatusUpdate, resource.validateResourceClaimUserReference
 pub(super) fn status_change(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (status, before) = (object.get("status"), old.get("status"));
+    let status = object.get("status");
+    let before = old.get("status");
     let users = status.get("reservedFor");
     set(
         &users,
@@ -63,7 +64,8 @@ fn devices(devices: &FieldValue<'_>, allocation: &Value, errors: &mut ErrorList)
     devices.items().for_each(|device| {
         one(&device, errors);
         if !allocated.has(identity(device.value())) {
-            let (key, shown) = (device.error_path(KEY), shown(identity(device.value())));
+            let key = device.error_path(KEY);
+            let shown = shown(identity(device.value()));
             let error = key.with_value(&shown).invalid("must be an allocated device in the claim");
             errors.push(FieldError { path: device.path(), ..error });
         }
@@ -72,7 +74,8 @@ fn devices(devices: &FieldValue<'_>, allocation: &Value, errors: &mut ErrorList)
     let mut seen = Lookup::new();
     for (device, value) in devices.items().zip(devices.list()) {
         if !seen.add(identity(value)) {
-            let (key, shown) = (device.error_path(KEY), shown(identity(value)));
+            let key = device.error_path(KEY);
+            let shown = shown(identity(value));
             errors.push(FieldError { path: device.path(), ..key.with_value(&shown).duplicate() });
         }
     }

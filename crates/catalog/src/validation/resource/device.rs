@@ -23,7 +23,8 @@ const CONSUMPTIONS_MAX: usize = 2;
 /// Upstream: resource.validateDevice
 pub(super) fn device(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorList) {
     label(&device.get("name"), errors);
-    let (attributes, capacities) = (device.get("attributes"), device.get("capacity"));
+    let attributes = device.get("attributes");
+    let capacities = device.get("capacity");
     let members = attributes.len() + capacities.len();
     if members > MEMBERS_MAX {
         let detail = format!("the total number of attributes and capacities must not exceed {MEMBERS_MAX}");
@@ -72,7 +73,8 @@ fn counter_set(consumption: &Value) -> &str {
 
 /// Upstream: resource.validateDeviceCounterConsumption
 fn consumption(consumption: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (set, counters) = (consumption.get("counterSet"), consumption.get("counters"));
+    let set = consumption.get("counterSet");
+    let counters = consumption.get("counters");
     if set.is_empty() {
         errors.push(set.required(""));
     } else {
@@ -104,7 +106,8 @@ pub(super) fn nodes(
     errors: &mut ErrorList,
 ) -> bool {
     let mut selections = Vec::new();
-    let (name, selector) = (holder.get("nodeName"), holder.get("nodeSelector"));
+    let name = holder.get("nodeName");
+    let selector = holder.get("nodeSelector");
     if name.is_set() && name.is_empty() {
         errors.push(name.invalid(when_empty));
     } else if name.is_set() {

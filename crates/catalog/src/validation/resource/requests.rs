@@ -33,7 +33,8 @@ pub(super) fn devices(devices: &FieldValue<'_>, gates: FeatureGates, errors: &mu
 /// Upstream: resource.validateDeviceRequest, resource.validateDeviceSubRequest
 fn request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     label(&request.get("name"), errors);
-    let (exactly, alternatives) = (request.get("exactly"), request.get("firstAvailable"));
+    let exactly = request.get("exactly");
+    let alternatives = request.get("firstAvailable");
     match (exactly.is_set(), !alternatives.is_empty()) {
         (false, false) => {
             errors.push(request.required("exactly one of `exactly` or `firstAvailable` is required"));
@@ -53,7 +54,8 @@ fn request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList
 fn exact_request(wanted: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     subdomain(&wanted.get("deviceClassName"), errors);
     selectors(&wanted.get("selectors"), gates, errors);
-    let (mode, count) = (wanted.get("allocationMode"), wanted.get("count"));
+    let mode = wanted.get("allocationMode");
+    let count = wanted.get("count");
     match mode.text() {
         "All" if count.int() != 0 => {
             errors.push(count.invalid("must not be specified when allocationMode is 'All'"));
@@ -68,7 +70,8 @@ fn exact_request(wanted: &FieldValue<'_>, gates: FeatureGates, errors: &mut Erro
 /// Upstream: resource.validateDeviceConstraint
 fn constraint(constraint: &FieldValue<'_>, devices: &Value, gates: FeatureGates, errors: &mut ErrorList) {
     references(&constraint.get("requests"), devices, errors);
-    let (same, other) = (constraint.get("matchAttribute"), constraint.get("distinctAttribute"));
+    let same = constraint.get("matchAttribute");
+    let other = constraint.get("distinctAttribute");
     if same.is_set() {
         fully_qualified(&same, errors);
     } else if other.is_set() {

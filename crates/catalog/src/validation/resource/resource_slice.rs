@@ -52,7 +52,8 @@ fn slice(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Error
         }
     }
     let each = nodes(spec, "must be either unset or set to a non-empty string", true, errors);
-    let (shared, offered) = (spec.get("sharedCounters"), spec.get("devices"));
+    let shared = spec.get("sharedCounters");
+    let offered = spec.get("devices");
     if shared.is_set() && offered.is_set() {
         let detail = "only one of `sharedCounters` or `devices` is allowed";
         errors.push(spec.with_value(&Value::from("")).invalid(detail));
@@ -67,7 +68,8 @@ fn slice(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Error
 
 /// Upstream: resource.validateResourcePool
 fn resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (count, generation) = (field.get("resourceSliceCount"), field.get("generation"));
+    let count = field.get("resourceSliceCount");
+    let generation = field.get("generation");
     pool(&field.get("name"), errors);
     if count.int() <= 0 {
         errors.push(count.invalid("must be greater than zero"));
@@ -79,7 +81,8 @@ fn resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: resource.validateCounterSet
 fn counters(set: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (name, counters) = (set.get("name"), set.get("counters"));
+    let name = set.get("name");
+    let counters = set.get("counters");
     if name.is_empty() {
         errors.push(name.required(""));
     } else {

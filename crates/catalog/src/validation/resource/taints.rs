@@ -34,8 +34,10 @@ pub(super) fn effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: resource.validateDeviceToleration
 pub(super) fn toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (key, operator) = (toleration.get("key"), toleration.get("operator"));
-    let (value, effect) = (toleration.get("value"), toleration.get("effect"));
+    let key = toleration.get("key");
+    let operator = toleration.get("operator");
+    let value = toleration.get("value");
+    let effect = toleration.get("effect");
     if !key.is_empty() {
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
     }

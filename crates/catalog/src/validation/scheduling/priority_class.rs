@@ -22,7 +22,8 @@ impl Validation for PriorityClass {
     /// Upstream: scheduling.ValidatePriorityClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (value, policy) = (object.get("value"), object.get("preemptionPolicy"));
+        let value = object.get("value");
+        let policy = object.get("preemptionPolicy");
         if object.value().name().starts_with(SYSTEM) {
             errors.extend(system_class_error(object).map(|error| {
                 object.get("metadata.name").forbidden(format!(

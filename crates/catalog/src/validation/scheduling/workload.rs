@@ -18,8 +18,8 @@ impl Validation for Workload {
     /// Upstream: scheduling.ValidateWorkload
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (controller, templates) =
-            (object.get("spec.controllerRef"), object.get("spec.podGroupTemplates"));
+        let controller = object.get("spec.controllerRef");
+        let templates = object.get("spec.podGroupTemplates");
         if controller.is_set() {
             let group = controller.get("apiGroup");
             if !group.text().is_empty() {

@@ -31,7 +31,8 @@ impl Validation for CsiDriver {
         errors: &mut ErrorList,
     ) {
         metadata_update(object, old, errors);
-        let (new, old) = (object.get("spec"), old.get("spec"));
+        let new = object.get("spec");
+        let old = old.get("spec");
         spec(&new, errors);
         // kube-apiserver reports this name.
         let attach = new.error_path("attachedRequired");
@@ -97,7 +98,8 @@ fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 fn token_requests(requests: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (request, value) in requests.items().zip(requests.list()) {
-        let (audience, seconds) = (request.get("audience"), request.get("expirationSeconds"));
+        let audience = request.get("audience");
+        let seconds = request.get("expirationSeconds");
         if !seen.add(value.text_at(&["audience"])) {
             errors.push(audience.duplicate());
             continue;

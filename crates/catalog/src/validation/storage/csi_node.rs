@@ -18,7 +18,8 @@ impl Validation for CsiNode {
     /// Upstream: storage.ValidateCSINode, storage.validateCSINodeSpec, storage.validateCSINodeDrivers
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (drivers, mut seen) = (object.get("spec.drivers"), Lookup::new());
+        let drivers = object.get("spec.drivers");
+        let mut seen = Lookup::new();
         for (driver, value) in drivers.items().zip(drivers.list()) {
             node_driver(&driver, !seen.add(name(value)), errors);
         }
@@ -33,7 +34,8 @@ impl Validation for CsiNode {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        let (drivers, before) = (object.get("spec.drivers"), old.get("spec.drivers"));
+        let drivers = object.get("spec.drivers");
+        let before = old.get("spec.drivers");
         let places = Lookup::last(drivers.list().iter().map(name));
         for was in before.list() {
             let Some(at) = places.get(name(was)) else { continue };
@@ -56,7 +58,9 @@ fn name(driver: &Value) -> &str {
 /// Upstream: storage.validateCSINodeDriver, storage.validateCSINodeDriverNodeID
 /// Upstream: storage.validateCSINodeDriverAllocatable
 fn node_driver(driver: &FieldValue<'_>, is_known: bool, errors: &mut ErrorList) {
-    let (name, id, keys) = (driver.get("name"), driver.get("nodeID"), driver.get("topologyKeys"));
+    let name = driver.get("name");
+    let id = driver.get("nodeID");
+    let keys = driver.get("topologyKeys");
     csi_driver(&name, errors);
     if id.text().is_empty() {
         errors.push(id.required(""));

@@ -17,7 +17,8 @@ impl Validation for StorageClass {
         metadata(object, ctx, errors);
         provisioner(&object.get("provisioner"), errors);
         parameters(&object.get("parameters"), errors);
-        let (policy, mode) = (object.get("reclaimPolicy"), object.get("volumeBindingMode"));
+        let policy = object.get("reclaimPolicy");
+        let mode = object.get("volumeBindingMode");
         if !matches!(policy.text(), "" | "Delete" | "Retain") {
             errors.push(policy.not_supported(&["Delete", "Retain"]));
         }

@@ -32,7 +32,8 @@ pub(super) fn topologies(terms: &FieldValue<'_>, errors: &mut ErrorList) {
 fn expression_errors(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut keys = Lookup::new();
     for (expression, value) in expressions.items().zip(expressions.list()) {
-        let (key, values) = (expression.get("key"), expression.get("values"));
+        let key = expression.get("key");
+        let values = expression.get("values");
         if values.is_empty() {
             errors.push(values.required(""));
         }

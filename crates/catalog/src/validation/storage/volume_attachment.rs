@@ -48,7 +48,8 @@ impl Validation for VolumeAttachment {
 /// Upstream: storage.validateVolumeAttachmentSource
 fn source(source: &FieldValue<'_>, errors: &mut ErrorList) {
     const ONE: &str = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
-    let (inline, name) = (source.get("inlineVolumeSpec"), source.get("persistentVolumeName"));
+    let inline = source.get("inlineVolumeSpec");
+    let name = source.get("persistentVolumeName");
     match (inline.is_set(), name.is_set()) {
         (false, false) => errors.push(source.required(ONE)),
         (true, true) => errors.push(source.forbidden(ONE)),
@@ -68,7 +69,8 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     }
     for member in ["attachError", "detachError"] {
         let error = status.get(member);
-        let (message, code) = (error.get("message"), error.get("errorCode"));
+        let message = error.get("message");
+        let code = error.get("errorCode");
         if message.byte_len() > MESSAGE_MAX {
             errors.push(message.too_long(MESSAGE_MAX));
         }

@@ -13,7 +13,8 @@ impl Validation for StorageVersionMigration {
     /// Upstream: storagemigration.ValidateStorageVersionMigration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let (resource, group) = (object.get("spec.resource.resource"), object.get("spec.resource.group"));
+        let resource = object.get("spec.resource.resource");
+        let group = object.get("spec.resource.group");
         if resource.text().is_empty() {
             errors.push(resource.required("resource is required to be set"));
         } else {
@@ -52,7 +53,8 @@ fn joined_errors(field: &FieldValue<'_>, messages: &[String], errors: &mut Error
 }
 
 fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (version, before) = (status.get("resourceVersion"), old.get("resourceVersion"));
+    let version = status.get("resourceVersion");
+    let before = old.get("resourceVersion");
     let list = status.get("conditions");
     let text = version.text();
     if !text.is_empty() && (text.starts_with('0') || !text.bytes().all(|byte| byte.is_ascii_digit())) {

@@ -130,7 +130,8 @@ pub(super) fn bytes(count: u64) -> String {
     if count < 1000 {
         return format!("{count} B");
     }
-    let (mut unit, mut size) = (0, 1000);
+    let mut unit = 0;
+    let mut size = 1000;
     while count / size >= 1000 && unit + 1 < UNITS.len() {
         size *= 1000;
         unit += 1;
@@ -141,7 +142,8 @@ pub(super) fn bytes(count: u64) -> String {
         format!("{}.{} {unit}", tenths / 10, tenths % 10)
     } else {
         // Rounds half to even, as Go does.
-        let (whole, rest) = (tenths / 10, tenths % 10);
+        let whole = tenths / 10;
+        let rest = tenths % 10;
         let up = rest > 5 || (rest == 5 && whole % 2 == 1);
         format!("{} {unit}", whole + u128::from(up))
     }

@@ -87,8 +87,8 @@ fn members(
         .map(|(at, node)| format!("{}=https://127.0.0.1:{}", node_name(at), node.peer))
         .collect();
     let spec = |(at, node): (usize, &MemberPorts)| {
-        let (client, peer) =
-            (format!("https://127.0.0.1:{}", node.client), format!("https://127.0.0.1:{}", node.peer));
+        let client = format!("https://127.0.0.1:{}", node.client);
+        let peer = format!("https://127.0.0.1:{}", node.peer);
         let name = node_name(at);
         let words = vec![
             "storage".to_owned(),

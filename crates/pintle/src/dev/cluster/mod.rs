@@ -92,7 +92,8 @@ impl Setup<'_> {
     async fn run(&self, prepared: &Prepared<'_>, tiers: &mut Processes) -> Result<(), Failure> {
         let nodes = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
         let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage)?;
-        let (first, all) = (nodes.len(), nodes.len() + apiservers.len());
+        let first = nodes.len();
+        let all = nodes.len() + apiservers.len();
         let (sender, events) = mpsc::channel(EVENTS);
         let mut terminal = Terminal {
             logs: nodes.iter().chain(&apiservers).map(|spec| spec.log.clone()).collect(),
@@ -227,7 +228,8 @@ impl Terminal {
                     eprintln!("  {} is ready after {}", self.table.rows[index].name, seconds(after));
                 }
                 Event::Ended { how, .. } => {
-                    let (name, log) = (self.table.rows[index].name.clone(), self.logs[index].clone());
+                    let name = self.table.rows[index].name.clone();
+                    let log = self.logs[index].clone();
                     let output = last_lines(&log);
                     return Err(Failure::Process { name, how, output, log });
                 }
@@ -254,7 +256,8 @@ impl Terminal {
             }
             Event::Ready(after) => format!("{name} is ready again, {} after its end", seconds(after)),
             Event::Ended { how, again } => {
-                let (pid, again) = (row.pid, seconds(again));
+                let pid = row.pid;
+                let again = seconds(again);
                 format!("{name} (PID {pid}) ended: {how}; it will be restarted in {again}")
             }
         }

@@ -61,7 +61,8 @@ impl Plan {
         let path = directory.join(PLAN_FILE);
         let mut plan = read(&path)?.unwrap_or_default();
         if !plan.nodes.is_empty() && plan.nodes.len() != requested.nodes {
-            let (directory, has) = (directory.to_owned(), plan.nodes.len());
+            let directory = directory.to_owned();
+            let has = plan.nodes.len();
             return Err(Failure::OtherCluster { directory, has, requested: requested.nodes });
         }
         if !plan.second_nodes.is_empty() && !requested.has_second_storage {

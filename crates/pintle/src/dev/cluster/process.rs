@@ -128,7 +128,8 @@ impl ChildProcess {
         command.process_group(0);
         let mut child = command.spawn()?;
         let gone = || io::Error::from(io::ErrorKind::BrokenPipe);
-        let (stdin, stdout) = (child.stdin.take().ok_or_else(gone)?, child.stdout.take().ok_or_else(gone)?);
+        let stdin = child.stdin.take().ok_or_else(gone)?;
+        let stdout = child.stdout.take().ok_or_else(gone)?;
         Ok(ChildProcess { id: child.id().ok_or_else(gone)?, child, stdin, stdout: BufReader::new(stdout) })
     }
 

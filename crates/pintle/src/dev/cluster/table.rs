@@ -71,7 +71,8 @@ Objects are stored in {home}. Press Ctrl-C to stop all processes.
 
     fn lines(&self) -> String {
         let wide = |cell: &dyn Fn(&Row) -> usize| self.rows.iter().map(cell).max().unwrap_or_default();
-        let (name, address) = (wide(&|row| row.name.len()), wide(&|row| row.address.len()));
+        let name = wide(&|row| row.name.len());
+        let address = wide(&|row| row.address.len());
         let mut text = format!("  {:name$}  {:7}  {:address$}  DATA\n", "NAME", "PID", "ADDRESS");
         for row in &self.rows {
             let directory =

@@ -24,7 +24,9 @@ pub(super) fn add(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
     log_lines: &mut Vec<LogLine>,
 ) -> Result<Vec<Setting>, Failure> {
-    let (mut used, mut shadowed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+    let mut used = Vec::new();
+    let mut shadowed = Vec::new();
+    let mut unknown = Vec::new();
     let variables = environment.into_iter().filter(|(name, _)| is_variable(name));
     let mut variables: Vec<(String, OsString)> =
         variables.map(|(name, value)| (name.to_string_lossy().into_owned(), value)).collect();

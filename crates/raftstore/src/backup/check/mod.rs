@@ -150,7 +150,8 @@ impl Checking {
             match snapshots::verify(&files, &name) {
                 Ok(snapshot) => {
                     self.found.snapshots.push((name, snapshot.entry_id.index));
-                    let (revision, index) = (snapshot.revision, snapshot.entry_id.index);
+                    let revision = snapshot.revision;
+                    let index = snapshot.entry_id.index;
                     let what = format!("revision {revision} at entry {index}, {} bytes", snapshot.size);
                     self.note(file, FileCondition::Good(what));
                 }

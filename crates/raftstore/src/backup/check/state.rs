@@ -150,8 +150,8 @@ mod tests {
     #[test]
     fn only_the_owner_can_read_copies() {
         let scratch = std::env::temp_dir().join(format!("pintle-private-copy-{}", std::process::id()));
-        let (from, mode) =
-            (scratch.join("from"), |path: &Path| fs::metadata(path).unwrap().permissions().mode());
+        let from = scratch.join("from");
+        let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode();
         fs::create_dir_all(from.join("sub")).unwrap();
         fs::write(from.join("sub/db"), "secret").unwrap();
         fs::set_permissions(from.join("sub/db"), fs::Permissions::from_mode(0o644)).unwrap();

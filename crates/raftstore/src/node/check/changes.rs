@@ -233,7 +233,8 @@ mod tests {
                     Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
                 }
                 _ => {
-                    let (success, failure) = (self.operations(depth - 1), self.operations(depth - 1));
+                    let success = self.operations(depth - 1);
+                    let failure = self.operations(depth - 1);
                     Request::RequestTxn(TxnRequest { compare: Vec::new(), success, failure })
                 }
             }
@@ -267,7 +268,8 @@ mod tests {
 
     #[test]
     fn finds_the_same_conflicts_as_comparing_each_pair() {
-        let (mut random, mut found) = (Random(7), 0);
+        let mut random = Random(7);
+        let mut found = 0;
         for number in 0..20_000 {
             let operations = random.operations(3);
             let expected = conflicts(&operations);

@@ -28,7 +28,8 @@ impl Inner {
         if !is_possible {
             return;
         }
-        let (number, interval) = (self.ids.next().cast_unsigned(), self.bounds.lease_checkpoint_interval);
+        let number = self.ids.next().cast_unsigned();
+        let interval = self.bounds.lease_checkpoint_interval;
         let count = (self.limits.request_bytes / LEASE_BYTES).clamp(1, LEASES_MAX);
         let due = {
             let mut deadlines = self.lease_expiry.deadlines.lock();

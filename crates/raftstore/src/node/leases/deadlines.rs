@@ -182,7 +182,8 @@ impl LeaseDeadlines {
     }
 
     fn checkpoint(&mut self, lease: &LeaseRecord, number: u64, now: Instant) -> CheckpointedLease {
-        let (mut remaining_millis, mut previous) = (0, 0);
+        let mut remaining_millis = 0;
+        let mut previous = 0;
         // The first checkpoint has the granted TTL. It only gives the lease a number, which the next one names.
         if let (Some(last), Some(deadline)) = (lease.checkpoint, self.by_lease.get_mut(&lease.id)) {
             deadline.checkpoint = Some(number);

@@ -66,7 +66,9 @@ mod tests {
 
     #[test]
     fn needs_space_on_a_majority_for_growth() {
-        let (able, full, away) = (Some(true), Some(false), None);
+        let able = Some(true);
+        let full = Some(false);
+        let away = None;
         assert!(majority_lacks_space(&[full]));
         assert!(!majority_lacks_space(&[able]));
         assert!(!majority_lacks_space(&[able, able, full]));

@@ -89,7 +89,8 @@ mod tests {
     /// Returns the result, which must not depend on how the input is split.
     fn through(bytes: &[u8]) -> (Vec<u8>, bool) {
         let cut = |size: usize| {
-            let (mut frames, mut out) = (FrameFilter::default(), Vec::new());
+            let mut frames = FrameFilter::default();
+            let mut out = Vec::new();
             bytes.chunks(size).for_each(|piece| frames.take(piece, &mut out));
             let is_over = frames.is_over();
             frames.end(&mut out);

@@ -78,7 +78,8 @@ async fn a_follower_frees_its_log_for_a_snapshot_of_more_data() {
 async fn entries_for_followers_stay_until_writes_would_be_rejected() {
     let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..bounds() }, None).await;
     let leader = cluster.leader().await;
-    let (node, disk) = (&cluster.nodes[leader], &cluster.disks[leader]);
+    let node = &cluster.nodes[leader];
+    let disk = &cluster.disks[leader];
     disk.set_free(DATA * 7 / 4);
     overwrite(node).await;
     node.snapshot_now().await.unwrap();
@@ -150,7 +151,8 @@ async fn puts_resume_after_an_upgrade_if_the_compressed_data_fits() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_reserve_no_space_is_kept_free() {
     let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 0, ..bounds() }, None).await;
-    let (node, disk) = (&cluster.nodes[0], &cluster.disks[0]);
+    let node = &cluster.nodes[0];
+    let disk = &cluster.disks[0];
     overwrite(node).await;
     node.store().flush().unwrap();
 

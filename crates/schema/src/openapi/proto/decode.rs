@@ -71,7 +71,8 @@ impl Reader<'_> {
             }
             Source::Extensions | Source::Entries => {
                 let FieldContent::Bytes(bytes) = read else { return None };
-                let (mut name, mut value) = ("", None);
+                let mut name = "";
+                let mut value = None;
                 for (number, read) in fields(bytes)? {
                     match number {
                         NAME => name = string(read)?,

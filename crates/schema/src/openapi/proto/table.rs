@@ -127,7 +127,9 @@ impl Field {
 
 /// Whether an object belongs to the message with this name in a choice.
 fn suits(name: &str, value: &Value) -> bool {
-    let (place, ty, flow) = (value.text_at(&["in"]), value.text_at(&["type"]), value.text_at(&["flow"]));
+    let place = value.text_at(&["in"]);
+    let ty = value.text_at(&["type"]);
+    let flow = value.text_at(&["flow"]);
     match name {
         "bodyParameter" => place == "body",
         "nonBodyParameter" => place != "body",

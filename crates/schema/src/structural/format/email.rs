@@ -103,7 +103,8 @@ impl<'a> Parser<'a> {
 
     /// Quoted text; its length in characters.
     fn quoted(&mut self) -> Option<usize> {
-        let (mut escaped, mut length) = (false, 0);
+        let mut escaped = false;
+        let mut length = 0;
         for (at, letter) in self.rest.char_indices().skip(1) {
             match letter {
                 letter if escaped => {
@@ -150,7 +151,8 @@ impl<'a> Parser<'a> {
 
     /// Comment whose opening bracket has been read.
     fn comment(&mut self) -> Option<()> {
-        let (mut depth, mut escaped) = (1, false);
+        let mut depth = 1;
+        let mut escaped = false;
         for (at, letter) in self.rest.char_indices() {
             match letter {
                 _ if escaped => escaped = false,

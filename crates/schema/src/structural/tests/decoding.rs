@@ -9,7 +9,8 @@ use std::sync::Arc;
 /// Compares the pruned object and the paths of its unknown members.
 #[track_caller]
 fn check_pruned(properties: &str, object: &str, pruned: &str, unknown: &[&str]) {
-    let (mut object, mut paths) = (json(object), Vec::new());
+    let mut object = json(object);
+    let mut paths = Vec::new();
     prune(&schema(properties), &mut object, Some(&mut paths));
     assert_eq!(object, json(pruned));
     assert_eq!(paths, unknown);
@@ -115,7 +116,8 @@ fn metadata_of_embedded_objects_gets_its_type() {
             "x-kubernetes-preserve-unknown-fields":true}}"#,
     );
     let coerce = |text: &str, malformed| {
-        let (mut object, mut unknown) = (json(text), Vec::new());
+        let mut object = json(text);
+        let mut unknown = Vec::new();
         let outcome =
             coerce_embedded_metadata(&schema, &mut object, &metadata_type, malformed, Some(&mut unknown));
         (outcome.map_err(|error| error.to_string()), String::from_utf8(to_json(&object)).unwrap(), unknown)

@@ -25,7 +25,8 @@ fn defaults_of_many_objects_are_rejected() {
         r#""a":{{"type":"array","items":{{"type":"object","properties":{{"b":{{"type":"string","default":"{long}"}}}}}}}}"#
     ));
     let list = |length| Value::from([("a", (0..length).map(|_| Value::map()).collect::<Value>())]);
-    let (mut few, mut many) = (list(10), list(100_000));
+    let mut few = list(10);
+    let mut many = list(100_000);
     assert!(set_defaults(&schema, &mut few).is_ok());
     assert!(set_defaults(&schema, &mut many).is_err());
     assert_eq!(many, list(100_000));
@@ -89,7 +90,8 @@ fn value_that_is_too_long_to_show_is_still_invalid() {
 #[test]
 fn unknown_members_of_deep_objects_have_limited_paths() {
     let schema = schema(r#""m":{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#);
-    let (mut object, key) = (Value::map(), "k".repeat(100_000));
+    let mut object = Value::map();
+    let key = "k".repeat(100_000);
     for number in 0..1_000 {
         *object.entry_at(&[&format!("{key}{number}")]).unwrap() = Value::Int(1);
     }
@@ -102,7 +104,8 @@ fn unknown_members_of_deep_objects_have_limited_paths() {
 #[test]
 fn deep_updates_take_linear_time() {
     let work = || {
-        let (mut schema, mut object) = (r#"{"type":"object","maxProperties":0}"#.to_owned(), "{}".to_owned());
+        let mut schema = r#"{"type":"object","maxProperties":0}"#.to_owned();
+        let mut object = "{}".to_owned();
         for _ in 0..900 {
             schema = format!(r#"{{"type":"object","maxProperties":1,"properties":{{"a":{schema}}}}}"#);
             object = format!(r#"{{"a":{object},"b":1}}"#);

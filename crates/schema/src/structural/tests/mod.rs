@@ -27,7 +27,8 @@ pub(super) fn compile(text: &str) -> Arc<Structural> {
 
 pub(super) fn errors(schema: &Structural, object: &Value, old: Option<&Value>, scope: Scope) -> Vec<String> {
     let ty = Struct::new("Tab", "v1.Tab", "com.example.v1.Tab", false);
-    let (object, old) = (FieldValue::root(object, &ty), old.map(|old| FieldValue::root(old, &ty)));
+    let object = FieldValue::root(object, &ty);
+    let old = old.map(|old| FieldValue::root(old, &ty));
     let mut errors = ErrorList::new();
     validate(schema, &object, old.as_ref(), scope, &mut errors);
     errors.iter().map(ToString::to_string).collect()

@@ -18,7 +18,8 @@ impl<'a> Validator<'a> {
     ) {
         let quoted = || go_quote(&path.to_string());
         if !constraints.any_of.is_empty() {
-            let (mut best, mut found) = (None, false);
+            let mut best = None;
+            let mut found = false;
             for schema in &constraints.any_of {
                 let tried = self.value(schema, value, None, path);
                 found = tried.is_valid;
@@ -35,7 +36,8 @@ impl<'a> Validator<'a> {
             outcome.merge(best.unwrap_or_default());
         }
         if !constraints.one_of.is_empty() {
-            let (mut best, mut valid) = (None, 0);
+            let mut best = None;
+            let mut valid = 0;
             for schema in &constraints.one_of {
                 let tried = self.value(schema, value, None, path);
                 if tried.is_valid {

@@ -20,8 +20,12 @@ pub(super) fn analyze(text: &str) -> Analysis {
         };
     }
     let mut indicators = text.starts_with("---") || text.starts_with("...");
-    let (mut breaks, mut special, mut break_space, mut space_break) = (false, false, false, false);
-    let (mut previous, mut after_gap) = (None, true);
+    let mut breaks = false;
+    let mut special = false;
+    let mut break_space = false;
+    let mut space_break = false;
+    let mut previous = None;
+    let mut after_gap = true;
     let mut rest = text.chars();
     while let Some(c) = rest.next() {
         let before_blank = rest.as_str().chars().next().is_none_or(|next| matches!(next, ' ' | '\t'));

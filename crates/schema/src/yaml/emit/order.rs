@@ -6,7 +6,8 @@ use std::cmp::Ordering;
 
 /// How go-yaml compares keys.
 pub(super) fn natural_order(a: &str, b: &str) -> Ordering {
-    let (left, right) = (a.as_bytes(), b.as_bytes());
+    let left = a.as_bytes();
+    let right = b.as_bytes();
     let mut at = left.iter().zip(right).take_while(|(a, b)| a == b).count();
     while !a.is_char_boundary(at) || !b.is_char_boundary(at) {
         at -= 1;

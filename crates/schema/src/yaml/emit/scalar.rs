@@ -116,7 +116,8 @@ fn write_single_quoted(out: &mut Writer, text: &str, fold: bool) {
 
 /// Writes words, and a new line for a lone space behind the width. Calls `quote` before each single quote.
 fn write_folded(out: &mut Writer, text: &str, quote: impl Fn(&mut Writer)) {
-    let (mut after_space, mut after_break) = (false, false);
+    let mut after_space = false;
+    let mut after_break = false;
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
         let first = rest.len() == text.len();

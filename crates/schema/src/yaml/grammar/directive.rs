@@ -38,7 +38,8 @@ impl Grammar<'_> {
                     return Err(YamlError::grammar(line, "found incompatible YAML document"));
                 }
                 TokenKind::TagDirective { handle, prefix } => {
-                    let (handle, prefix) = (handle.to_string(), prefix.to_string());
+                    let handle = handle.to_string();
+                    let prefix = prefix.to_string();
                     if self.directives.prefixes.insert(handle, prefix).is_some() {
                         return Err(YamlError::grammar(line, "found duplicate %TAG directive"));
                     }

@@ -63,7 +63,8 @@ impl<'a> Grammar<'a> {
 
     /// Reads an anchor and a tag, in either order.
     fn properties(&mut self) -> Result<Properties<'a>, YamlError> {
-        let (mut anchor, mut tag) = (None, None);
+        let mut anchor = None;
+        let mut tag = None;
         loop {
             match self.peek()? {
                 TokenKind::Anchor(name) if anchor.is_none() => anchor = Some(*name),

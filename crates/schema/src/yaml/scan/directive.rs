@@ -40,7 +40,8 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_version_number(&mut self) -> Result<u8, YamlError> {
-        let (mut number, mut length) = (0, 0);
+        let mut number = 0;
+        let mut length = 0;
         while let digit @ b'0'..=b'9' = self.cursor.byte(0) {
             length += 1;
             if length > 2 {

@@ -14,7 +14,8 @@ impl<'a> Scanner<'a> {
         // kube-apiserver makes sure of four characters here, so a fault that near shows now.
         self.cursor.byte(3);
         let byte = self.cursor.byte(0);
-        let (block, gap_follows) = (self.in_block(), self.cursor.is_gap(1));
+        let block = self.in_block();
+        let gap_follows = self.cursor.is_gap(1);
         match byte {
             0 => self.fetch_stream_end(),
             b'%' if self.cursor.mark.column == 0 => self.fetch_directive(),

@@ -9,7 +9,8 @@ impl<'a> Scanner<'a> {
     pub(super) fn scan_plain(&mut self) -> Result<Cow<'a, str>, YamlError> {
         let indent = self.indent + 1;
         let mut run = Run::new(self.cursor.text, self.cursor.mark.at);
-        let (mut end, mut broken) = (self.cursor.mark.at, false);
+        let mut end = self.cursor.mark.at;
+        let mut broken = false;
         while !self.cursor.is_document_indicator() && self.cursor.byte(0) != b'#' {
             let start = self.cursor.mark.at;
             self.skip_plain_word();

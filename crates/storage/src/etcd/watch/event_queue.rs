@@ -70,7 +70,8 @@ impl EventQueue {
             }
             if let (Some(first), Some(last)) = (events.first(), events.last()) {
                 if first.revision() <= state.reached {
-                    let (event, reached) = (first.revision(), state.reached);
+                    let event = first.revision();
+                    let reached = state.reached;
                     tracing::error!(%event, %reached, "etcd sent an event after a later revision; it may be delivered twice");
                 }
                 state.reached = state.reached.max(last.revision());

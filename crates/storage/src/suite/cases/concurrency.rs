@@ -41,7 +41,8 @@ pub(super) async fn one_of_many_concurrent_creates_succeeds(subject: &dyn Subjec
         let key = format!("/{round}");
         let mut tasks = JoinSet::new();
         for task in 0..TASKS {
-            let (storage, key) = (subject.storage(), key.clone());
+            let storage = subject.storage();
+            let key = key.clone();
             tasks.spawn(async move {
                 yield_now().await;
                 let create =

@@ -75,7 +75,8 @@ fn open_host_ports(pod: &mut Value, list: &str) {
 /// `podIP` is the first of `podIPs`, and has priority if they differ: old kubelets set it only.
 fn sync_pod_ips(pod: &mut Value) {
     const IP: [&str; 2] = ["status", "podIP"];
-    let (ip, first) = (pod.text_at(&IP), first_ip(pod));
+    let ip = pod.text_at(&IP);
+    let first = first_ip(pod);
     if ip == first {
         return;
     }

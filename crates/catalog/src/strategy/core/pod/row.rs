@@ -118,7 +118,8 @@ impl PodSummary {
 
     /// Reads containers from the last to the first, so that the reason of the first one is shown.
     fn read_containers(&mut self, pod: &Value) {
-        let (mut running, mut failure) = (false, None);
+        let mut running = false;
+        let mut failure = None;
         for container in pod.items_at(&["status", "containerStatuses"]).iter().rev() {
             self.restarted.add(container);
             let waiting = container.text_at(&["state", "waiting", "reason"]);

@@ -38,7 +38,8 @@ fn one_rule(rule: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut Error
         });
     }
     if has(rule, "properties") {
-        let (rules, properties) = (rule.get("properties"), declared.get("properties"));
+        let rules = rule.get("properties");
+        let properties = declared.get("properties");
         rules.entries().for_each(|(name, rule)| one_rule(&rule, &properties.key(name), errors));
     }
 }

@@ -168,7 +168,8 @@ impl Walker<'_> {
 
 /// Errors of the types and metadata of objects in a value.
 fn embedded_errors(schema: &Structural, value: &Value) -> Vec<FieldError> {
-    let (mut value, metadata_type) = (value.clone(), fields::definition(OBJECT_META));
+    let mut value = value.clone();
+    let metadata_type = fields::definition(OBJECT_META);
     let coerced =
         coerce_embedded_metadata(schema, &mut value, metadata_type, MalformedMetadata::Reject, None);
     if let Err(error) = coerced {

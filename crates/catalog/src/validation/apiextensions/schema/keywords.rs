@@ -102,7 +102,8 @@ impl Walker<'_> {
     /// `additionalProperties` and `properties`.
     fn members(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
         let schema = node.field;
-        let (values, properties) = (schema.value().get("additionalProperties"), schema.get("properties"));
+        let values = schema.value().get("additionalProperties");
+        let properties = schema.get("properties");
         let values = values.filter(|values| !values.is_null());
         if values.is_some_and(|values| *values != Value::Bool(true)) && !properties.is_empty() {
             self.errors.push(

@@ -34,7 +34,8 @@ pub(super) fn map_type(schema: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
 pub(super) fn list_type(schema: &FieldValue<'_>, requires_atomic_items: bool, errors: &mut ErrorList) {
-    let (list_type, items) = (text(schema, LIST_TYPE), schema.get("items"));
+    let list_type = text(schema, LIST_TYPE);
+    let items = schema.get("items");
     if has(schema, LIST_TYPE) && text(schema, "type") != "array" {
         needs_type(schema, "array", LIST_TYPE, errors);
     } else if requires_atomic_items && list_type == "set" {
@@ -45,8 +46,8 @@ pub(super) fn list_type(schema: &FieldValue<'_>, requires_atomic_items: bool, er
     }
     let keys = schema.get(LIST_KEYS);
     if !keys.is_empty() && list_type != "map" {
-        let (field, words) =
-            (schema.get(LIST_TYPE), "must be map if x-kubernetes-list-map-keys is non-empty");
+        let field = schema.get(LIST_TYPE);
+        let words = "must be map if x-kubernetes-list-map-keys is non-empty";
         errors.push(if has(schema, LIST_TYPE) { field.invalid(words) } else { field.required(words) });
     }
     if list_type != "map" {
@@ -89,7 +90,8 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
         let words = "must be object if parent array's x-kubernetes-list-type is map";
         return errors.push(items.get("type").invalid(words));
     }
-    let (properties, mut seen) = (items.get("properties"), Lookup::new());
+    let properties = items.get("properties");
+    let mut seen = Lookup::new();
     for key in keys.list().iter().filter_map(Value::as_str) {
         if errors.is_full() {
             return;
@@ -112,7 +114,8 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateMapListKeysMapSet
 pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (list_type, items) = (text(schema, LIST_TYPE), schema.get("items"));
+    let list_type = text(schema, LIST_TYPE);
+    let items = schema.get("items");
     if !matches!(list_type, "set" | "map") || items.value().as_map().is_none() {
         return;
     }
@@ -124,7 +127,8 @@ pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
         if list_type != "map" {
             return;
         }
-        let (properties, required) = (items.get("properties"), items.get("required"));
+        let properties = items.get("properties");
+        let required = items.get("required");
         let required = Lookup::of(required.list().iter().filter_map(Value::as_str));
         let keys = schema.get(LIST_KEYS);
         for key in keys.list().iter().filter_map(Value::as_str) {

@@ -96,8 +96,10 @@ pub(super) fn rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut Erro
         if errors.is_full() {
             return;
         }
-        let (expression, message) = (rule.get("rule"), rule.get("message"));
-        let (has_expression, has_message) = (!is_blank(&expression), !is_blank(&message));
+        let expression = rule.get("rule");
+        let message = rule.get("message");
+        let has_expression = !is_blank(&expression);
+        let has_message = !is_blank(&message);
         if !has_expression {
             errors.push(expression.required("rule is not specified"));
         } else if !message.is_empty() && !has_message {

@@ -30,7 +30,8 @@ fn invariants(schema: &FieldValue<'_>, level: Level, errors: &mut ErrorList) {
     if errors.is_full() {
         return;
     }
-    let (ty, properties) = (text(schema, "type"), schema.get("properties"));
+    let ty = text(schema, "type");
+    let properties = schema.get("properties");
     let items = schema.get("items");
     if items.is_set() {
         as_schema(&items, |items| invariants(items, Level::Item, errors));

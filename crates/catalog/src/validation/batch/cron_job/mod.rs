@@ -76,7 +76,8 @@ fn spec(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let (when, zone) = (spec.get("schedule"), spec.get("timeZone"));
+    let when = spec.get("schedule");
+    let zone = spec.get("timeZone");
     if when.is_empty() {
         errors.push(when.required(""));
     } else {
@@ -121,7 +122,8 @@ fn schedule(schedule: &FieldValue<'_>, may_name_zone: bool, has_zone: bool, erro
 /// Upstream: batch.ValidateJobTemplateSpec
 fn job_template(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     job_spec(spec, options, errors);
-    let (selector, by_hand) = (spec.get("selector"), spec.get("manualSelector"));
+    let selector = spec.get("selector");
+    let by_hand = spec.get("manualSelector");
     if selector.is_set() {
         errors.push(selector.invalid("`selector` will be auto-generated"));
     }

@@ -41,7 +41,8 @@ pub(super) fn check(schedule: &str) -> Result<(), String> {
     }
     let fields: Vec<&str> = schedule.split_whitespace().collect();
     if fields.len() != FIELDS.len() {
-        let (wanted, found) = (FIELDS.len(), fields.len());
+        let wanted = FIELDS.len();
+        let found = fields.len();
         return Err(format!("expected exactly {wanted} fields, found {found}: [{}]", fields.join(" ")));
     }
     fields.iter().zip(&FIELDS).try_for_each(|(text, range)| field(text, range))
@@ -78,9 +79,13 @@ fn field(text: &str, range: &Range) -> Result<(), String> {
 /// `*`, `3` or `3-5`, with an optional step: `*/5`.
 fn field_range(text: &str, range: &Range) -> Result<(), String> {
     let mut parts = text.split('/');
-    let (limits, step, more) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
+    let limits = parts.next().unwrap_or_default();
+    let step = parts.next();
+    let more = parts.next();
     let mut limits = limits.split('-');
-    let (low, high, beyond) = (limits.next().unwrap_or_default(), limits.next(), limits.next());
+    let low = limits.next().unwrap_or_default();
+    let high = limits.next();
+    let beyond = limits.next();
     let (start, mut end) = if matches!(low, "*" | "?") {
         (range.min, range.max)
     } else {

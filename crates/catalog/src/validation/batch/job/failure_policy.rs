@@ -36,7 +36,8 @@ pub(super) fn failure_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: batch.validatePodFailurePolicyRule, batch.validatePodFailurePolicyRuleOnPodConditions
 fn rule(rule: &FieldValue<'_>, is_per_index: bool, containers: &Lookup<&str>, errors: &mut ErrorList) {
-    let (action, codes) = (rule.get("action"), rule.get("onExitCodes"));
+    let action = rule.get("action");
+    let codes = rule.get("onExitCodes");
     let conditions = rule.get("onPodConditions");
     if action.text() == "FailIndex" {
         if !is_per_index {
@@ -71,7 +72,8 @@ fn rule(rule: &FieldValue<'_>, is_per_index: bool, containers: &Lookup<&str>, er
 
 /// Upstream: batch.validatePodFailurePolicyRuleOnExitCodes
 fn exit_codes(codes: &FieldValue<'_>, containers: &Lookup<&str>, errors: &mut ErrorList) {
-    let (operator, container) = (codes.get("operator"), codes.get("containerName"));
+    let operator = codes.get("operator");
+    let container = codes.get("containerName");
     required_enum(&operator, &OPERATORS, errors);
     if container.is_set() && !containers.has(container.text()) {
         errors.push(

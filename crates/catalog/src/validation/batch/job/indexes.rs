@@ -7,7 +7,8 @@ pub(super) fn count(text: &str, completions: i64) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(0);
     }
-    let (mut count, mut last) = (0, None);
+    let mut count = 0;
+    let mut last = None;
     for part in text.split(',') {
         let (first, end) = interval(part, completions)?;
         if let Some(last) = last.filter(|last| *last >= first) {
@@ -40,7 +41,9 @@ fn intervals(text: &str, completions: i64) -> impl Iterator<Item = (i64, i64)> {
 /// First and last index of `2` or `2-4`.
 fn interval(text: &str, completions: i64) -> Result<(i64, i64), String> {
     let mut limits = text.split('-');
-    let (first, last, more) = (limits.next().unwrap_or_default(), limits.next(), limits.next());
+    let first = limits.next().unwrap_or_default();
+    let last = limits.next();
+    let more = limits.next();
     if more.is_some() {
         return Err(format!(
             "the fragment {} violates the requirement that an index interval can have at most two parts separated by '-'",

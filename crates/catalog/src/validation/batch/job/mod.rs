@@ -31,7 +31,8 @@ pub(super) struct Job;
 impl Validation for Job {
     /// Upstream: batch.ValidateJob, batch.validateGeneratedSelector
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        let (mut found, borrows) = (ErrorList::new(), selector::has_only_generated_labels(object));
+        let mut found = ErrorList::new();
+        let borrows = selector::has_only_generated_labels(object);
         metadata(object, ctx, &mut found);
         errors.extend(found.into_iter().filter(|error| !(borrows && error.path == "metadata.labels")));
         selector::generated_selector(object, true, errors);
@@ -54,7 +55,8 @@ impl Validation for Job {
         }
         metadata(object, ctx, errors);
         selector::generated_selector(object, selector::has_prefixed_labels(old), errors);
-        let (spec, before) = (object.get("spec"), old.get("spec"));
+        let spec = object.get("spec");
+        let before = old.get("spec");
         let start = errors.len();
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         spec_with_selector(&spec, Some(&before.get("selector")), &options, errors);
@@ -106,7 +108,8 @@ fn spec_with_selector(
 
 /// The names of an indexed job's pods, which end in their index, are DNS labels.
 fn indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (spec, name) = (object.get("spec"), object.value().name());
+    let spec = object.get("spec");
+    let name = object.value().name();
     let completions = spec.get("completions").int();
     if spec::is_indexed(&spec) && completions > 0 {
         let longest = format!("{name}-{}", completions - 1);
@@ -121,7 +124,8 @@ fn indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: batch.validateCompletions
 fn completions(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (completions, before) = (spec.get("completions"), old.get("completions"));
+    let completions = spec.get("completions");
+    let before = old.get("completions");
     if !spec::is_indexed(spec) {
         immutable(&completions, &before, errors);
     } else if completions.is_set()

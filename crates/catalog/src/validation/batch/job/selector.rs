@@ -16,7 +16,8 @@ pub(super) fn has_prefixed_labels(job: &FieldValue<'_>) -> bool {
 /// Whether a new job has no labels but those that were generated for its pods. kube-apiserver copies them after
 /// validation.
 pub(super) fn has_only_generated_labels(job: &FieldValue<'_>) -> bool {
-    let (own, pods) = (job.get("metadata.labels"), job.get("spec.template.metadata.labels"));
+    let own = job.get("metadata.labels");
+    let pods = job.get("spec.template.metadata.labels");
     let made = |key: &str| LABELS.iter().flatten().any(|label| *label == key);
     own.value() == pods.value() && own.entries().all(|(key, _)| made(key))
 }
@@ -29,7 +30,8 @@ pub(super) fn generated_selector(job: &FieldValue<'_>, prefixed: bool, errors: &
     if job.get("spec.manualSelector").flag() || !selector.is_set() {
         return;
     }
-    let (uid, name) = (job.value().uid(), job.value().name());
+    let uid = job.value().uid();
+    let name = job.value().name();
     if uid.is_empty() {
         errors.push(job.get("metadata.uid").required(""));
     }

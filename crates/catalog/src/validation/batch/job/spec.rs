@@ -94,7 +94,8 @@ fn completion(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 fn indexed(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (completions, parallelism) = (spec.get("completions"), spec.get("parallelism"));
+    let completions = spec.get("completions");
+    let parallelism = spec.get("parallelism");
     let failed = spec.get("maxFailedIndexes");
     if !completions.is_set() {
         errors.push(completions.required("when completion mode is Indexed"));

@@ -28,7 +28,8 @@ pub(super) fn is_finished(status: &FieldValue<'_>) -> bool {
 pub(super) fn uncounted_pods(status: &FieldValue<'_>, errors: &mut ErrorList) {
     let uncounted = status.get("uncountedTerminatedPods");
     let mut seen = Lookup::new();
-    let (succeeded, failed) = (uncounted.get("succeeded"), uncounted.get("failed"));
+    let succeeded = uncounted.get("succeeded");
+    let failed = uncounted.get("failed");
     for list in [&succeeded, &failed] {
         for pod in list.items() {
             if pod.text().is_empty() {

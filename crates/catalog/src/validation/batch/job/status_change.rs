@@ -51,7 +51,8 @@ impl StatusUpdate<'_> {
     /// Terminal conditions and completion time.
     fn terminal_conditions(&self, errors: &mut ErrorList) {
         let conditions = self.status.get("conditions");
-        let (start, end) = (self.status.get("startTime"), self.status.get("completionTime"));
+        let start = self.status.get("startTime");
+        let end = self.status.get("completionTime");
         let is_complete = self.is("Complete");
         if self.changes_condition(&["Complete", "Failed"]) && is_complete && self.is("Failed") {
             errors.push(invalid_without_value(
@@ -98,7 +99,8 @@ impl StatusUpdate<'_> {
         if !is_finished(&self.status) {
             return;
         }
-        let (active, start) = (self.status.get("active"), self.status.get("startTime"));
+        let active = self.status.get("active");
+        let start = self.status.get("startTime");
         if (self.changes_finished() || self.changes(&["active"])) && active.int() > 0 {
             errors.push(active.invalid("active>0 is invalid for finished job"));
         }
@@ -118,10 +120,12 @@ impl StatusUpdate<'_> {
 
     /// Completed and failed indexes are valid and do not overlap.
     fn indexes(&self, errors: &mut ErrorList) {
-        let (completed, failed) = (self.status.get("completedIndexes"), self.status.get("failedIndexes"));
-        let (completions, per_index) = (self.spec.get("completions"), self.spec.get("backoffLimitPerIndex"));
-        let (new_completed, new_failed) =
-            (self.changes(&["completedIndexes"]), self.changes(&["failedIndexes"]));
+        let completed = self.status.get("completedIndexes");
+        let failed = self.status.get("failedIndexes");
+        let completions = self.spec.get("completions");
+        let per_index = self.spec.get("backoffLimitPerIndex");
+        let new_completed = self.changes(&["completedIndexes"]);
+        let new_failed = self.changes(&["failedIndexes"]);
         let readable = |indexes: &FieldValue<'_>, name: &str, errors: &mut ErrorList| {
             if let Err(error) = indexes::count(indexes.text(), completions.int()) {
                 errors.push(indexes.invalid(format!("error parsing {name}: {error}")));
@@ -150,7 +154,8 @@ impl StatusUpdate<'_> {
     }
 
     fn pod_counts(&self, errors: &mut ErrorList) {
-        let (terminating, ready) = (self.status.get("terminating"), self.status.get("ready"));
+        let terminating = self.status.get("terminating");
+        let ready = self.status.get("ready");
         if (self.changes_finished() || self.changes(&["terminating"]))
             && is_finished(&self.status)
             && terminating.int() > 0
@@ -188,7 +193,8 @@ impl StatusUpdate<'_> {
 
     /// Terminal conditions and counters never go back.
     fn monotonic(&self, errors: &mut ErrorList) {
-        let (conditions, old) = (self.status.get("conditions"), &self.old);
+        let conditions = self.status.get("conditions");
+        let old = &self.old;
         for condition in ["Failed", "Complete", "FailureTarget"] {
             if is_true(old, condition) && !self.is(condition) {
                 let detail = format!("cannot disable the terminal {condition}=True condition");
@@ -205,7 +211,8 @@ impl StatusUpdate<'_> {
             }
         }
         self.immutable_times(errors);
-        let (is_met, was_met) = (self.is("SuccessCriteriaMet"), is_true(old, "SuccessCriteriaMet"));
+        let is_met = self.is("SuccessCriteriaMet");
+        let was_met = is_true(old, "SuccessCriteriaMet");
         if was_met && !is_met {
             errors.push(invalid_without_value(
                 &conditions,
@@ -219,7 +226,8 @@ impl StatusUpdate<'_> {
     }
 
     fn immutable_times(&self, errors: &mut ErrorList) {
-        let (start, end) = (self.status.get("startTime"), self.status.get("completionTime"));
+        let start = self.status.get("startTime");
+        let end = self.status.get("completionTime");
         if end.is_set() && self.old.get("completionTime").is_set() && self.changes(&["completionTime"]) {
             errors.push(end.invalid("field is immutable"));
         }

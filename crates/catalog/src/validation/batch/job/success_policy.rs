@@ -27,7 +27,8 @@ pub(super) fn success_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: batch.validateSuccessPolicyRule
 fn rule(rule: &FieldValue<'_>, completions: i64, errors: &mut ErrorList) {
-    let (count, indexes) = (rule.get("succeededCount"), rule.get("succeededIndexes"));
+    let count = rule.get("succeededCount");
+    let indexes = rule.get("succeededIndexes");
     if !count.is_set() && !indexes.is_set() {
         errors.push(rule.required("at least one of succeededCount or succeededIndexes must be specified"));
     }

@@ -133,7 +133,8 @@ fn success_policies_require_indexes() {
 
 #[test]
 fn template_can_change_only_while_suspended() {
-    let (suspended, running) = (job(r#""suspend":true,"#), job(""));
+    let suspended = job(r#""suspend":true,"#);
+    let running = job("");
     let elsewhere = r#""nodeSelector":{"a":"b"},"tolerations":[{"operator":"Exists"}],"affinity":{"nodeAffinity":{}},"restartPolicy""#;
     let larger = r#""image":"i","resources":{"limits":{"cpu":"1"}}"#;
     for (from, to) in [(r#""restartPolicy""#, elsewhere), (r#""image":"i""#, larger)] {

@@ -18,7 +18,8 @@ pub(super) fn annotations(node: &FieldValue<'_>, errors: &mut ErrorList) {
     if !text(TAINTS).is_empty() {
         match document(text(TAINTS), "[]core.Taint", |value| matches!(value, Value::List(_))) {
             Ok(list) => {
-                let (all, error_path) = (node.get("spec.taints"), annotations.get(TAINTS));
+                let all = node.get("spec.taints");
+                let error_path = annotations.get(TAINTS);
                 taints(&all.with_value(&list).reported_at(&error_path), errors);
             }
             Err(detail) => errors.push(annotations.with_value(&TAINTS.into()).invalid(detail)),

@@ -129,7 +129,8 @@ fn addresses(addresses: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// `podCIDRs` and `providerID` can be set once.
 fn set_once(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (ranges, before) = (object.get("spec.podCIDRs"), old.get("spec.podCIDRs"));
+    let ranges = object.get("spec.podCIDRs");
+    let before = old.get("spec.podCIDRs");
     let changed = match before.len() {
         0 => 0,
         len if len != ranges.len() => 1,
@@ -138,7 +139,8 @@ fn set_once(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorLis
     for _ in 0..changed {
         errors.push(ranges.forbidden("node updates may not change podCIDR except from \"\" to valid"));
     }
-    let (provider, before) = (object.get("spec.providerID"), old.get("spec.providerID"));
+    let provider = object.get("spec.providerID");
+    let before = old.get("spec.providerID");
     if !before.text().is_empty() && before.text() != provider.text() {
         errors.push(provider.forbidden("node updates may not change providerID except from \"\" to valid"));
     }

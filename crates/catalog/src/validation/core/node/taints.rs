@@ -17,7 +17,9 @@ pub(super) fn of_spec(node: &FieldValue<'_>, errors: &mut ErrorList) {
 pub(super) fn taints(taints: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for taint in taints.items() {
-        let (key, value, effect) = (taint.get("key"), taint.get("value"), taint.get("effect"));
+        let key = taint.get("key");
+        let value = taint.get("value");
+        let effect = taint.get("effect");
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
         let messages = names::label_value(value.text());
         if !messages.is_empty() {

@@ -18,9 +18,11 @@ pub(super) fn update(
 ) {
     source(&object.get("spec"), &old.get("spec"), errors);
     // kube-apiserver reports these two paths without `spec`.
-    let (mode, error_path) = (object.get("spec.volumeMode"), object.error_path("volumeMode"));
+    let mode = object.get("spec.volumeMode");
+    let error_path = object.error_path("volumeMode");
     immutable(&mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
-    let (affinity, error_path) = (object.get("spec.nodeAffinity"), object.error_path("nodeAffinity"));
+    let affinity = object.get("spec.nodeAffinity");
+    let error_path = object.error_path("nodeAffinity");
     let before = old.get("spec.nodeAffinity");
     if before.is_set()
         && !gates.is_enabled(Gate::MutablePVNodeAffinity)
@@ -30,8 +32,8 @@ pub(super) fn update(
         let detail = "field is immutable, except for updating from beta label to GA";
         errors.push(affinity.reported_at(&error_path).invalid(detail));
     }
-    let (class, before) =
-        (object.get("spec.volumeAttributesClassName"), old.get("spec.volumeAttributesClassName"));
+    let class = object.get("spec.volumeAttributesClassName");
+    let before = old.get("spec.volumeAttributesClassName");
     if before.is_set() && !class.is_set() {
         errors.push(class.forbidden("update from non-nil value to nil is forbidden"));
     }
@@ -51,7 +53,8 @@ fn source(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
         spec.take_at(&["csi", EXPAND]);
     }
     let Some(ty) = catalog().definition("io.k8s.api.core.v1.PersistentVolumeSource") else { return };
-    let (now, before) = (FieldValue::root(&spec, ty), FieldValue::root(old.value(), ty));
+    let now = FieldValue::root(&spec, ty);
+    let before = FieldValue::root(old.value(), ty);
     if source_names().all(|name| now.get(name).is_equal(&before.get(name))) {
         return;
     }

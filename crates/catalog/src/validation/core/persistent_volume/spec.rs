@@ -36,7 +36,9 @@ pub(super) fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: 
 ///
 /// Upstream: core.ValidatePersistentVolumeSpec
 pub(in crate::validation) fn inline_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (claim, capacity, csi) = (spec.get("claimRef"), spec.get("capacity"), spec.get("csi"));
+    let claim = spec.get("claimRef");
+    let capacity = spec.get("capacity");
+    let csi = spec.get("csi");
     if claim.is_set() {
         errors.push(claim.forbidden(NOT_INLINE));
     }

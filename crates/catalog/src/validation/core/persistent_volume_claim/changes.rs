@@ -8,7 +8,8 @@ use pintle_schema::validation::{ErrorList, FieldValue, immutable, quantity};
 ///
 /// Upstream: core.ValidatePersistentVolumeClaimUpdate
 pub(super) fn update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (spec, before) = (object.get("spec"), old.get("spec"));
+    let spec = object.get("spec");
+    let before = old.get("spec");
     if !moves_class(object, old) {
         class_annotation(object, old, errors);
     }
@@ -17,15 +18,18 @@ pub(super) fn update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
     }
     size(object, old, errors);
     // kube-apiserver reports this path without `spec`.
-    let (mode, error_path) = (object.get("spec.volumeMode"), object.error_path("volumeMode"));
+    let mode = object.get("spec.volumeMode");
+    let error_path = object.error_path("volumeMode");
     immutable(&mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
     attributes_class(object, old, errors);
 }
 
 /// Whether the storage class moves from the annotation to its field.
 fn moves_class(object: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
-    let (annotations, before) = (object.get("metadata.annotations"), old.get("metadata.annotations"));
-    let (annotation, before) = (annotations.key(STORAGE_CLASS), before.key(STORAGE_CLASS));
+    let annotations = object.get("metadata.annotations");
+    let before = old.get("metadata.annotations");
+    let annotation = annotations.key(STORAGE_CLASS);
+    let before = before.key(STORAGE_CLASS);
     let class = object.get("spec.storageClassName");
     before.is_set()
         && !old.get("spec.storageClassName").is_set()
@@ -36,7 +40,8 @@ fn moves_class(object: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
 
 /// Upstream: core.ValidateImmutableAnnotation
 fn class_annotation(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (annotations, before) = (object.get("metadata.annotations"), old.get("metadata.annotations"));
+    let annotations = object.get("metadata.annotations");
+    let before = old.get("metadata.annotations");
     let now = annotations.key(STORAGE_CLASS).text();
     if now != before.key(STORAGE_CLASS).text() {
         errors.push(annotations.get(STORAGE_CLASS).with_value(&now.into()).invalid("field is immutable"));
@@ -46,8 +51,10 @@ fn class_annotation(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut 
 /// Spec without the fields that can change.
 fn immutable_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     const DETAIL: &str = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
-    let (spec, old_spec) = (object.get("spec"), old.get("spec"));
-    let (mut now, mut before) = (spec.value().clone(), old_spec.value().clone());
+    let spec = object.get("spec");
+    let old_spec = old.get("spec");
+    let mut now = spec.value().clone();
+    let mut before = old_spec.value().clone();
     let class = |spec: &Value| spec.get("storageClassName").filter(|class| !class.is_null()).cloned();
     if before.text_at(&["volumeName"]).is_empty() {
         keep(&mut before, &now, "volumeName");
@@ -74,7 +81,8 @@ fn immutable_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut 
         }
         keep(&mut now, &before, "volumeAttributesClassName");
     }
-    let (now, before) = (spec.with_value(&now), old_spec.with_value(&before));
+    let now = spec.with_value(&now);
+    let before = old_spec.with_value(&before);
     if !now.is_equal(&before) {
         errors.push(now.forbidden(format!("{DETAIL}\n{}", now.difference(&before))));
     }
@@ -105,8 +113,8 @@ fn size(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// A volume attributes class can be changed, but not removed.
 fn attributes_class(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (class, before) =
-        (object.get("spec.volumeAttributesClassName"), old.get("spec.volumeAttributesClassName"));
+    let class = object.get("spec.volumeAttributesClassName");
+    let before = old.get("spec.volumeAttributesClassName");
     let is_changed = class.value() != before.value();
     if !is_changed || !old.get("status.currentVolumeAttributesClassName").is_set() {
         return;

@@ -24,7 +24,8 @@ pub(in crate::validation) fn spec_warnings(spec: &FieldValue<'_>) -> Vec<String>
         let size = list.key("storage");
         let amount = quantity(&size);
         if amount.has_fraction() {
-            let (path, shown) = (size.path(), go_quote(&amount.to_string()));
+            let path = size.path();
+            let shown = go_quote(&amount.to_string());
             warnings.push(format!("{path}: fractional byte value {shown} is invalid, must be an integer"));
         }
     }

@@ -9,7 +9,8 @@ const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 ///
 /// Upstream: core.ValidatePodSpecificAnnotationUpdates
 pub(super) fn changed(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (now, before) = (pod.get("metadata.annotations"), old.get("metadata.annotations"));
+    let now = pod.get("metadata.annotations");
+    let before = old.get("metadata.annotations");
     if now.value() == before.value() {
         return;
     }

@@ -37,7 +37,8 @@ pub(super) fn update(
         gated::update(spec, old, &mut rest, errors);
     }
     if !spec.with_value(&rest).is_equal(old) {
-        let (rest, before) = (with_host_in_context(&rest), with_host_in_context(old.value()));
+        let rest = with_host_in_context(&rest);
+        let before = with_host_in_context(old.value());
         let difference = spec.with_value(&rest).difference(&old.with_value(&before));
         errors.push(
             spec.forbidden(format!("pod updates may not change fields other than {MUTABLE}\n{difference}")),

@@ -8,7 +8,8 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 ///
 /// Upstream: core.ValidatePodEphemeralContainersUpdate
 pub(super) fn ephemeral_containers(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (containers, before) = (pod.get("spec.ephemeralContainers"), old.get("spec.ephemeralContainers"));
+    let containers = pod.get("spec.ephemeralContainers");
+    let before = old.get("spec.ephemeralContainers");
     // Patches may reorder them. Of duplicate names the last one counts.
     let places = Lookup::last(containers.list().iter().map(|container| container.text_at(&["name"])));
     for old in before.items() {

@@ -8,7 +8,8 @@ const TERMS: &str = "requiredDuringSchedulingIgnoredDuringExecution.nodeSelector
 
 /// Validates the node selector and affinity, and restores both in `rest` from `old`.
 pub(super) fn update(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, errors: &mut ErrorList) {
-    let (selector, before) = (spec.get("nodeSelector"), old.get("nodeSelector"));
+    let selector = spec.get("nodeSelector");
+    let before = old.get("nodeSelector");
     if !selector.is_equal(&before) {
         if before.entries().any(|(key, value)| selector.key(key).value() != value.value()) {
             let detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
@@ -16,7 +17,8 @@ pub(super) fn update(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Val
         }
         keep(rest, old.value(), "nodeSelector");
     }
-    let (nodes, before) = (spec.get("affinity.nodeAffinity"), old.get("affinity.nodeAffinity"));
+    let nodes = spec.get("affinity.nodeAffinity");
+    let before = old.get("affinity.nodeAffinity");
     if !nodes.is_equal(&before) {
         stricter_terms(&nodes.get(TERMS), &before.get(TERMS), errors);
         restore_affinity(rest, old.value());
@@ -45,7 +47,8 @@ fn only_adds(term: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
         return LISTS.iter().all(|list| term.get(list).is_empty());
     }
     LISTS.iter().all(|list| {
-        let (now, before) = (term.get(list), old.get(list));
+        let now = term.get(list);
+        let before = old.get(list);
         now.len() >= before.len()
             && now.items().zip(before.items()).all(|(now, before)| now.is_equal(&before))
     })

@@ -36,7 +36,8 @@ impl Validation for Pod {
         let options = PodOptions::new(ctx, None).of_pod();
         common(object, ctx, &options, errors);
         let spec = object.get("spec");
-        let (ephemeral, node) = (spec.get("ephemeralContainers"), spec.get("nodeName"));
+        let ephemeral = spec.get("ephemeralContainers");
+        let node = spec.get("nodeName");
         if !ephemeral.is_empty() {
             errors.push(ephemeral.forbidden("cannot be set on create"));
         }
@@ -102,7 +103,8 @@ fn common(
     errors: &mut ErrorList,
 ) {
     metadata(object, ctx, errors);
-    let (meta, spec) = (object.get("metadata"), object.get("spec"));
+    let meta = object.get("metadata");
+    let spec = object.get("spec");
     pod::annotations(&meta.get("annotations"), &spec, options, errors);
     pod::spec(&spec, &meta, options, errors);
     if spec.get("serviceAccountName").text().is_empty() {

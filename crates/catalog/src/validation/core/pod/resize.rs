@@ -20,7 +20,8 @@ pub(super) fn resize(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let (spec, before) = (pod.get("spec"), old.get("spec"));
+    let spec = pod.get("spec");
+    let before = old.get("spec");
     same_quality_of_service(pod, old, &spec, gates, errors);
     if !node_supports_resize(old) {
         errors.push(spec.forbidden("Pod running on node without support for resize"));
@@ -41,7 +42,8 @@ pub(super) fn resize(
         return;
     }
     for list in ["initContainers", "containers"] {
-        let (now, old) = (spec.get(list), before.get(list));
+        let now = spec.get(list);
+        let old = before.get(list);
         for (container, old) in now.items().zip(old.items()) {
             if list == "initContainers" && !is_resizable(&old, gates) {
                 continue;
@@ -102,7 +104,8 @@ fn has_pod_resources(spec: &FieldValue<'_>) -> bool {
 ///
 /// Upstream: core.validatePodLevelResourcesResize
 fn pod_resources(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, errors: &mut ErrorList) {
-    let (resources, before) = (spec.get("resources"), old.get("resources"));
+    let resources = spec.get("resources");
+    let before = old.get("resources");
     if before.is_set() && !resources.is_set() {
         errors.push(resources.forbidden("pod-level resources cannot be removed"));
         return;
@@ -125,7 +128,8 @@ fn pod_resources(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, 
 fn same_containers(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
     let begin = errors.len();
     for list in ["containers", "initContainers"] {
-        let (now, before) = (spec.get(list), old.get(list));
+        let now = spec.get(list);
+        let before = old.get(list);
         if now.len() != before.len() {
             errors.push(now.forbidden(format!("{list} may not be added or removed on resize")));
             continue;
@@ -143,7 +147,8 @@ fn same_containers(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut Err
 /// Requests and limits cannot be removed.
 fn nothing_removed(resources: &FieldValue<'_>, old: &FieldValue<'_>, what: &str, errors: &mut ErrorList) {
     for list in LISTS {
-        let (now, before) = (resources.get(list), old.get(list));
+        let now = resources.get(list);
+        let before = old.get(list);
         if before.entries().any(|(name, _)| !now.key(name).is_set()) {
             errors.push(now.forbidden(format!("{what} {list} cannot be removed")));
         }

@@ -192,7 +192,8 @@ fn gated_pods_can_add_node_requirements() {
 #[test]
 fn ephemeral_containers_cannot_be_removed() {
     let with = |containers: &str| pod(&format!(r#","ephemeralContainers":[{containers}]"#));
-    let (one, other) = (r#"{"name":"e","image":"i"}"#, r#"{"name":"f","image":"i"}"#);
+    let one = r#"{"name":"e","image":"i"}"#;
+    let other = r#"{"name":"f","image":"i"}"#;
     check_update(KIND, "ephemeralcontainers", &with(one), &with(&format!("{other},{one}")), &[]);
     check_update(
         KIND,

@@ -51,9 +51,12 @@ pub(super) fn selected(spec: &FieldValue<'_>, hard: &FieldValue<'_>, errors: &mu
 }
 
 fn operator(expression: &FieldValue<'_>, expressions: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (operator, operator_told) = (expression.get("operator"), expressions.error_path("operator"));
-    let (values, values_told) = (expression.get("values"), expressions.error_path("values"));
-    let (operator, values) = (operator.reported_at(&operator_told), values.reported_at(&values_told));
+    let operator = expression.get("operator");
+    let operator_told = expressions.error_path("operator");
+    let values = expression.get("values");
+    let values_told = expressions.error_path("values");
+    let operator = operator.reported_at(&operator_told);
+    let values = values.reported_at(&values_told);
     let takes_values =
         matches!(expression.get("scopeName").text(), "PriorityClass" | "VolumeAttributesClass");
     if is_scope(expression.get("scopeName").text()) && !takes_values && operator.text() != "Exists" {

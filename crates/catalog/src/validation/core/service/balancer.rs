@@ -20,8 +20,8 @@ pub(super) fn source_ranges(
     errors: &mut ErrorList,
 ) {
     let trimmed = |value: &Value| Value::from(value.as_str().unwrap_or_default().trim());
-    let (ranges, reported) =
-        (object.get("spec.loadBalancerSourceRanges"), object.error_path("spec.LoadBalancerSourceRanges"));
+    let ranges = object.get("spec.loadBalancerSourceRanges");
+    let reported = object.error_path("spec.LoadBalancerSourceRanges");
     if !ranges.is_empty() {
         if ty(object) != "LoadBalancer" {
             errors.push(reported.forbidden(ONLY_BALANCED));
@@ -85,13 +85,14 @@ pub(super) fn status(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let (ingress, before) =
-        (object.get("status.loadBalancer.ingress"), old.get("status.loadBalancer.ingress"));
+    let ingress = object.get("status.loadBalancer.ingress");
+    let before = old.get("status.loadBalancer.ingress");
     if ty(object) != "LoadBalancer" && !ingress.is_empty() {
         return errors.push(ingress.forbidden("may only be used when `spec.type` is 'LoadBalancer'"));
     }
     for point in ingress.items() {
-        let (ip, mode) = (point.get("ip"), point.get("ipMode"));
+        let ip = point.get("ip");
+        let mode = point.get("ipMode");
         let has_ip = !ip.text().is_empty();
         let had = |ip: &str| before.list().iter().any(|before| before.text_at(&["ip"]) == ip);
         // The old addresses matter only if this one is invalid.

@@ -14,7 +14,8 @@ pub(super) fn addresses(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &
     if has_external_name(object, old) || (is_headless(object) && is_headless(old)) {
         return;
     }
-    let (now, before) = (object.get("spec.clusterIPs"), old.get("spec.clusterIPs"));
+    let now = object.get("spec.clusterIPs");
+    let before = old.get("spec.clusterIPs");
     if now.len() == before.len() {
         for (index, _) in before.list().iter().enumerate().filter(|(index, ip)| **ip != now.list()[*index]) {
             errors.push(now.item(index).with_value(now.value()).invalid(IMMUTABLE));
@@ -39,7 +40,8 @@ pub(super) fn families(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &m
     if has_external_name(object, old) || is_headless(object) || is_headless(old) {
         return;
     }
-    let (now, before) = (object.get("spec.ipFamilies"), old.get("spec.ipFamilies"));
+    let now = object.get("spec.ipFamilies");
+    let before = old.get("spec.ipFamilies");
     let addresses = object.get("spec.clusterIPs");
     if now.len() == before.len() {
         // One error for each changed family, all at the first item.
@@ -63,7 +65,8 @@ pub(super) fn families(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &m
 ///
 /// Upstream: core.validateLoadBalancerClassField
 pub(super) fn class(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (now, before) = (object.get("spec.loadBalancerClass"), old.get("spec.loadBalancerClass"));
+    let now = object.get("spec.loadBalancerClass");
+    let before = old.get("spec.loadBalancerClass");
     if ty(object) == "LoadBalancer" && ty(old) == "LoadBalancer" && now.value() != before.value() {
         errors.push(now.invalid(IMMUTABLE));
     }
@@ -73,7 +76,8 @@ pub(super) fn class(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut 
 ///
 /// Upstream: core.validateServiceExternalTrafficFieldsUpdate
 pub(super) fn health_check(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (now, before) = (object.get("spec.healthCheckNodePort"), old.get("spec.healthCheckNodePort"));
+    let now = object.get("spec.healthCheckNodePort");
+    let before = old.get("spec.healthCheckNodePort");
     if needs_health_check(object) && needs_health_check(old) && now.int() != before.int() {
         errors.push(now.forbidden("field is immutable"));
     }

@@ -118,7 +118,8 @@ fn is_headless(service: &FieldValue<'_>) -> bool {
 }
 
 fn topology(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (hints, mode) = (annotations.key(TOPOLOGY_HINTS), annotations.key(TOPOLOGY_MODE));
+    let hints = annotations.key(TOPOLOGY_HINTS);
+    let mode = annotations.key(TOPOLOGY_MODE);
     if hints.is_set() && mode.is_set() && hints.text() != mode.text() {
         let detail = format!("must match annotations[{TOPOLOGY_HINTS}] when both are specified");
         errors.push(mode.invalid(detail));
@@ -160,10 +161,12 @@ fn external_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: core.validateClientIPAffinityConfig
 fn affinity(object: &FieldValue<'_>, errors: &mut ErrorList) {
     const SECONDS_MAX: i64 = 86400;
-    let (affinity, config) = (object.get("spec.sessionAffinity"), object.get("spec.sessionAffinityConfig"));
+    let affinity = object.get("spec.sessionAffinity");
+    let config = object.get("spec.sessionAffinityConfig");
     match affinity.text() {
         "ClientIP" => {
-            let (client, timeout) = (config.get("clientIP"), config.get("clientIP.timeoutSeconds"));
+            let client = config.get("clientIP");
+            let timeout = config.get("clientIP.timeoutSeconds");
             if let Some(missing) = [&config, &client, &timeout].into_iter().find(|field| !field.is_set()) {
                 errors.push(missing.required("when session affinity type is ClientIP"));
             } else if !(1..=SECONDS_MAX).contains(&timeout.int()) {

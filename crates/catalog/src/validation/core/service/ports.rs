@@ -25,7 +25,8 @@ pub(super) fn ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 fn one(port: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (number, target) = (port.get("port"), port.get("targetPort"));
+    let number = port.get("port");
+    let target = port.get("targetPort");
     errors.extend(number.each_invalid(names::port_number(number.int())));
     protocol(&port.get("protocol"), errors);
     let messages = match target.value().plain() {

@@ -143,7 +143,8 @@ fn port(port: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.validateSleepAction
 fn sleep(sleep: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (seconds, period) = (sleep.get("seconds"), spec.get("terminationGracePeriodSeconds"));
+    let seconds = sleep.get("seconds");
+    let period = spec.get("terminationGracePeriodSeconds");
     if period.is_set() && !(0..=period.int()).contains(&seconds.int()) {
         let detail =
             format!("must be non-negative and less than terminationGracePeriodSeconds ({})", period.int());

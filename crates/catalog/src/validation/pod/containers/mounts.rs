@@ -28,14 +28,16 @@ impl<'a> Taken<'a> {
 ///
 /// Upstream: core.ValidateVolumeMounts
 pub(super) fn mounts(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors: &mut ErrorList) {
-    let (mounts, devices) = (container.get("volumeMounts"), container.get("volumeDevices"));
+    let mounts = container.get("volumeMounts");
+    let devices = container.get("volumeDevices");
     if mounts.is_empty() {
         return;
     }
     let taken = (!devices.is_empty()).then(|| Taken::by(&devices, "devicePath"));
     let mut paths = Lookup::new();
     for (mount, value) in mounts.items().zip(mounts.list()) {
-        let (name, path) = (mount.get("name"), mount.get("mountPath"));
+        let name = mount.get("name");
+        let path = mount.get("mountPath");
         required(&name, errors);
         if !volumes.has(name.text()) {
             errors.push(name.not_found());
@@ -64,7 +66,8 @@ fn mount_options(
     container: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) {
-    let (part, expression) = (misplaced.get("subPath"), misplaced.get("subPathExpr"));
+    let part = misplaced.get("subPath");
+    let expression = misplaced.get("subPathExpr");
     descending(&part, errors);
     if !part.text().is_empty() && !expression.text().is_empty() {
         let detail = "subPathExpr and subPath are mutually exclusive";
@@ -94,14 +97,17 @@ fn mount_options(
 ///
 /// Upstream: core.ValidateVolumeDevices
 pub(super) fn devices(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors: &mut ErrorList) {
-    let (devices, mounts) = (container.get("volumeDevices"), container.get("volumeMounts"));
+    let devices = container.get("volumeDevices");
+    let mounts = container.get("volumeMounts");
     if devices.is_empty() {
         return;
     }
     let taken = Taken::by(&mounts, "mountPath");
-    let (mut names, mut paths) = (Lookup::new(), Lookup::new());
+    let mut names = Lookup::new();
+    let mut paths = Lookup::new();
     for (device, value) in devices.items().zip(devices.list()) {
-        let (name, path) = (device.get("name"), device.get("devicePath"));
+        let name = device.get("name");
+        let path = device.get("devicePath");
         required(&name, errors);
         if !name.text().is_empty() && !names.add(value.text_at(&["name"])) {
             errors.push(name.invalid("must be unique"));

@@ -23,7 +23,8 @@ pub(super) fn ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
             }
             errors.extend(name.each_invalid(messages));
         }
-        let (inside, outside) = (port.get("containerPort"), port.get("hostPort"));
+        let inside = port.get("containerPort");
+        let outside = port.get("hostPort");
         if inside.int() == 0 {
             required(&inside, errors);
         } else {
@@ -52,7 +53,8 @@ pub(super) fn host_ports<'a>(
 ) {
     for (index, port) in value.items_at(&["ports"]).iter().enumerate() {
         let number = port["hostPort"].as_int().unwrap_or_default();
-        let (protocol, address) = (port.text_at(&["protocol"]), port.text_at(&["hostIP"]));
+        let protocol = port.text_at(&["protocol"]);
+        let address = port.text_at(&["hostIP"]);
         if number != 0 && !taken.add((protocol, address, number)) {
             let shown = format!("{protocol}/{address}/{number}").into();
             errors.push(container.get("ports").item(index).get("hostPort").with_value(&shown).duplicate());

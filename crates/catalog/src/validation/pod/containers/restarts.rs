@@ -16,7 +16,8 @@ const CODES_MAX: usize = 255;
 ///
 /// Upstream: core.validateContainerRestartPolicy
 pub(super) fn restart_policy(container: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    let (policy, rules) = (container.get("restartPolicy"), container.get("restartPolicyRules"));
+    let policy = container.get("restartPolicy");
+    let rules = container.get("restartPolicyRules");
     policy_for_rules(&policy, &rules, errors);
     policy_and_rules(&policy, &rules, options, errors);
 }
@@ -29,7 +30,8 @@ pub(super) fn init_restart_policy(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let (policy, rules) = (container.get("restartPolicy"), container.get("restartPolicyRules"));
+    let policy = container.get("restartPolicy");
+    let rules = container.get("restartPolicyRules");
     policy_for_rules(&policy, &rules, errors);
     if policy.text() == "Always" && !rules.is_empty() && !may_restart_all(options) {
         let detail = "restartPolicyRules are not allowed for init containers with restart policy Always";
@@ -87,7 +89,8 @@ fn policy_and_rules(
         errors.push(rules.too_many(RULES_MAX));
     }
     for rule in rules.items() {
-        let (action, codes) = (rule.get("action"), rule.get("exitCodes"));
+        let action = rule.get("action");
+        let codes = rule.get("exitCodes");
         let actions: &[&str] =
             if may_restart_all(options) { &["Restart", "RestartAllContainers"] } else { &["Restart"] };
         if !actions.contains(&action.text()) {
@@ -97,7 +100,8 @@ fn policy_and_rules(
             errors.push(codes.required("must be specified"));
             continue;
         }
-        let (operator, values) = (codes.get("operator"), codes.get("values"));
+        let operator = codes.get("operator");
+        let values = codes.get("values");
         if !matches!(operator.text(), "In" | "NotIn") {
             errors.push(operator.not_supported(&["In", "NotIn"]));
         }
@@ -113,7 +117,8 @@ fn policy_and_rules(
 pub(super) fn resize_policy(policies: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut resources = Lookup::new();
     for (policy, value) in policies.items().zip(policies.list()) {
-        let (resource, restart) = (&value["resourceName"], &value["restartPolicy"]);
+        let resource = &value["resourceName"];
+        let restart = &value["restartPolicy"];
         if !resources.add(value.text_at(&["resourceName"])) {
             errors.push(policy.with_value(resource).duplicate());
         }

@@ -21,10 +21,12 @@ pub(super) fn used(
     if used.is_empty() {
         return;
     }
-    let (mut whole, mut parts) = (Lookup::new(), Lookup::new());
+    let mut whole = Lookup::new();
+    let mut parts = Lookup::new();
     let mut parts_of: HashMap<&str, usize> = HashMap::new();
     for (claim, value) in used.items().zip(used.list()) {
-        let (name, request) = (value.text_at(&["name"]), value.text_at(&["request"]));
+        let name = value.text_at(&["name"]);
+        let request = value.text_at(&["request"]);
         let twice = |what: &str| claim.with_value(&what.into()).duplicate();
         if name.is_empty() {
             errors.push(claim.required(""));

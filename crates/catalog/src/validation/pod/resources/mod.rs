@@ -89,7 +89,8 @@ fn requirements(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let (limits, requests) = (resources.get("limits"), resources.get("requests"));
+    let limits = resources.get("limits");
+    let requests = resources.get("requests");
     let mut kinds = Kinds::default();
     amounts(&limits, rule, options, &mut kinds, errors);
     for (name, request) in requests.entries() {
@@ -172,7 +173,8 @@ fn within_limit(
     if limit.value() == request.value() {
         return;
     }
-    let (limit, amount) = (quantity(&limit), quantity(request));
+    let limit = quantity(&limit);
+    let amount = quantity(request);
     let field = request.reported_at(requests);
     if amount != limit && !may_be_overcommitted(name) {
         errors.push(field.invalid(format!("must be equal to {name} limit of {limit}")));

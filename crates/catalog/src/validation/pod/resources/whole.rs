@@ -37,15 +37,18 @@ pub(in crate::validation::pod) fn pod_resources(
 
 /// Upstream: core.validatePodResourceConsistency
 fn consistent(spec: &FieldValue<'_>, resources: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (requests, limits) = (resources.get("requests"), resources.get("limits"));
+    let requests = resources.get("requests");
+    let limits = resources.get("limits");
     at_least(&requests, "requests", spec, |_| true, errors);
     at_least(&limits, "limits", spec, is_huge_page, errors);
     // kube-apiserver reports paths below `resources.containers`.
     let containers = resources.error_path("containers");
     for (index, container) in spec.get("containers").items().enumerate() {
-        let (all, misplaced) = (container.get("resources.limits"), containers.item(index));
+        let all = container.get("resources.limits");
+        let misplaced = containers.item(index);
         for (name, limit) in all.entries() {
-            let (own, whole) = (quantity(&limit), limits.key(name));
+            let own = quantity(&limit);
+            let whole = limits.key(name);
             if whole.is_set() && own > quantity(&whole) {
                 let detail = format!("must be less than or equal to pod limits of {}", quantity(&whole));
                 let field = misplaced.key(name);

@@ -14,7 +14,8 @@ const NO_SELECTOR: &str = "must not be specified when labelSelector is not set";
 ///
 /// Upstream: core.ValidateMatchLabelKeysAndMismatchLabelKeys, core.validateLabelKeys
 pub(super) fn merged(term: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (matching, others) = (term.get("matchLabelKeys"), term.try_get("mismatchLabelKeys"));
+    let matching = term.get("matchLabelKeys");
+    let others = term.try_get("mismatchLabelKeys");
     if matching.len() + others.len() == 0 {
         return;
     }
@@ -69,7 +70,8 @@ pub(super) fn unmerged(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
     if !selector.is_set() {
         errors.push(keys.forbidden(NO_SELECTOR));
     }
-    let (labels, required) = (selector.get("matchLabels"), Lookup::of(expression_keys(&selector)));
+    let labels = selector.get("matchLabels");
+    let required = Lookup::of(expression_keys(&selector));
     for key in keys.items() {
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
         if required.has(key.text()) || labels.key(key.text()).is_set() {

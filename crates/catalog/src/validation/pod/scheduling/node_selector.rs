@@ -29,7 +29,8 @@ pub(super) fn term(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList)
 ///
 /// Upstream: core.ValidateNodeSelectorRequirement
 fn expression(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    let (key, operator) = (requirement.get("key"), requirement.get("operator"));
+    let key = requirement.get("key");
+    let operator = requirement.get("operator");
     let values = requirement.get("values");
     match operator.text() {
         "In" | "NotIn" if values.is_empty() => {
@@ -57,7 +58,8 @@ fn expression(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorLis
 ///
 /// Upstream: core.ValidateNodeFieldSelectorRequirement
 fn field(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (key, operator) = (requirement.get("key"), requirement.get("operator"));
+    let key = requirement.get("key");
+    let operator = requirement.get("operator");
     let values = requirement.get("values");
     match operator.text() {
         "In" | "NotIn" if values.len() == 1 => {}

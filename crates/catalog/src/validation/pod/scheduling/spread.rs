@@ -81,7 +81,8 @@ fn selector(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) 
 
 /// Upstream: core.ValidateTopologyKey, core.ValidateWhenUnsatisfiable
 fn topology_and_action(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (topology, action) = (constraint.get("topologyKey"), constraint.get("whenUnsatisfiable"));
+    let topology = constraint.get("topologyKey");
+    let action = constraint.get("whenUnsatisfiable");
     if topology.text().is_empty() {
         errors.push(topology.required("can not be empty"));
     }
@@ -97,7 +98,8 @@ fn identity(constraint: &Value) -> [&str; 2] {
 
 /// Upstream: core.validateMinDomains
 fn min_domains(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (domains, action) = (constraint.get("minDomains"), constraint.get("whenUnsatisfiable"));
+    let domains = constraint.get("minDomains");
+    let action = constraint.get("whenUnsatisfiable");
     if !domains.is_set() {
         return;
     }

@@ -10,9 +10,10 @@ use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 #[track_caller]
 fn check(old: Option<&str>, spec: &str, wanted: &[&str]) {
     let schema = catalog().definition("io.k8s.api.core.v1.PodSpec").unwrap();
-    let (spec, old) = (parse(spec.as_bytes()).unwrap(), old.map(|old| parse(old.as_bytes()).unwrap()));
-    let (spec, old) =
-        (FieldValue::root(&spec, schema), old.as_ref().map(|old| FieldValue::root(old, schema)));
+    let spec = parse(spec.as_bytes()).unwrap();
+    let old = old.map(|old| parse(old.as_bytes()).unwrap());
+    let spec = FieldValue::root(&spec, schema);
+    let old = old.as_ref().map(|old| FieldValue::root(old, schema));
     let options = PodOptions::new(&ValidationContext::default(), old.as_ref());
     let mut errors = ErrorList::new();
     affinity(&spec.get("affinity"), &options, &mut errors);

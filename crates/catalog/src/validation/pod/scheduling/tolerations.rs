@@ -19,8 +19,10 @@ pub(in crate::validation) fn tolerations(
 }
 
 fn toleration(toleration: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    let (key, operator) = (toleration.get("key"), toleration.get("operator"));
-    let (value, effect) = (toleration.get("value"), toleration.get("effect"));
+    let key = toleration.get("key");
+    let operator = toleration.get("operator");
+    let value = toleration.get("value");
+    let effect = toleration.get("effect");
     if !key.text().is_empty() {
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
     } else if operator.text() != "Exists" {

@@ -16,7 +16,8 @@ pub(in crate::validation::pod) fn host_process(
     errors: &mut ErrorList,
 ) {
     let of_pod = spec.get(MEMBER);
-    let (mut all, mut on_host) = (0, 0);
+    let mut all = 0;
+    let mut on_host = 0;
     each_container(spec, |container| {
         let own = container.get(MEMBER);
         all += 1;

@@ -26,8 +26,8 @@ pub(super) fn pod_security(spec: &FieldValue<'_>, options: &PodOptions<'_>, erro
     let context = spec.get("securityContext");
     ["fsGroup", "runAsUser", "runAsGroup"].iter().for_each(|member| id(&context.get(member), errors));
     context.get("supplementalGroups").items().for_each(|group| id(&group, errors));
-    let (shares, error_path) =
-        (spec.get("shareProcessNamespace"), context.error_path("shareProcessNamespace"));
+    let shares = spec.get("shareProcessNamespace");
+    let error_path = context.error_path("shareProcessNamespace");
     if shares.flag() && spec.get("hostPID").flag() {
         let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
         errors.push(shares.reported_at(&error_path).invalid(detail));

@@ -22,7 +22,8 @@ pub(super) fn seccomp(profile: &FieldValue<'_>, errors: &mut ErrorList) {
     if !profile.is_set() {
         return;
     }
-    let (ty, local) = (profile.get("type"), profile.get("localhostProfile"));
+    let ty = profile.get("type");
+    let local = profile.get("localhostProfile");
     if ty.text().is_empty() {
         errors.push(ty.required("type is required when seccompProfile is set"));
     } else if !TYPES.contains(&ty.text()) {
@@ -49,7 +50,8 @@ pub(super) fn app_armor(profile: &FieldValue<'_>, errors: &mut ErrorList) {
     if !profile.is_set() {
         return;
     }
-    let (ty, local) = (profile.get("type"), profile.get("localhostProfile"));
+    let ty = profile.get("type");
+    let local = profile.get("localhostProfile");
     match ty.text() {
         "Localhost" if !local.is_set() => errors.push(local.required(MISSING)),
         "Localhost" => {
@@ -155,7 +157,8 @@ fn same(kind: &str, annotation: &FieldValue<'_>, profile: &FieldValue<'_>, error
     if !annotation.is_set() || !profile.is_set() {
         return;
     }
-    let (ty, local) = (profile.get("type"), profile.get("localhostProfile"));
+    let ty = profile.get("type");
+    let local = profile.get("localhostProfile");
     let is_same = match (ty.text(), annotation.text()) {
         ("Unconfined", name) => name == "unconfined",
         ("RuntimeDefault", name) => {

@@ -17,7 +17,8 @@ pub(super) fn csi(source: &FieldValue<'_>, errors: &mut ErrorList) {
     if !source.get("nodePublishSecretRef").is_set() {
         return;
     }
-    let (secret, error_path) = (source.get("nodePublishSecretRef.name"), source.error_path("name"));
+    let secret = source.get("nodePublishSecretRef.name");
+    let error_path = source.error_path("name");
     if secret.text().is_empty() {
         errors.push(secret.required(""));
     } else {

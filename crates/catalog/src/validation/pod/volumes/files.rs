@@ -57,7 +57,8 @@ pub(super) fn key(item: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: core.validateDownwardAPIVolumeFile
 pub(super) fn downward_file(file: &FieldValue<'_>, errors: &mut ErrorList) {
     path(&file.get("path"), errors);
-    let (field, resource) = (file.get("fieldRef"), file.get("resourceFieldRef"));
+    let field = file.get("fieldRef");
+    let resource = file.get("resourceFieldRef");
     if field.is_set() {
         references::field(&field, &FIELDS, errors);
         if resource.is_set() {

@@ -27,7 +27,8 @@ pub(super) fn iscsi(source: &FieldValue<'_>, errors: &mut ErrorList) {
     if authenticates && !secret.is_set() {
         errors.push(secret.required(""));
     }
-    let (initiator, error_path) = (source.get("initiatorName"), source.error_path("initiatorname"));
+    let initiator = source.get("initiatorName");
+    let error_path = source.error_path("initiatorname");
     if !initiator.is_set() {
         return;
     }
@@ -42,7 +43,8 @@ pub(super) fn iscsi(source: &FieldValue<'_>, errors: &mut ErrorList) {
 /// The volume name and the portal form an interface name of limited length.
 pub(super) fn fits_beside_portal(volume: &FieldValue<'_>, errors: &mut ErrorList) {
     const MAX: usize = 64;
-    let (name, portal) = (volume.get("name"), volume.get("iscsi.targetPortal"));
+    let name = volume.get("name");
+    let portal = volume.get("iscsi.targetPortal");
     let length = name.byte_len() + ":".len() + portal.byte_len();
     if volume.get("iscsi.initiatorName").is_set() && length > MAX {
         let detail = "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";

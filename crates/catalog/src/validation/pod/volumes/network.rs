@@ -20,7 +20,8 @@ pub(super) fn nfs(source: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.validateFCVolumeSource
 pub(super) fn fibre_channel(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (targets, lun) = (source.get("targetWWNs"), source.get("lun"));
+    let targets = source.get("targetWWNs");
+    let lun = source.get("lun");
     match (targets.len(), source.get("wwids").len()) {
         (0, 0) => errors.push(targets.required("must specify either targetWWNs or wwids, but not both")),
         (0, _) | (_, 0) => {}
@@ -47,7 +48,8 @@ pub(super) fn unit(lun: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: core.validateFlockerVolumeSource
 pub(super) fn flocker(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (name, uuid) = (source.get("datasetName"), source.get("datasetUUID"));
+    let name = source.get("datasetName");
+    let uuid = source.get("datasetUUID");
     match (name.is_empty(), uuid.is_empty()) {
         (true, true) => errors.push(source.required("one of datasetName and datasetUUID is required")),
         (false, false) => {
@@ -66,7 +68,8 @@ pub(super) fn flocker(source: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: core.validateQuobyteVolumeSource
 pub(super) fn quobyte(source: &FieldValue<'_>, errors: &mut ErrorList) {
     const REGISTRY: &str = "must be a host:port pair or multiple pairs separated by commas";
-    let (registry, tenant) = (source.get("registry"), source.get("tenant"));
+    let registry = source.get("registry");
+    let tenant = source.get("tenant");
     if registry.text().is_empty() {
         errors.push(registry.required(REGISTRY));
     } else if tenant.byte_len() >= 65 {

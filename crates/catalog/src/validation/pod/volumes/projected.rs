@@ -120,7 +120,8 @@ fn service_account_token(
         errors.push(period.invalid("may not specify a duration larger than 2^32 seconds"));
     }
     // kube-apiserver reports the path without the source.
-    let (path, error_path) = (token.get("path"), volume.error_path("path"));
+    let path = token.get("path");
+    let error_path = volume.error_path("path");
     let path = path.reported_at(&error_path);
     required(&path, errors);
     if paths::is_bad_file(path.text()) && !options.had(has_bad_token_path) {

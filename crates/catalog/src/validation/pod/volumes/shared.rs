@@ -84,7 +84,8 @@ fn partitioned(disk: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
 
 /// Upstream: core.validateAzureDisk
 fn azure_disk(disk: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (uri, kind) = (disk.get("diskURI"), disk.get("kind"));
+    let uri = disk.get("diskURI");
+    let kind = disk.get("kind");
     required(&disk.get("diskName"), errors);
     required(&uri, errors);
     optional_enum(&disk.get("cachingMode"), &["None", "ReadOnly", "ReadWrite"], errors);

@@ -25,7 +25,8 @@ pub(super) fn containers(
     let is_of_container = |key: &str| key.starts_with(SECCOMP) || key.starts_with(APP_ARMOR);
     let is_annotated = annotations.entries().any(|(key, _)| is_of_container(key));
     each_container(spec, |container| {
-        let (own, name) = (container.get("securityContext"), container.get("name"));
+        let own = container.get("securityContext");
+        let name = container.get("name");
         if is_annotated && !own.get("seccompProfile").is_set() {
             seccomp(annotations, &format!("{SECCOMP}{}", name.text()), warnings);
         }
@@ -72,7 +73,8 @@ fn environment(variables: &FieldValue<'_>, warnings: &mut Vec<String>) {
         if seen.add(name) {
             continue;
         }
-        let (reference, text) = (format!("$({name})"), value.text_at(&["value"]));
+        let reference = format!("$({name})");
+        let text = value.text_at(&["value"]);
         let is_from_elsewhere = value.get("valueFrom").is_some_and(|from| *from != Value::Null);
         if is_from_elsewhere || text == reference || !text.contains(&reference) {
             warnings.push(format!(

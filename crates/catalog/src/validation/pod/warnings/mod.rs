@@ -57,7 +57,8 @@ pub(in crate::validation) fn warnings(template: &FieldValue<'_>) -> Vec<String> 
 
 /// Warnings of the metadata and spec of a pod or template.
 fn all(holder: &FieldValue<'_>, is_template: bool, warnings: &mut Vec<String>) {
-    let (metadata, spec) = (holder.get("metadata"), holder.get("spec"));
+    let metadata = holder.get("metadata");
+    let spec = holder.get("spec");
     let annotations = metadata.get("annotations");
     scheduling::labels(&spec, warnings);
     for (key, instead) in OUTDATED {

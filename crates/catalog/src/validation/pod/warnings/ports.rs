@@ -73,8 +73,8 @@ fn all<'a>(spec: &FieldValue<'a>) -> Vec<Port<'a>> {
 
 /// Conflict between two definitions of the same port.
 fn clash(port: &Port<'_>, other: &Port<'_>) -> Option<&'static str> {
-    let (ports, ips) =
-        ([port, other].map(|port| port.number("hostPort")), [port, other].map(|port| port.text("hostIP")));
+    let ports = [port, other].map(|port| port.number("hostPort"));
+    let ips = [port, other].map(|port| port.text("hostIP"));
     if ports[0] == ports[1] && ips[0] == ips[1] {
         Some("duplicate")
     } else if ports.contains(&0) {

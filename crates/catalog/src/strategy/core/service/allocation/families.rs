@@ -110,7 +110,8 @@ fn release_secondary(service: &mut Value, old: &Value, errors: &mut ErrorList) {
     for (member, what) in [(CLUSTER_IPS, "cluster IP"), (FAMILIES, "IP family")] {
         let list =
             |service: &Value| service.at(&member).and_then(Value::as_list).cloned().unwrap_or_default();
-        let (before, now) = (list(old), list(service));
+        let before = list(old);
+        let now = list(service);
         if single && before == now && now.len() > 1 {
             set_at(ty(), service, &member, now.iter().take(1).cloned().collect::<Value>());
         } else if !single && !now.is_empty() && now.len() < before.len() {

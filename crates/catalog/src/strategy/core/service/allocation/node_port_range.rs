@@ -146,7 +146,8 @@ mod tests {
 
     #[test]
     fn lower_band_is_reserved_while_upper_has_free_ports() {
-        let (mut ports, mut chance) = (NodePortRange::new(30_000, 32_767), seeded(1));
+        let mut ports = NodePortRange::new(30_000, 32_767);
+        let mut chance = seeded(1);
         // kube-apiserver keeps 86 of the usual range.
         let mut taken: Vec<i64> = (0..2768 - 86).map(|_| ports.allocate_next(&mut chance).unwrap()).collect();
         assert!(taken.iter().all(|port| (30_086..=32_767).contains(port)));
@@ -165,7 +166,8 @@ mod tests {
     #[test]
     fn allocates_all_ports_of_small_range() {
         for size in [1, 2, 16, 17, 40] {
-            let (mut ports, mut chance) = (NodePortRange::new(100, 99 + size), seeded(2));
+            let mut ports = NodePortRange::new(100, 99 + size);
+            let mut chance = seeded(2);
             let mut taken: Vec<i64> = (0..size).map(|_| ports.allocate_next(&mut chance).unwrap()).collect();
             taken.sort_unstable();
             assert!(taken.into_iter().eq(100..100 + i64::from(size)));

@@ -133,7 +133,8 @@ fn allocate_missing(
 ) -> Result<(), AllocationError> {
     let automatic = allocates_automatically(service);
     let had: HashSet<i64> = numbers(old).into_iter().collect();
-    let (mut taken, mut seen) = (HashSet::new(), HashSet::new());
+    let mut taken = HashSet::new();
+    let mut seen = HashSet::new();
     for (at, (_, wanted)) in pairs(service).into_iter().enumerate() {
         if wanted == 0 && !automatic {
             continue;

@@ -10,7 +10,8 @@ fn service(spec: &str) -> Value {
 
 /// Policy, families, cluster IPs, requested and released IPs of a service; or the errors.
 fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
-    let (mut made, old) = (service(spec), old.map(service));
+    let mut made = service(spec);
+    let old = old.map(service);
     if let Err(errors) = default_allocated(&mut made, old.as_ref(), cluster, FeatureGates::default()) {
         return errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     }
@@ -175,7 +176,8 @@ fn cluster_ips_are_set_by_index() {
 fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
     let mut ports = NodePortRange::new(30_000, 30_019);
     [30_000, 30_001].into_iter().for_each(|port| ports.allocate(port).unwrap());
-    let (mut made, old) = (service(spec), old.map(service));
+    let mut made = service(spec);
+    let old = old.map(service);
     let mut choice =
         NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run: dry_run.then(Default::default) };
     match allocate_node_ports(&mut made, old.as_ref(), &mut choice) {

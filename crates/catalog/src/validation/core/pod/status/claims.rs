@@ -20,7 +20,8 @@ pub(super) fn resource_claims(statuses: &FieldValue<'_>, spec: &FieldValue<'_>, 
     let claims = Lookup::of(claims.list().iter().map(|claim| claim.text_at(&["name"])));
     let mut seen = Lookup::new();
     for (status, value) in statuses.items().zip(statuses.list()) {
-        let (name, claim) = (status.get("name"), status.get("resourceClaimName"));
+        let name = status.get("name");
+        let claim = status.get("resourceClaimName");
         if !claims.has(name.text()) {
             errors.push(name.invalid("must match the name of an entry in `spec.resourceClaims`"));
         }
@@ -107,7 +108,8 @@ pub(super) fn node_allocatable(status: &FieldValue<'_>, spec: &FieldValue<'_>, e
 
 /// A container in the spec requests the resource.
 fn request_mapping(mapping: &FieldValue<'_>, containers: &Lookup<&str, &Value>, errors: &mut ErrorList) {
-    let (container, resource) = (mapping.get("containerName"), mapping.get("resourceName"));
+    let container = mapping.get("containerName");
+    let resource = mapping.get("resourceName");
     let Some(found) = containers.get(container.text()) else {
         let detail = "must match the name of an entry in spec.initContainers.name or spec.containers.name";
         return errors.push(container.invalid(detail));

@@ -16,7 +16,8 @@ const CLAIM: &str = "claim:";
 /// Upstream: core.validateContainerStatusNoAllocatedResourcesStatus
 pub(super) fn devices(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
     for (statuses, list) in STATUSES {
-        let (all, mut known) = (status.get(statuses), None);
+        let all = status.get(statuses);
+        let mut known = None;
         for container_status in all.items() {
             let resources = container_status.get("allocatedResourcesStatus");
             if resources.is_empty() {
@@ -64,7 +65,8 @@ fn is_requested(name: &FieldValue<'_>, container: Option<&Value>, errors: &mut E
 fn health(devices: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (device, value) in devices.items().zip(devices.list()) {
-        let (health, message) = (device.get("health"), device.get("message"));
+        let health = device.get("health");
+        let message = device.get("message");
         if !matches!(health.text(), "Healthy" | "Unhealthy" | "Unknown") {
             errors.push(health.not_supported(&["Healthy", "Unhealthy", "Unknown"]));
         }

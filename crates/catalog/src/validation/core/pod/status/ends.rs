@@ -19,7 +19,8 @@ pub(super) fn terminated_containers(
     errors: &mut ErrorList,
 ) {
     for (statuses, list) in STATUSES {
-        let (now, before) = (status.get(statuses), old.get(statuses));
+        let now = status.get(statuses);
+        let before = old.get(statuses);
         let ended = before
             .list()
             .iter()

@@ -38,7 +38,8 @@ pub(super) fn status(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let (status, before) = (pod.get("status"), old.get("status"));
+    let status = pod.get("status");
+    let before = old.get("status");
     conditions(&status.get("conditions"), errors);
     node(pod, old, gates, errors);
     generation(&status.get("observedGeneration"), errors);
