@@ -71,15 +71,22 @@ impl Node {
 
     /// Returns the active alarms that this member knows of.
     pub fn alarms(&self) -> Vec<Alarm> {
-        let own = self.inner.identity.member;
+        let own_id = self.inner.identity.member;
         let members = self.inner.consensus.members();
-        let corrupt = members.iter().filter(|member| member.member.corrupt);
-        let mut alarms: Vec<_> =
-            corrupt.map(|member| Alarm { member: member.id, kind: AlarmKind::Corrupt }).collect();
-        let others = members.iter().map(|member| member.id).filter(|id| *id != own);
-        let full =
-            others.filter(|id| self.inner.disk_quota.lacks_space(*id)).chain(self.is_full().then_some(own));
-        alarms.extend(full.map(|member| Alarm { member, kind: AlarmKind::NoSpace }));
+        let mut alarms = Vec::new();
+
+        for member in members.iter().filter(|member| member.member.corrupt) {
+            alarms.push(Alarm { member: member.id, kind: AlarmKind::Corrupt });
+        }
+
+        for member in &members {
+            if member.id != own_id && self.inner.disk_quota.lacks_space(member.id) {
+                alarms.push(Alarm { member: member.id, kind: AlarmKind::NoSpace });
+            }
+        }
+        if self.is_full() {
+            alarms.push(Alarm { member: own_id, kind: AlarmKind::NoSpace });
+        }
         alarms
     }
 
@@ -103,6 +110,7 @@ impl Node {
         if !self.current_alarms().await?.contains(&alarm) {
             return Ok(false);
         }
+
         match alarm.kind {
             AlarmKind::Corrupt => self.inner.set_corrupt(alarm.member, false).await.map(|()| true),
             AlarmKind::NoSpace => Ok(timeout(DISARM_TIMEOUT, self.space_alarm_ended(alarm)).await.is_ok()),
@@ -115,9 +123,11 @@ impl Node {
             // The next write that exceeds the quota raises the alarm again.
             self.inner.disk_quota.set_over_quota(0);
         }
+
         while self.alarms().contains(&alarm) {
             tokio::time::sleep(TICK / 5).await;
         }
+
         if self.inner.consensus.members().len() > 1 {
             // After this time all members have asked again.
             tokio::time::sleep(TICK).await;
@@ -138,7 +148,7 @@ impl Inner {
     }
 
     /// Asks another member whether it has space for more data, and decides whether to accept writes that grow it.
-    async fn ask_for_space(&self, member: MemberStatus) {
+    async fn request_space_report(&self, member: MemberStatus) {
         // The last report of a member that does not respond stays valid until it is too old.
         if let Ok(response) = self.peers.peer(member.id, &member.member).introduce().await
             && response.cluster == self.identity.cluster
@@ -152,7 +162,8 @@ impl Inner {
     async fn wait_for_next_round(&self, applied: u64, others: &[MemberStatus]) {
         let quota = &self.disk_quota;
         if quota.is_full() || others.iter().any(|member| quota.lacks_space(member.id)) {
-            return self.next_tick(TICK).await;
+            self.next_tick(TICK).await;
+            return;
         }
 
         tokio::select! {
@@ -185,11 +196,12 @@ impl Inner {
                 // One that needs a snapshot can't win, and each attempt interrupts the deletes that free space.
                 && self.consensus.match_index(member.id) >= Some(purged)
         });
-        let Some(next) = candidates.max_by_key(|member| self.consensus.match_index(member.id)) else {
+        let Some(successor) = candidates.max_by_key(|member| self.consensus.match_index(member.id)) else {
             return false;
         };
-        tracing::info!(to = format!("{:x}", next.id), "disk space is low; transferring leadership");
-        if let Err(error) = self.consensus.transfer_leader(next.id).await {
+
+        tracing::info!(to = format!("{:x}", successor.id), "disk space is low; transferring leadership");
+        if let Err(error) = self.consensus.transfer_leader(successor.id).await {
             tracing::debug!(%error, "leadership transfer failed; this member stays the leader and tries again later");
         }
         true
@@ -198,7 +210,7 @@ impl Inner {
 
 /// Monitors the alarms and the disk space of the other members.
 pub(super) async fn monitor(inner: Arc<Inner>) {
-    let mut handed_over = None::<Instant>;
+    let mut last_transfer = None::<Instant>;
     let mut requests = FuturesUnordered::new();
     loop {
         let applied = inner.consensus.progress().applied;
@@ -206,17 +218,17 @@ pub(super) async fn monitor(inner: Arc<Inner>) {
 
         let mut others = inner.consensus.members();
         others.retain(|member| member.id != inner.identity.member);
-        requests.extend(others.iter().map(|member| inner.ask_for_space(member.clone())));
+        requests.extend(others.iter().map(|member| inner.request_space_report(member.clone())));
 
         // A slow member does not delay the next round. Its request stays pending until that times out by itself.
         let responses = async { while requests.next().await.is_some() {} };
         let have_responded = timeout(TICK, responses).await.is_ok();
         inner.decide_growth();
 
-        if handed_over.is_none_or(|at| at.elapsed() > TRANSFER_RETRY)
+        if last_transfer.is_none_or(|at| at.elapsed() > TRANSFER_RETRY)
             && inner.transfer_leadership_for_space().await
         {
-            handed_over = Some(Instant::now());
+            last_transfer = Some(Instant::now());
         }
 
         if have_responded {

@@ -52,7 +52,7 @@ pub(super) struct Bootstrap {
     is_lost: watch::Sender<bool>,
     /// Locked while the state is written to the data directory.
     recording: Mutex<()>,
-    /// Whether a member that was added as a voter has become one, or [`Node::wait_until_voting`] has waited for it
+    /// Whether a member that was added as a voter has become one, or [`Inner::wait_until_voting`] has waited for it
     /// once.
     is_voting_or_waited: AtomicBool,
 }
@@ -62,23 +62,25 @@ impl Bootstrap {
     pub(super) fn of(
         options: &Options,
         identity: &Identity,
-        stored: BootstrapState,
+        stored_state: BootstrapState,
         has_data: bool,
     ) -> Bootstrap {
         let is_only_member = options.members.len() == 1;
-        let founds = is_only_member && !options.existing;
+        let is_founding = is_only_member && !options.existing;
+
         // Earlier releases have left founders pending.
         let is_earlier_founder =
-            stored == BootstrapState::Pending && has_data && (founds || identity.is_founder());
-        let state = if is_earlier_founder { BootstrapState::Complete } else { stored };
+            stored_state == BootstrapState::Pending && has_data && (is_founding || identity.is_founder());
+        let state = if is_earlier_founder { BootstrapState::Complete } else { stored_state };
 
         // A pending member has not been added, even if the flags say so now.
         let is_initial = !options.existing || (state == BootstrapState::Pending && !is_only_member);
         let has_founded = matches!(state, BootstrapState::Alone | BootstrapState::Contested);
+
         Bootstrap {
             initial_members: if is_initial { initial_members(options) } else { BTreeMap::new() },
             completed: watch::Sender::new(matches!(state, BootstrapState::Complete | BootstrapState::Alone)),
-            is_alone: AtomicBool::new(has_founded || (state == BootstrapState::Pending && founds)),
+            is_alone: AtomicBool::new(has_founded || (state == BootstrapState::Pending && is_founding)),
             has_founded: AtomicBool::new(has_founded),
             is_lost: watch::Sender::new(false),
             recording: Mutex::default(),
@@ -96,7 +98,7 @@ impl Bootstrap {
         self.is_alone() && self.has_founded.load(Ordering::SeqCst)
     }
 
-    /// Reports that the member has lost data. The node stops.
+    /// Reports that the member has lost data, which stops it.
     pub(super) fn report_loss(&self) {
         self.is_lost.send_replace(true);
     }
@@ -137,6 +139,7 @@ pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duratio
             inner.bootstrap.report_loss();
         }
     };
+
     tokio::select! {
         biased;
         () = inner.bootstrap.loss_reported() => {}
@@ -146,17 +149,21 @@ pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duratio
 
 /// Asks the other initial members until it is known whether this one is new.
 async fn is_new(inner: &Inner) -> bool {
-    let mut reported = Instant::now();
-    let mut missing = Vec::new();
+    let mut last_report = Instant::now();
+    let mut reported_missing = Vec::new();
+
     loop {
         match ask_initial_members(inner).await {
-            Finding::Unknown(now) if reported.elapsed() > REPORT_EVERY && now != missing => {
+            Finding::Unknown(missing)
+                if last_report.elapsed() > REPORT_EVERY && missing != reported_missing =>
+            {
                 tracing::warn!(
-                    missing = now.join("; "),
+                    missing = missing.join("; "),
                     "the data directory is new: waiting for a leader, or for a majority of the other members of \
                      --initial-cluster to start without data"
                 );
-                (reported, missing) = (Instant::now(), now);
+                last_report = Instant::now();
+                reported_missing = missing;
             }
             Finding::Unknown(_) => {}
             Finding::New => return true,
@@ -190,26 +197,29 @@ enum Finding {
 }
 
 async fn ask_initial_members(inner: &Inner) -> Finding {
+    // After a linearizable read, this member has applied every announcement that the cluster has acknowledged.
     if inner.consensus.leadership().leader.is_some() && inner.reads.linearize().await.is_ok() {
         return match inner.member(inner.identity.member) {
             Some(own) if own.member.client_urls.is_empty() => Finding::New,
             _ => Finding::LostData,
         };
     }
-    let own = inner.identity.member;
-    let others = inner.bootstrap.initial_members.iter().filter(|(id, _)| **id != own);
+
+    let own_id = inner.identity.member;
+    let others = inner.bootstrap.initial_members.iter().filter(|(id, _)| **id != own_id);
     let requests = others.map(|(id, member)| async move {
         let peer = inner.peers.peer(*id, member);
         (member, peer.introduce().await)
     });
     let responses = join_all(requests).await;
+
     let mut missing = Vec::new();
-    let others = responses.len();
+    let other_count = responses.len();
     let cluster = inner.identity.cluster;
     for (member, response) in responses {
-        if response
-            .as_ref()
-            .is_ok_and(|response| response.cluster == cluster && has_taken_part(&response.members, own))
+        if let Ok(response) = &response
+            && response.cluster == cluster
+            && has_taken_part(&response.members, own_id)
         {
             return Finding::LostData;
         }
@@ -217,9 +227,14 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
             missing.push(format!("{} at {}: {why}", member.name, member.peer_urls.join(", ")));
         }
     }
-    let without_data = others - missing.len();
+
+    let without_data = other_count - missing.len();
     // If a leader has written entries here in the meantime, the membership decides.
-    if 2 * without_data > others && inner.has_no_data() { Finding::New } else { Finding::Unknown(missing) }
+    if 2 * without_data > other_count && inner.has_no_data() {
+        Finding::New
+    } else {
+        Finding::Unknown(missing)
+    }
 }
 
 /// Returns the reason why another initial member does not count as one without data; `None` if it does.
@@ -227,8 +242,8 @@ fn why_missing(response: &Result<IntroduceResponse, PeerError>, cluster: u64) ->
     match response {
         Err(error) => Some(error.to_string()),
         Ok(response) if response.cluster != cluster => Some(format!(
-            "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or --initial-cluster-token of one \
-             of them is wrong",
+            "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or --initial-cluster-token of \
+             one of them is wrong",
             response.cluster
         )),
         Ok(response) if !response.fresh => Some("it has data, but there is no leader yet".to_owned()),
@@ -237,8 +252,8 @@ fn why_missing(response: &Result<IntroduceResponse, PeerError>, cluster: u64) ->
 }
 
 /// Whether a membership shows that this member was in the cluster before.
-pub(super) fn has_taken_part(members: &[raft_wire::Member], own: u64) -> bool {
-    members.iter().any(|member| member.id == own && !member.client_urls.is_empty())
+pub(super) fn has_taken_part(members: &[raft_wire::Member], own_id: u64) -> bool {
+    members.iter().any(|member| member.id == own_id && !member.client_urls.is_empty())
 }
 
 impl Inner {
@@ -264,6 +279,8 @@ impl Inner {
         if !self.bootstrap.is_alone() {
             return Ok(());
         }
+
+        // Recorded before the change: a founder that is still alone takes a request of another member for a data loss.
         let recorded = self.record_bootstrap_state(BootstrapState::Complete).await;
         recorded.map_err(|error| Error::NotApplied(Reason::Unavailable(error.to_string().into())))?;
         self.bootstrap.is_alone.store(false, Ordering::SeqCst);
@@ -277,15 +294,18 @@ impl Inner {
         if self.bootstrap.is_voting_or_waited.load(Ordering::Relaxed) {
             return;
         }
-        let own = self.identity.member;
+
+        let own_id = self.identity.member;
         let is_joining = || {
-            self.member(own).is_some_and(|own| own.member.joins_as_voter)
-                && (self.consensus.is_learner(own) || self.consensus.is_in_joint_consensus())
+            self.member(own_id).is_some_and(|own| own.member.joins_as_voter)
+                && (self.consensus.is_learner(own_id) || self.consensus.is_in_joint_consensus())
         };
-        let deadline = Instant::now() + 2 * self.settings.election;
+
+        let deadline = Instant::now() + 2 * self.timeouts.election;
         while is_joining() && Instant::now() < deadline {
-            tokio::time::sleep(self.settings.heartbeat / 2).await;
+            tokio::time::sleep(self.timeouts.heartbeat / 2).await;
         }
+
         self.bootstrap.is_voting_or_waited.store(true, Ordering::Relaxed);
     }
 
@@ -305,6 +325,7 @@ mod tests {
         let response =
             |cluster, fresh| Ok(IntroduceResponse { cluster, fresh, ..IntroduceResponse::default() });
         let why = |response| why_missing(&response, 0xa).unwrap_or_default();
+
         assert_eq!(why(response(0xa, true)), "");
         assert!(why(response(0xa, false)).contains("has data"));
         let typo = why(response(0xb, true));

@@ -21,22 +21,23 @@ use std::time::Duration;
 /// `--max-request-bytes`.
 const FORWARDED_BYTES_MAX: usize = 16 << 20;
 /// Transactions with more operations than this are validated on a blocking thread.
-const LONG: usize = 1024;
+const INLINE_OPS_MAX: usize = 1024;
 
 /// Rejects a range without a key or with an invalid sort option.
-pub(super) fn check_range(request: &RangeRequest) -> Result<(), NodeError> {
+pub(super) fn check_range_request(request: &RangeRequest) -> Result<(), NodeError> {
     check_key(&request.key)?;
-    let sorted = SortOrder::try_from(request.sort_order).is_ok();
-    if sorted && SortTarget::try_from(request.sort_target).is_ok() {
-        Ok(())
-    } else {
-        Err(NodeError::InvalidSortOption)
+
+    if SortOrder::try_from(request.sort_order).is_err() || SortTarget::try_from(request.sort_target).is_err()
+    {
+        return Err(NodeError::InvalidSortOption);
     }
+    Ok(())
 }
 
 /// Rejects a put without a key, or with a value or lease that it says to ignore.
-pub(super) fn check_put(request: &PutRequest) -> Result<(), NodeError> {
+pub(super) fn check_put_request(request: &PutRequest) -> Result<(), NodeError> {
     check_key(&request.key)?;
+
     if request.ignore_value && !request.value.is_empty() {
         return Err(NodeError::ValueProvided);
     }
@@ -47,40 +48,43 @@ pub(super) fn check_put(request: &PutRequest) -> Result<(), NodeError> {
 }
 
 /// Rejects a deletion without a key.
-pub(super) fn check_delete(request: &DeleteRangeRequest) -> Result<(), NodeError> {
+pub(super) fn check_delete_request(request: &DeleteRangeRequest) -> Result<(), NodeError> {
     check_key(&request.key)
 }
 
-/// Validates a transaction with [`check_txn`]; a long one on a blocking thread.
-pub(super) async fn checked_txn(request: TxnRequest, ops_max: usize) -> Result<TxnRequest, NodeError> {
-    if operations(&request) <= LONG {
-        return check_txn(&request, ops_max).map(|()| request);
+/// Validates a transaction with [`check_txn_request`]; a long one on a blocking thread.
+pub(super) async fn checked_txn(request: TxnRequest, max_txn_ops: usize) -> Result<TxnRequest, NodeError> {
+    if operations(&request) <= INLINE_OPS_MAX {
+        return check_txn_request(&request, max_txn_ops).map(|()| request);
     }
-    let checked = executor::blocking(move || check_txn(&request, ops_max).map(|()| request));
+
+    let checked = executor::blocking(move || check_txn_request(&request, max_txn_ops).map(|()| request));
     checked.await.map_err(|_| Error::NotApplied(Reason::Stopped))?
 }
 
-/// Rejects a transaction with more than `ops_max` compares or operations (the path to a nested transaction counts),
-/// with more levels than members can decode, or that changes a key twice.
-fn check_txn(request: &TxnRequest, ops_max: usize) -> Result<(), NodeError> {
-    check_operations(request, ops_max, NESTED_TXNS_MAX)?;
+/// Rejects a transaction with more than `max_txn_ops` compares or operations (the path to a nested transaction
+/// counts), with more levels than members can decode, or that changes a key twice.
+fn check_txn_request(request: &TxnRequest, max_txn_ops: usize) -> Result<(), NodeError> {
+    check_operations(request, max_txn_ops, NESTED_TXNS_MAX)?;
     check_changed_once(&request.success)?;
     check_changed_once(&request.failure)?;
     Ok(())
 }
 
-fn check_operations(request: &TxnRequest, ops_max: usize, levels_max: usize) -> Result<(), NodeError> {
-    let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
-    let Some(left) = ops_max.checked_sub(longest) else { return Err(Error::TooManyOps.into()) };
+fn check_operations(request: &TxnRequest, max_txn_ops: usize, levels_max: usize) -> Result<(), NodeError> {
+    let op_count = request.compare.len().max(request.success.len()).max(request.failure.len());
+    let Some(remaining_ops) = max_txn_ops.checked_sub(op_count) else { return Err(Error::TooManyOps.into()) };
+
     request.compare.iter().try_for_each(|compare| check_key(&compare.key))?;
     request.success.iter().chain(&request.failure).try_for_each(|operation| match &operation.request {
-        Some(Request::RequestRange(range)) => check_range(range),
-        Some(Request::RequestPut(put)) => check_put(put),
-        Some(Request::RequestDeleteRange(delete)) => check_delete(delete),
-        Some(Request::RequestTxn(inner)) => {
+        Some(Request::RequestRange(range)) => check_range_request(range),
+        Some(Request::RequestPut(put)) => check_put_request(put),
+        Some(Request::RequestDeleteRange(delete)) => check_delete_request(delete),
+        Some(Request::RequestTxn(nested)) => {
             let levels = levels_max.checked_sub(1).ok_or(Error::TooManyOps)?;
-            check_operations(inner, left, levels)
+            check_operations(nested, remaining_ops, levels)
         }
+        // As in etcd, an empty operation is reported as a missing key.
         None => Err(NodeError::KeyNotFound),
     })
 }
@@ -94,6 +98,7 @@ pub(super) async fn check_forwarded(command: &Bytes) -> Result<(), String> {
     if command.len() > FORWARDED_BYTES_MAX {
         return Err(format!("the command has {} bytes, more than {FORWARDED_BYTES_MAX}", command.len()));
     }
+
     let command = Command::decode(command.clone()).map_err(|error| error.to_string())?;
     match command.command.ok_or("unknown type of command")? {
         // The client's member checks the number of operations.
@@ -133,55 +138,63 @@ mod tests {
         RequestOp { request: Some(Request::RequestDeleteRange(delete)) }
     }
 
-    fn inner(success: Vec<RequestOp>, failure: Vec<RequestOp>) -> RequestOp {
-        let inner = TxnRequest { compare: Vec::new(), success, failure };
-        RequestOp { request: Some(Request::RequestTxn(inner)) }
+    fn nested_txn(success: Vec<RequestOp>, failure: Vec<RequestOp>) -> RequestOp {
+        let nested_txn = TxnRequest { compare: Vec::new(), success, failure };
+        RequestOp { request: Some(Request::RequestTxn(nested_txn)) }
     }
 
     fn rejection(success: Vec<RequestOp>) -> Option<String> {
         let request = TxnRequest { compare: Vec::new(), success, failure: Vec::new() };
-        check_txn(&request, 128).err().map(|error| error.to_string())
+        check_txn_request(&request, 128).err().map(|error| error.to_string())
     }
 
     #[test]
     fn rejects_two_changes_of_a_key() {
-        let twice = Some("etcdserver: duplicate key given in txn request".to_owned());
+        let duplicate_key = Some("etcdserver: duplicate key given in txn request".to_owned());
+
         assert_eq!(rejection(vec![put("a"), put("b")]), None);
-        assert_eq!(rejection(vec![put("a"), put("a")]), twice);
-        assert_eq!(rejection(vec![put("b"), delete("a", "c")]), twice);
+        assert_eq!(rejection(vec![put("a"), put("a")]), duplicate_key);
+        assert_eq!(rejection(vec![put("b"), delete("a", "c")]), duplicate_key);
         assert_eq!(rejection(vec![put("c"), delete("a", "c"), delete("a", "")]), None);
-        assert_eq!(rejection(vec![put("a"), inner(vec![put("a")], vec![])]), twice);
-        assert_eq!(rejection(vec![inner(vec![put("a")], vec![put("a")])]), None, "both can run");
-        assert_eq!(rejection(vec![inner(vec![put("a")], vec![delete("a", "")])]), None);
-        assert_eq!(rejection(vec![inner(vec![put("a")], vec![]), inner(vec![put("a")], vec![])]), twice);
-        assert_eq!(rejection(vec![inner(vec![delete("a", "z")], vec![]), put("b")]), twice);
+        assert_eq!(rejection(vec![put("a"), nested_txn(vec![put("a")], vec![])]), duplicate_key);
+        assert_eq!(rejection(vec![nested_txn(vec![put("a")], vec![put("a")])]), None, "both can run");
+        assert_eq!(rejection(vec![nested_txn(vec![put("a")], vec![delete("a", "")])]), None);
         assert_eq!(
-            rejection(vec![inner(vec![put("b")], vec![]), inner(vec![delete("a", "z")], vec![])]),
-            twice
+            rejection(vec![nested_txn(vec![put("a")], vec![]), nested_txn(vec![put("a")], vec![])]),
+            duplicate_key
+        );
+        assert_eq!(rejection(vec![nested_txn(vec![delete("a", "z")], vec![]), put("b")]), duplicate_key);
+        assert_eq!(
+            rejection(vec![nested_txn(vec![put("b")], vec![]), nested_txn(vec![delete("a", "z")], vec![])]),
+            duplicate_key
         );
     }
 
     #[test]
     fn counts_operations_along_the_path_to_nested_ones() {
-        let nested = |depth: usize| (0..depth).fold(put("a"), |within, _| inner(vec![within], vec![]));
+        let nested = |depth: usize| (0..depth).fold(put("a"), |within, _| nested_txn(vec![within], vec![]));
         let request = |depth| TxnRequest { success: vec![nested(depth)], ..TxnRequest::default() };
-        assert!(check_txn(&request(3), 4).is_ok());
-        let error = check_txn(&request(4), 4).unwrap_err();
+
+        assert!(check_txn_request(&request(3), 4).is_ok());
+        let error = check_txn_request(&request(4), 4).unwrap_err();
         assert_eq!(error.to_string(), "etcdserver: too many operations in txn request");
+
         let many = TxnRequest { failure: vec![put("a"); 5], ..TxnRequest::default() };
-        assert!(check_txn(&many, 4).is_err());
+        assert!(check_txn_request(&many, 4).is_err());
     }
 
     #[test]
     fn reports_missing_and_unexpected_fields() {
         let range = RangeRequest { key: "k".into(), sort_order: 9, ..RangeRequest::default() };
-        assert_eq!(check_range(&range).unwrap_err().to_string(), "etcdserver: invalid sort option");
+        assert_eq!(check_range_request(&range).unwrap_err().to_string(), "etcdserver: invalid sort option");
         assert_eq!(
-            check_range(&RangeRequest::default()).unwrap_err().to_string(),
+            check_range_request(&RangeRequest::default()).unwrap_err().to_string(),
             "etcdserver: key is not provided"
         );
+
         let put = PutRequest { key: "k".into(), ignore_lease: true, lease: 1, ..PutRequest::default() };
-        assert_eq!(check_put(&put).unwrap_err().to_string(), "etcdserver: lease is provided");
+        assert_eq!(check_put_request(&put).unwrap_err().to_string(), "etcdserver: lease is provided");
+
         assert_eq!(
             rejection(vec![RequestOp { request: None }]),
             Some("etcdserver: key not found".to_owned())

@@ -9,7 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Data directory of one member. Only one running node can use it at a time.
+/// Data directory of one member. Only one process can use it at a time.
 pub trait DataDir: Debug + Send + Sync {
     /// Path for messages.
     fn path(&self) -> PathBuf;
@@ -97,6 +97,7 @@ pub trait DataDir: Debug + Send + Sync {
         if found.member == wanted {
             return Ok(());
         }
+
         let path = self.path().join("member.json");
         Err(DataDirError::Foreign { path, found: found.member, cluster: found.cluster, wanted })
     }
@@ -136,11 +137,11 @@ impl DataDir for LocalDataDir {
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        files(self.log())
+        open_files(self.log())
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        files(self.snapshots())
+        open_files(self.snapshots())
     }
 
     fn volume(&self, cache_bytes: u64) -> Result<Arc<dyn Volume>, DataDirError> {
@@ -160,7 +161,7 @@ impl DataDir for LocalDataDir {
     }
 }
 
-fn files(path: PathBuf) -> Result<Arc<dyn Files>, DataDirError> {
+fn open_files(path: PathBuf) -> Result<Arc<dyn Files>, DataDirError> {
     match SystemFiles::open(&path) {
         Ok(files) => Ok(Arc::new(files)),
         Err(source) => Err(DataDirError::Io { path, source }),

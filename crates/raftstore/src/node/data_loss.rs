@@ -23,7 +23,7 @@ impl Node {
     /// lost its data directory.
     ///
     /// # Errors
-    /// [`PeerError::Rejected`] if the request shows such a loss. The node stops.
+    /// [`PeerError::Rejected`] if the request shows such a loss. The member stops.
     pub fn check_recipient(&self, cluster: u64, member: u64) -> Result<(), PeerError> {
         let Inner { bootstrap, identity, .. } = &*self.inner;
         if !bootstrap.is_alone() || self.inner.consensus.members().len() > 1 {
@@ -36,6 +36,7 @@ impl Node {
         if cluster != identity.cluster && !is_restored {
             return Ok(());
         }
+
         bootstrap.report_loss();
         Err(PeerError::Rejected(Rejection::Unavailable("it has lost its data directory".to_owned())))
     }
@@ -45,11 +46,12 @@ impl Node {
 /// founder with an empty data directory, which would found a second cluster before a vote request reaches it.
 /// A leader contacts those that do not respond, because it pauses its heartbeats when it has no quorum.
 pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
-    let interval = inner.settings.election / 2;
+    let interval = inner.timeouts.election / 2;
     let responds =
-        |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < inner.settings.election);
+        |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < inner.timeouts.election);
+
     while inner.consensus.wait_for_other_members().await.is_ok() {
-        let next = inner.next_multiple(interval);
+        let next_round = inner.next_multiple(interval);
         if !inner.consensus.has_heard_leader_within(interval) {
             let mut others = inner.consensus.members();
             others.retain(|other| other.id != inner.identity.member && !responds(other.id));
@@ -60,11 +62,12 @@ pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
             // Only the arrival of a request matters. Its response needs a quorum.
             let _ = timeout(interval, join_all(requests)).await;
         }
-        sleep_until(next).await;
+
+        sleep_until(next_round).await;
     }
 }
 
-/// Waits until a loss is found, records it, and stops the node.
+/// Waits until a loss is found, records it, and stops the member.
 pub(super) async fn stop_on_loss(inner: Arc<Inner>) {
     tokio::select! {
         () = inner.bootstrap.loss_reported() => {}
@@ -74,6 +77,7 @@ pub(super) async fn stop_on_loss(inner: Arc<Inner>) {
 
     let member = inner.identity.member;
     let has_founded = inner.bootstrap.has_founded();
+    // A founder may have the only copy of the writes that it has accepted, so it must be able to start again.
     let state = if has_founded { BootstrapState::Contested } else { BootstrapState::Lost };
     if let Err(error) = inner.record_bootstrap_state(state).await {
         tracing::error!(%error, "can't record that this member has lost data; do not start it again");

@@ -38,10 +38,11 @@ impl WriteTimer {
 
 /// Reports a stalled disk and its recovery, and gives up the leadership meanwhile.
 pub(super) async fn watch(inner: Arc<Inner>) {
-    let limit = STALL_MIN.max(STALL_ELECTIONS * inner.settings.election);
+    let limit = STALL_MIN.max(STALL_ELECTIONS * inner.timeouts.election);
     let mut log_timer = WriteTimer::default();
     let mut state_timer = WriteTimer::default();
     let mut resigned_term = None;
+
     loop {
         let is_writing = log_timer.write.is_some() || state_timer.write.is_some();
         inner.next_tick(if is_writing { TICK } else { IDLE_TICK }).await;
@@ -92,23 +93,25 @@ impl Inner {
         let members = self.consensus.members();
         let voters: Vec<u64> =
             members.iter().filter(|member| !member.is_learner).map(|member| member.id).collect();
+
         let responds =
-            |id: u64| self.consensus.last_ack_age(id).is_some_and(|age| age < self.settings.election);
+            |id: u64| self.consensus.last_ack_age(id).is_some_and(|age| age < self.timeouts.election);
         let others: Vec<u64> =
             voters.iter().copied().filter(|id| *id != self.identity.member && responds(*id)).collect();
 
-        // A vote is written to the log.
+        // A vote has to be durable in the log, so this member can't vote while that is stalled.
         let votes = others.len() + usize::from(stall != DiskStall::Log);
         if 2 * votes <= voters.len() {
             return None;
         }
+        // Only a candidate whose log is as up to date as that of a majority can win (Raft, section 5.4.1).
         others.into_iter().max_by_key(|id| self.consensus.match_index(*id))
     }
 
     async fn resign_to(&self, successor: u64) {
         tracing::warn!(to = format!("{successor:x}"), "the disk is stalled; transferring leadership");
         // Consensus itself may wait for the disk. It sends no heartbeats then, which also causes an election.
-        let transfer = timeout(self.settings.election, self.consensus.transfer_leader(successor)).await;
+        let transfer = timeout(self.timeouts.election, self.consensus.transfer_leader(successor)).await;
         if !matches!(transfer, Ok(Ok(()))) {
             tracing::info!("leadership transfer failed; the other members will elect a leader");
         }

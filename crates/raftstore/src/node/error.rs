@@ -1,5 +1,5 @@
-//! Errors of a node: the errors of the storage interface, and those that only requests of etcd's API can cause. Clients
-//! and other members match on the texts, which are etcd's (api/v3rpc/rpctypes/error.go).
+//! Errors of a member: the errors of the storage interface, and those that only requests of etcd's API can cause.
+//! Clients and other members match on the texts, which are etcd's (api/v3rpc/rpctypes/error.go).
 
 use crate::key_index::Damaged;
 use crate::raft::ConsensusError;

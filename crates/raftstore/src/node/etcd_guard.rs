@@ -18,10 +18,12 @@ const TEXT: &str = "This directory has the data of Pintle. This file keeps etcd 
 pub(super) fn create(data_dir: &Path) -> io::Result<()> {
     let directory = data_dir.join(GUARD_DIRECTORY);
     let path = directory.join("snap");
+
     // Earlier releases of kubeadm's migration script wrote `member` as a file, which stops etcd, too.
     if path.is_file() || directory.is_file() {
         return Ok(());
     }
+
     if path.is_dir() {
         set_aside(&directory)?;
     }
@@ -29,14 +31,15 @@ pub(super) fn create(data_dir: &Path) -> io::Result<()> {
     permissions::create_directory(&directory)?;
     let mut file = permissions::file_options().write(true).create_new(true).open(path)?;
     file.write_all(TEXT.as_bytes())?;
+
     File::open(directory)?.sync_all()?;
     File::open(data_dir)?.sync_all()
 }
 
 /// Keeps the data of an etcd that has run on a directory without the file. Fails instead of replacing data.
 fn set_aside(etcd_data: &Path) -> io::Result<()> {
-    let kept = etcd_data.with_extension("etcd");
-    fs::rename(etcd_data, &kept)?;
-    tracing::warn!(moved_to = %kept.display(), "etcd has run on this data directory; its data is not served");
+    let moved_to = etcd_data.with_extension("etcd");
+    fs::rename(etcd_data, &moved_to)?;
+    tracing::warn!(moved_to = %moved_to.display(), "etcd has run on this data directory; its data is not served");
     Ok(())
 }

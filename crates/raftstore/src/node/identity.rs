@@ -37,6 +37,7 @@ pub struct AddTime {
 pub fn member_id(peer_urls: &[String], token: &str, added: Option<AddTime>) -> u64 {
     let mut urls: Vec<&str> = peer_urls.iter().map(String::as_str).collect();
     urls.sort_unstable();
+
     let mut hashed = urls.concat();
     hashed.push_str(token);
     if let Some(AddTime { seconds, applied }) = added {
@@ -82,7 +83,11 @@ fn hash(bytes: &[u8]) -> u64 {
 pub fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<String>>, String> {
     let mut members: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let (name, url) = part.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or(part)?;
+        let Some((name, url)) = part.split_once('=') else { return Err(part.to_owned()) };
+        if name.is_empty() {
+            return Err(part.to_owned());
+        }
+
         members.entry(name.to_owned()).or_default().push(url.to_owned());
     }
     Ok(members)
@@ -95,12 +100,14 @@ mod tests {
     #[test]
     fn hashes_ids_from_urls_token_and_add_time() {
         let urls = ["http://10.0.0.1:2380".to_owned(), "http://10.0.0.1:2381".to_owned()];
-        let turned = [urls[1].clone(), urls[0].clone()];
-        assert_eq!(member_id(&urls, "token", None), member_id(&turned, "token", None));
+        let reordered = [urls[1].clone(), urls[0].clone()];
+        assert_eq!(member_id(&urls, "token", None), member_id(&reordered, "token", None));
         assert_ne!(member_id(&urls, "token", None), member_id(&urls, "other", None));
+
         let added = |applied| member_id(&urls, "token", Some(AddTime { seconds: 1, applied }));
         assert_ne!(member_id(&urls, "token", None), added(1));
         assert_ne!(added(1), added(2), "added, removed and added again within a second");
+
         assert_eq!(cluster_id(&[1, 2]), cluster_id(&[2, 1]));
     }
 

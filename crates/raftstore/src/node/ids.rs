@@ -12,6 +12,8 @@ pub(super) struct IdGenerator {
 impl IdGenerator {
     /// Creates the generator of a member that started `millis` milliseconds after 1970.
     pub(super) fn new(member: u64, millis: u64) -> IdGenerator {
+        // Two bytes of the member ID, five of the time, one of the counter. As in etcd, the counter overflows into
+        // the time, so IDs are unique across restarts below 256 IDs per millisecond.
         let prefix = (member & 0xffff) << 48;
         IdGenerator { prefix, suffix: AtomicU64::new((millis << 8) & 0xffff_ffff_ffff) }
     }

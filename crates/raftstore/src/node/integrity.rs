@@ -26,22 +26,23 @@ const TRIES: u32 = 5;
 /// Interval between these retries, and between checks for a leader after a start.
 const PAUSE: Duration = Duration::from_secs(1);
 /// Revision of a state without writes.
-const EMPTY: u64 = 1;
+const EMPTY_REVISION: u64 = 1;
 
 /// Compares the states after the start and then periodically.
 pub(super) async fn compare_states(inner: Arc<Inner>) {
-    let mut at_start = inner.store.revision() > EMPTY;
+    let mut at_start = inner.store.revision() > EMPTY_REVISION;
     loop {
         if at_start {
             while let Err(error) = inner.reads.linearize().await {
                 tracing::debug!(%error, "the state comparison waits for a leader");
                 tokio::time::sleep(PAUSE).await;
             }
-        } else if let Some(every) = inner.bounds.compare_every {
-            tokio::time::sleep(every).await;
+        } else if let Some(interval) = inner.bounds.compare_every {
+            tokio::time::sleep(interval).await;
         } else {
             return;
         }
+
         if (at_start || inner.consensus.leadership().is_leader)
             && let Err(error) = inner.compare(at_start).await
         {
@@ -53,24 +54,26 @@ pub(super) async fn compare_states(inner: Arc<Inner>) {
 
 impl Inner {
     async fn compare(&self, at_start: bool) -> Result<()> {
-        let members = self.consensus.members().len();
-        if members < 2 {
+        let member_count = self.consensus.members().len();
+        if member_count < 2 {
             return Ok(());
         }
+
         let (revision, hashes) = self.hashes().await?;
         self.counters.comparisons.fetch_add(1, Ordering::Relaxed);
-        let own = self.identity.member;
-        match compare_hashes(members, &hashes) {
-            Comparison::Equal if hashes.len() < members => {
-                let missing = members - hashes.len();
+
+        let own_id = self.identity.member;
+        match compare_hashes(member_count, &hashes) {
+            Comparison::Equal if hashes.len() < member_count => {
+                let missing = member_count - hashes.len();
                 tracing::warn!(revision, missing, "the states of some members were not compared");
             }
             Comparison::Equal => {
                 tracing::info!(revision, members = hashes.len(), "the members' states are identical");
             }
-            Comparison::Different { corrupt, by_majority: true } if at_start && corrupt.contains(&own) => {
+            Comparison::Different { corrupt, by_majority: true } if at_start && corrupt.contains(&own_id) => {
                 let why = format!(
-                    "this member's state differs from that of the majority at revision {revision}: remove {own:x} \
+                    "this member's state differs from that of the majority at revision {revision}: remove {own_id:x} \
                      from the cluster, and add it again with an empty data directory"
                 );
                 tracing::error!("{why}");
@@ -112,6 +115,7 @@ impl Inner {
                     corrupt.push(member);
                 }
             }
+
             tries += 1;
             match failed {
                 Some(error) if tries == TRIES => return Err(error),
@@ -127,21 +131,26 @@ impl Inner {
         loop {
             self.reads.linearize().await?;
             let own = self.own_hash().await?;
+
             let others =
                 self.consensus.members().into_iter().filter(|other| other.id != self.identity.member);
             let requests = others.map(|other| async move { (other.id, self.peer_hash(other.id, own).await) });
             let responses = join_all(requests).await;
+
             tries += 1;
-            if tries < TRIES
-                && responses.iter().any(|(_, response)| matches!(response, HashReply::NotComparable))
-            {
+            let is_incomplete =
+                responses.iter().any(|(_, response)| matches!(response, HashReply::NotComparable));
+            if is_incomplete && tries < TRIES {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             }
+
             let mut hashes = BTreeMap::from([(self.identity.member, own.hash)]);
             for (id, response) in responses {
                 match response {
-                    HashReply::Hash(hash) => drop(hashes.insert(id, hash)),
+                    HashReply::Hash(hash) => {
+                        hashes.insert(id, hash);
+                    }
                     HashReply::NotComparable => tracing::info!(
                         member = format!("{id:x}"),
                         "can't compare this member's state: it has applied too little or is compacted at another \
@@ -169,10 +178,12 @@ impl Inner {
         let Some(peer) = self.peer(id) else {
             return HashReply::Unavailable("it is no longer a member".to_owned());
         };
+
         let revision = i64::try_from(own.revision).unwrap_or(i64::MAX);
         match peer.hash(HashRequest { revision }).await {
-            Ok(its) if its.compacted == own.compacted && its.revision == own.revision => {
-                HashReply::Hash(its.hash)
+            // A hash covers the history since the compaction, so only those with the same two revisions are comparable.
+            Ok(theirs) if theirs.compacted == own.compacted && theirs.revision == own.revision => {
+                HashReply::Hash(theirs.hash)
             }
             Ok(_) | Err(PeerError::Rejected(Rejection::Unavailable(_))) => HashReply::NotComparable,
             Err(error) => HashReply::Unavailable(error.to_string()),
@@ -199,8 +210,8 @@ enum Comparison {
     },
 }
 
-/// Compares the hashes of the members that responded, out of `members` in total.
-fn compare_hashes(members: usize, hashes: &BTreeMap<u64, u32>) -> Comparison {
+/// Compares the hashes of the members that responded, out of `member_count` in total.
+fn compare_hashes(member_count: usize, hashes: &BTreeMap<u64, u32>) -> Comparison {
     let mut counts: BTreeMap<u32, usize> = BTreeMap::new();
     for hash in hashes.values() {
         *counts.entry(*hash).or_default() += 1;
@@ -208,7 +219,8 @@ fn compare_hashes(members: usize, hashes: &BTreeMap<u64, u32>) -> Comparison {
     if counts.len() < 2 {
         return Comparison::Equal;
     }
-    let majority = counts.iter().find(|(_, count)| **count > members / 2).map(|(hash, _)| *hash);
+
+    let majority = counts.iter().find(|(_, count)| **count > member_count / 2).map(|(hash, _)| *hash);
     let corrupt = hashes.iter().filter(|(_, hash)| Some(**hash) != majority).map(|(id, _)| *id).collect();
     Comparison::Different { corrupt, by_majority: majority.is_some() }
 }
@@ -219,19 +231,20 @@ mod tests {
 
     #[test]
     fn reports_members_that_contradict_a_majority() {
-        let verdict =
+        let compare =
             |members, hashes: &[(u64, u32)]| compare_hashes(members, &hashes.iter().copied().collect());
-        let differ =
+        let different =
             |corrupt: &[u64], by_majority| Comparison::Different { corrupt: corrupt.to_vec(), by_majority };
-        assert_eq!(verdict(3, &[(1, 7), (2, 7), (3, 7)]), Comparison::Equal);
-        assert_eq!(verdict(3, &[(1, 7)]), Comparison::Equal);
-        assert_eq!(verdict(3, &[(1, 7), (2, 8), (3, 7)]), differ(&[2], true));
-        assert_eq!(verdict(3, &[(1, 7), (2, 8)]), differ(&[1, 2], false));
-        assert_eq!(verdict(3, &[(1, 7), (2, 8), (3, 9)]), differ(&[1, 2, 3], false));
-        assert_eq!(verdict(5, &[(1, 7), (2, 8), (3, 7), (4, 9), (5, 7)]), differ(&[2, 4], true));
+
+        assert_eq!(compare(3, &[(1, 7), (2, 7), (3, 7)]), Comparison::Equal);
+        assert_eq!(compare(3, &[(1, 7)]), Comparison::Equal);
+        assert_eq!(compare(3, &[(1, 7), (2, 8), (3, 7)]), different(&[2], true));
+        assert_eq!(compare(3, &[(1, 7), (2, 8)]), different(&[1, 2], false));
+        assert_eq!(compare(3, &[(1, 7), (2, 8), (3, 9)]), different(&[1, 2, 3], false));
+        assert_eq!(compare(5, &[(1, 7), (2, 8), (3, 7), (4, 9), (5, 7)]), different(&[2, 4], true));
         assert_eq!(
-            verdict(5, &[(1, 7), (2, 8), (3, 7)]),
-            differ(&[1, 2, 3], false),
+            compare(5, &[(1, 7), (2, 8), (3, 7)]),
+            different(&[1, 2, 3], false),
             "two of five are not a majority"
         );
     }

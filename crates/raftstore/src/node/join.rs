@@ -31,30 +31,34 @@ pub(super) async fn identify(
     let urls =
         options.members.get(&options.name).ok_or_else(|| StartError::NotAMember(options.name.clone()))?;
     let initial_id = member_id(urls, &options.token, None);
-    if let Some(found) = data_dir.identity()? {
+
+    if let Some(stored) = data_dir.identity()? {
         let state = data_dir.bootstrap_state()?;
         if state == BootstrapState::Lost {
-            return Err(StartError::LostDataDir { member: found.member });
+            return Err(StartError::LostDataDir { member: stored.member });
         }
+
         // Only its data directory knows the ID of a member that was added later.
-        if !options.existing && options.members.len() > 1 && found.member != initial_id {
+        if !options.existing && options.members.len() > 1 && stored.member != initial_id {
             let ids = initial_members(options);
             // Either the data directory belongs to another member or, by its token, to another cluster, or
             // the cluster is not initialized yet and starts with the members in the flags.
-            let is_begun = state != BootstrapState::Pending || found.is_founder();
-            if ids.contains_key(&found.member) || found.token != options.token || !is_begun {
-                data_dir.check(&found, initial_id)?;
+            let is_initialized = state != BootstrapState::Pending || stored.is_founder();
+            if ids.contains_key(&stored.member) || stored.token != options.token || !is_initialized {
+                data_dir.check(&stored, initial_id)?;
             }
             tracing::info!(
-                member = format!("{:x}", found.member),
+                member = format!("{:x}", stored.member),
                 "this member was created with other peer URLs than those in --initial-cluster; if it has moved, run \
                  `pintle ctl member update`"
             );
         }
-        return Ok(found);
+
+        return Ok(stored);
     }
+
     let (identity, bootstrap_state) = if options.existing {
-        (added(options, urls, transport).await?, BootstrapState::Complete)
+        (identify_added_member(options, urls, transport).await?, BootstrapState::Complete)
     } else {
         let ids: Vec<u64> = initial_members(options).into_keys().collect();
         let identity =
@@ -62,6 +66,8 @@ pub(super) async fn identify(
         check_data_dir_not_lost(options, &identity, transport).await?;
         (identity, BootstrapState::Pending)
     };
+
+    // Before the log exists: a directory with a log and without an identity is rejected as damaged.
     data_dir.write_identity(&identity, bootstrap_state)?;
     Ok(identity)
 }
@@ -69,7 +75,7 @@ pub(super) async fn identify(
 /// Returns the identity of a member that was added to a running cluster: the member with its URLs that has never
 /// started. Asks all other members, because one that lags may still know an earlier member with these URLs. The member
 /// counts as started if any of them says so.
-async fn added(
+async fn identify_added_member(
     options: &Options,
     urls: &[String],
     transport: &dyn Transport,
@@ -98,6 +104,7 @@ async fn added(
             }
         }
     }
+
     let Some((member, cluster)) = candidates.into_iter().find(|(id, _)| !started.contains(id)) else {
         return Err(match started.first() {
             Some(member) => StartError::LostDataDir { member: *member },
@@ -130,6 +137,7 @@ async fn confirmed_members(
         let peer = peers.peer(id, &member);
         requests.push(async move { peer.members().await });
     }
+
     while let Some(response) = requests.next().await {
         if let Ok(confirmed) = response {
             return Some(confirmed);
@@ -169,8 +177,8 @@ async fn introduce_all(
     join_all(requests).await
 }
 
-fn has_same_urls(one: &[String], other: &[String]) -> bool {
-    one.len() == other.len() && one.iter().all(|url| other.contains(url))
+fn has_same_urls(urls: &[String], other: &[String]) -> bool {
+    urls.len() == other.len() && urls.iter().all(|url| other.contains(url))
 }
 
 /// State that a member needs to start and does not have.
@@ -192,6 +200,7 @@ pub(super) async fn fetch_snapshot(
 ) -> Result<(), StartError> {
     let MissingState { needed, damaged } = missing;
     tracing::warn!(needed, "the state is lost; asking the other members for a snapshot");
+
     let mut why = "there are no other members".to_owned();
     for (id, member) in others {
         match fetch_from(peers, id, &member, &directory, needed).await {
@@ -228,26 +237,29 @@ async fn fetch_from(
     let to_text = |error: PeerError| error.to_string();
     let peer = peers.peer(id, member);
     let mut parts = peer.fetch_snapshot(FetchSnapshotRequest { needed, offset: 0 }).await.map_err(to_text)?;
-    let mut receiving = IncomingSnapshot::begin(Arc::clone(directory)).map_err(|error| error.to_string())?;
+    let mut incoming = IncomingSnapshot::begin(Arc::clone(directory)).map_err(|error| error.to_string())?;
+
     loop {
-        let part = timeout(PART_TIMEOUT, parts.next())
-            .await
-            .map_err(|_| "no data was received in time".to_owned())?;
-        let Some(part) = part else { break };
+        let next = timeout(PART_TIMEOUT, parts.next()).await;
+        let Some(part) = next.map_err(|_| "no data was received in time".to_owned())? else { break };
         let part = part.map_err(to_text)?;
+
+        // The part with the head only describes the snapshot and has no data.
         if part.head.is_none() {
-            receiving = blocking(move || take(receiving, &part)).await?;
+            incoming = blocking(move || write_part(incoming, &part)).await?;
         }
     }
-    blocking(move || receiving.finish().map(drop).map_err(|error| error.to_string())).await
+
+    blocking(move || incoming.finish().map(drop).map_err(|error| error.to_string())).await
 }
 
-fn take(mut receiving: IncomingSnapshot, part: &SnapshotPart) -> Result<IncomingSnapshot, String> {
-    if part.offset != receiving.received() || crc32c::crc32c(&part.data) != part.crc32c {
+fn write_part(mut incoming: IncomingSnapshot, part: &SnapshotPart) -> Result<IncomingSnapshot, String> {
+    if part.offset != incoming.received() || crc32c::crc32c(&part.data) != part.crc32c {
         return Err("a part is missing or was damaged during the transfer".to_owned());
     }
-    let written: Result<(), SnapshotError> = receiving.write_chunk(&part.data);
-    written.map(|()| receiving).map_err(|error| error.to_string())
+
+    let written: Result<(), SnapshotError> = incoming.write_chunk(&part.data);
+    written.map(|()| incoming).map_err(|error| error.to_string())
 }
 
 async fn blocking<T: Send + 'static>(

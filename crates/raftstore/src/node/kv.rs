@@ -1,6 +1,6 @@
 //! Reads, writes and compactions of keys.
 
-use super::check::{check_delete, check_put, check_range, checked_txn};
+use super::check::{check_delete_request, check_put_request, check_range_request, checked_txn};
 use super::propose::AppliedCommand;
 use super::{Node, NodeError, Result, spans};
 use crate::executor;
@@ -31,10 +31,11 @@ impl Node {
     }
 
     async fn read_range(&self, request: &RangeRequest) -> Result<RangeResponse> {
-        check_range(request)?;
+        check_range_request(request)?;
         if !request.serializable {
             self.linearize().instrument(spans::read_index()).await?;
         }
+
         let store = &self.inner.store;
         let read = if store.is_large(request) {
             let request = request.clone();
@@ -42,8 +43,9 @@ impl Node {
         } else {
             store.range(request)
         };
+
         let mut response = read.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
-        response.header = Some(self.header_at(revision(response.header.as_ref())));
+        response.header = Some(self.header_at(header_revision(response.header.as_ref())));
         Ok(response)
     }
 
@@ -52,9 +54,10 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn put(&self, request: PutRequest) -> Result<PutResponse> {
-        check_put(&request)?;
+        check_put_request(&request)?;
+
         let span = spans::put(&request);
-        match self.one(Request::RequestPut(request)).instrument(span).await? {
+        match self.run_single_op(Request::RequestPut(request)).instrument(span).await? {
             (Response::ResponsePut(mut response), revision) => {
                 response.header = Some(self.header_at(revision));
                 Ok(response)
@@ -68,9 +71,10 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn delete_range(&self, request: DeleteRangeRequest) -> Result<DeleteRangeResponse> {
-        check_delete(&request)?;
+        check_delete_request(&request)?;
+
         let span = spans::delete_range(&request);
-        match self.one(Request::RequestDeleteRange(request)).instrument(span).await? {
+        match self.run_single_op(Request::RequestDeleteRange(request)).instrument(span).await? {
             (Response::ResponseDeleteRange(mut response), revision) => {
                 response.header = Some(self.header_at(revision));
                 Ok(response)
@@ -84,43 +88,48 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse> {
-        let span = spans::txn(&request, only_reads);
+        let span = spans::txn(&request, is_txn_readonly);
         self.run_txn(request).instrument(span).await
     }
 
     async fn run_txn(&self, request: TxnRequest) -> Result<TxnResponse> {
         let request = checked_txn(request, self.inner.limits.txn_ops).await?;
-        if only_reads(&request) {
+        if is_txn_readonly(&request) {
             // Boxed, so that the future of a write stays small.
             return Box::pin(self.read_txn(&request)).await;
         }
-        let (mut response, revision) = self.transact(request).await?;
+
+        let (mut response, revision) = self.propose_txn(request).await?;
         response.header = Some(self.header_at(revision));
         Ok(response)
     }
 
     /// Runs a transaction without writes. Like etcd (server/etcdserver/v3_server.go), it is read and not proposed.
     async fn read_txn(&self, request: &TxnRequest) -> Result<TxnResponse> {
-        if !is_serializable(request) {
+        if !is_txn_serializable(request) {
             self.linearize().instrument(spans::read_index()).await?;
         }
+
         let store = &self.inner.store;
-        let compared = request.compare.iter().filter(|compare| !compare.range_end.is_empty());
-        let mut compared = compared.map(|compare| RangeRequest {
+
+        let compares = request.compare.iter().filter(|compare| !compare.range_end.is_empty());
+        let mut compared_ranges = compares.map(|compare| RangeRequest {
             key: compare.key.clone(),
             range_end: compare.range_end.clone(),
             ..RangeRequest::default()
         });
         let is_large = ranges(request).flatten().any(|range| store.is_large(range))
-            || compared.any(|range| store.is_large(&range));
+            || compared_ranges.any(|range| store.is_large(&range));
+
         let read = if is_large {
             let request = request.clone();
             self.read_large(move |store| store.read_txn(&request)).await?
         } else {
             store.read_txn(request)
         };
+
         let mut response = read.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
-        response.header = Some(self.header_at(revision(response.header.as_ref())));
+        response.header = Some(self.header_at(header_revision(response.header.as_ref())));
         Ok(response)
     }
 
@@ -130,9 +139,10 @@ impl Node {
     /// [`NodeError`].
     pub async fn compact(&self, request: CompactionRequest) -> Result<CompactionResponse> {
         let physical = request.physical;
-        let done = self.inner.propose(Command::Compact(request)).await?;
-        let revision = done.revision;
-        self.inner.accepted(done)?;
+        let applied = self.inner.propose(Command::Compact(request)).await?;
+        let revision = applied.revision;
+        self.inner.command_response(applied)?;
+
         if physical {
             self.wait_for_compaction_gc().await?;
         }
@@ -170,23 +180,24 @@ impl Node {
     }
 
     /// Runs a transaction with a single operation.
-    async fn one(&self, request: Request) -> Result<(Response, u64)> {
+    async fn run_single_op(&self, request: Request) -> Result<(Response, u64)> {
         let operation = RequestOp { request: Some(request) };
         let request = TxnRequest { success: vec![operation], ..TxnRequest::default() };
-        let (response, revision) = self.transact(request).await?;
+        let (response, revision) = self.propose_txn(request).await?;
+
         let response = response.responses.into_iter().next().and_then(|response| response.response);
         response.map(|response| (response, revision)).ok_or_else(unexpected_response)
     }
 
-    async fn transact(&self, request: TxnRequest) -> Result<(TxnResponse, u64)> {
-        let done = self.inner.propose(Command::Txn(request)).await?;
-        let revision = done.revision;
-        match self.inner.accepted(done)? {
+    async fn propose_txn(&self, request: TxnRequest) -> Result<(TxnResponse, u64)> {
+        let applied = self.inner.propose(Command::Txn(request)).await?;
+        let revision = applied.revision;
+        match self.inner.command_response(applied)? {
             CommandResponse::Txn(response) => Ok((response, revision)),
-            CommandResponse::Done => Err(Error::Unknown(Reason::Unavailable(
-                "the transaction was applied, but its response is too large".into(),
-            ))
-            .into()),
+            CommandResponse::Done => {
+                let why = "the transaction was applied, but its response is too large";
+                Err(Error::Unknown(Reason::Unavailable(why.into())).into())
+            }
             CommandResponse::Lease { .. } => Err(unexpected_response()),
         }
     }
@@ -194,19 +205,19 @@ impl Node {
 
 impl super::Inner {
     /// Returns the response of an applied command, or the error if it was rejected.
-    pub(super) fn accepted(&self, done: AppliedCommand) -> Result<CommandResponse> {
-        done.result.map_err(|error| NodeError::from_command(error, self.store.compacted()))
+    pub(super) fn command_response(&self, applied: AppliedCommand) -> Result<CommandResponse> {
+        applied.result.map_err(|error| NodeError::from_command(error, self.store.compacted()))
     }
 }
 
 /// Whether both branches contain only ranges.
-fn only_reads(request: &TxnRequest) -> bool {
+fn is_txn_readonly(request: &TxnRequest) -> bool {
     ranges(request).all(|range| range.is_some())
 }
 
 /// Whether the member's applied state is sufficient because all ranges are serializable. A transaction with only
 /// compares is linearizable here; etcd regards it as serializable (server/etcdserver/txn) and may return old results.
-fn is_serializable(request: &TxnRequest) -> bool {
+fn is_txn_serializable(request: &TxnRequest) -> bool {
     let mut ranges = ranges(request).peekable();
     ranges.peek().is_some() && ranges.all(|range| range.is_some_and(|range| range.serializable))
 }
@@ -219,7 +230,7 @@ fn ranges(request: &TxnRequest) -> impl Iterator<Item = Option<&RangeRequest>> {
     })
 }
 
-fn revision(header: Option<&pintle_wire::etcdserverpb::ResponseHeader>) -> u64 {
+fn header_revision(header: Option<&pintle_wire::etcdserverpb::ResponseHeader>) -> u64 {
     header.and_then(|header| u64::try_from(header.revision).ok()).unwrap_or_default()
 }
 

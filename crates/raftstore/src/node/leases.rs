@@ -55,18 +55,21 @@ impl Node {
             return Err(Error::LeaseTtlTooLarge.into());
         }
         let ttl = ttl.max(self.inner.min_ttl());
+
         loop {
             let chosen = if id == 0 { self.inner.ids.next() } else { id };
             let grant = LeaseGrantRequest { id: chosen, ttl };
-            let done = self.inner.propose(Command::LeaseGrant(grant)).await?;
-            let revision = done.revision;
-            match self.inner.accepted(done) {
+            let applied = self.inner.propose(Command::LeaseGrant(grant)).await?;
+            let revision = applied.revision;
+
+            match self.inner.command_response(applied) {
                 Ok(CommandResponse::Lease { id, ttl }) => return Ok((id, ttl, revision)),
                 Ok(_) => {
                     return Err(
                         Error::Unknown(Reason::Unavailable("the response has no lease".into())).into()
                     );
                 }
+                // A client has chosen the generated ID for a lease of its own, so generate another one.
                 Err(NodeError::Storage(Error::LeaseExists)) if id == 0 => {}
                 Err(error) => return Err(error),
             }
@@ -78,9 +81,9 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn lease_revoke(&self, id: i64) -> Result<u64> {
-        let done = self.inner.propose(Command::LeaseRevoke(LeaseRevoke { id })).await?;
-        let revision = done.revision;
-        self.inner.accepted(done).map(|_| revision)
+        let applied = self.inner.propose(Command::LeaseRevoke(LeaseRevoke { id })).await?;
+        let revision = applied.revision;
+        self.inner.command_response(applied).map(|_| revision)
     }
 
     /// Renews a lease. Returns its TTL in seconds.
@@ -89,7 +92,7 @@ impl Node {
     /// [`NodeError`].
     pub async fn lease_keep_alive(&self, id: i64) -> Result<i64> {
         self.inner
-            .ask_leader(id, Inner::keep_alive_as_leader, |peer, id| {
+            .run_on_leader(id, Inner::keep_alive_as_leader, |peer, id| {
                 Box::pin(async move {
                     peer.keep_alive(wire::KeepAliveRequest { id }).await.map(|response| response.ttl)
                 })
@@ -103,7 +106,7 @@ impl Node {
     /// [`NodeError`].
     pub async fn lease_time_to_live(&self, id: i64) -> Result<RemainingTtl> {
         self.inner
-            .ask_leader(id, Inner::time_to_live_as_leader, |peer, id| {
+            .run_on_leader(id, Inner::time_to_live_as_leader, |peer, id| {
                 Box::pin(async move {
                     let response = peer.time_to_live(wire::TimeToLiveRequest { id }).await?;
                     Ok(RemainingTtl { ttl: response.ttl, granted: response.granted_ttl })
@@ -131,24 +134,25 @@ type LeaderResponse<T> = futures_util::future::BoxFuture<'static, std::result::R
 
 impl Inner {
     /// Processes a lease request on the leader: locally, or by forwarding it.
-    async fn ask_leader<T>(
+    async fn run_on_leader<T>(
         &self,
         id: i64,
-        here: impl AsyncFn(&Inner, i64) -> std::result::Result<T, PeerError>,
-        there: impl Fn(Arc<dyn crate::raft::Peer>, i64) -> LeaderResponse<T>,
+        handle_locally: impl AsyncFn(&Inner, i64) -> std::result::Result<T, PeerError>,
+        forward: impl Fn(Arc<dyn crate::raft::Peer>, i64) -> LeaderResponse<T>,
     ) -> Result<T> {
         let deadline = Instant::now() + LEADER_TIMEOUT;
         loop {
             let leadership = self.consensus.leadership();
             let response = match leadership.leader {
-                Some(leader) if leader == self.identity.member => Some(here(self, id).await),
+                Some(leader) if leader == self.identity.member => Some(handle_locally(self, id).await),
                 Some(leader) => match self.peer(leader) {
                     // A frozen leader never responds, so the wait ends when another member becomes the leader.
-                    Some(peer) => Some(self.consensus.while_leads(leader, there(peer, id)).await),
+                    Some(peer) => Some(self.consensus.while_leads(leader, forward(peer, id)).await),
                     None => None,
                 },
                 None => None,
             };
+
             match response {
                 Some(Ok(response)) => return Ok(response),
                 Some(Err(PeerError::Rejected(Rejection::LeaseNotFound))) => {
@@ -165,25 +169,27 @@ impl Inner {
     /// that is notified of the expiry finds the keys deleted.
     pub(super) async fn keep_alive_as_leader(&self, id: i64) -> std::result::Result<i64, PeerError> {
         self.prolong_until_confirmed(id);
-        let leadership = self.leading().await?;
+        // A deposed leader must not acknowledge a renewal: its successor would not know of it, and revoke the lease.
+        let leadership = self.confirm_leadership().await?;
+
         loop {
             let granted = self.granted(id)?;
             let renewal = self.lease_expiry.deadlines.lock().renew(leadership.term, granted, Instant::now());
             match renewal {
                 Renewal::Renewed => return Ok(granted.lease.ttl),
-                // Then renew it again: it may have expired meanwhile.
+                // The loop renews it again afterwards, because it may have expired meanwhile.
                 Renewal::Checkpointed(number) => self.commit_renewal(id, number).await?,
                 Renewal::Ending(ended) => match timeout(REVOCATION_TIMEOUT, ended).await {
                     // It was revoked, or another member is the leader and has its own deadline.
                     Ok(_) if self.consensus.leadership() == leadership => {}
-                    Ok(_) => return Err(self.not_leading()),
+                    Ok(_) => return Err(self.not_leader()),
                     Err(_) => {
                         return Err(PeerError::Rejected(Rejection::Unavailable(
                             "the lease is being revoked".to_owned(),
                         )));
                     }
                 },
-                Renewal::Outdated => return Err(self.not_leading()),
+                Renewal::Outdated => return Err(self.not_leader()),
             }
         }
     }
@@ -195,7 +201,7 @@ impl Inner {
         let leadership = self.consensus.leadership();
 
         let mut deadlines = self.lease_expiry.deadlines.lock();
-        if leadership.is_leader && deadlines.are_of(leadership.term) {
+        if leadership.is_leader && deadlines.are_of_term(leadership.term) {
             deadlines.renew(leadership.term, granted, Instant::now());
         }
     }
@@ -205,10 +211,12 @@ impl Inner {
         &self,
         id: i64,
     ) -> std::result::Result<RemainingTtl, PeerError> {
-        let leadership = self.leading().await?;
+        let leadership = self.confirm_leadership().await?;
         let granted = self.granted(id)?;
         let deadline = self.lease_expiry.deadlines.lock().deadline(leadership.term, granted);
-        let remaining = deadline.ok_or_else(|| self.not_leading())?.saturating_duration_since(Instant::now());
+        let deadline = deadline.ok_or_else(|| self.not_leader())?;
+        let remaining = deadline.saturating_duration_since(Instant::now());
+
         Ok(RemainingTtl {
             ttl: i64::try_from(remaining.as_secs()).unwrap_or(i64::MAX),
             granted: granted.lease.ttl,
@@ -219,26 +227,28 @@ impl Inner {
         self.store.granted(id).ok_or(PeerError::Rejected(Rejection::LeaseNotFound))
     }
 
-    fn not_leading(&self) -> PeerError {
+    fn not_leader(&self) -> PeerError {
         PeerError::Rejected(Rejection::NotLeader(self.consensus.leadership().leader))
     }
 
     /// Confirms with a quorum that this member is the leader.
-    async fn leading(&self) -> std::result::Result<Leadership, PeerError> {
+    async fn confirm_leadership(&self) -> std::result::Result<Leadership, PeerError> {
         let leadership = self.consensus.leadership();
         if !leadership.is_leader {
-            return Err(self.not_leading());
+            return Err(self.not_leader());
         }
+
         match self.reads.linearize().await {
+            // A read also succeeds on a follower, so it proves the leadership only if that has not changed meanwhile.
             Ok(()) if self.consensus.leadership() == leadership => Ok(leadership),
-            Ok(()) => Err(self.not_leading()),
+            Ok(()) => Err(self.not_leader()),
             Err(error) => Err(PeerError::Rejected(Rejection::Unavailable(error.to_string()))),
         }
     }
 
     /// Minimum TTL of a lease. It is longer than an election, or leases would expire in every election.
     fn min_ttl(&self) -> i64 {
-        let election = self.settings.election.as_secs_f64();
+        let election = self.timeouts.election.as_secs_f64();
         // As in etcd: 1.5 election timeouts, rounded up to seconds.
         (election * 1.5).ceil() as i64
     }
@@ -250,6 +260,7 @@ pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
         tokio::time::sleep(TICK).await;
         let applied = inner.consensus.progress().applied;
         let leadership = inner.consensus.leadership();
+
         if !leadership.is_leader {
             inner.lease_expiry.deadlines.lock().clear();
             if inner.consensus.wait_until_leader().await.is_err() {
@@ -257,8 +268,11 @@ pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
             }
             continue;
         }
+
         // A new leader may not have applied the last checkpoints yet.
-        if !inner.lease_expiry.deadlines.lock().are_of(leadership.term) && inner.leading().await.is_err() {
+        if !inner.lease_expiry.deadlines.lock().are_of_term(leadership.term)
+            && inner.confirm_leadership().await.is_err()
+        {
             continue;
         }
 
@@ -268,7 +282,8 @@ pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
             deadlines.sync(leadership.term, &leases);
             deadlines.take_expired(Instant::now())
         };
-        let revocations = stream::iter(expired).map(|(id, grant)| inner.end(id, grant, leadership));
+        let revocations =
+            stream::iter(expired).map(|(id, grant)| inner.revoke_expired(id, grant, leadership));
         revocations.buffer_unordered(REVOCATIONS_MAX).for_each(|()| std::future::ready(())).await;
         inner.checkpoint_leases(&leases).await;
 
@@ -293,26 +308,33 @@ impl Inner {
     }
 
     /// Proposes the revocation of a lease. After a failure it is proposed again later.
-    async fn end(&self, id: i64, grant: u64, leadership: Leadership) {
-        let ended = self.propose_end(id, grant, leadership).await;
-        if let Err(error) = &ended {
-            tracing::debug!(%error, lease = format!("{id:x}"), "revocation of an expired lease failed; trying again");
+    async fn revoke_expired(&self, id: i64, grant: u64, leadership: Leadership) {
+        let outcome = self.propose_revocation(id, grant, leadership).await;
+        if let Err(error) = &outcome {
+            tracing::debug!(
+                %error,
+                lease = format!("{id:x}"),
+                "revocation of an expired lease failed; trying again"
+            );
         }
-        self.lease_expiry.deadlines.lock().proposed(id, grant, ended.is_ok());
+
+        self.lease_expiry.deadlines.lock().note_revocation(id, grant, outcome.is_ok());
     }
 
-    async fn propose_end(&self, id: i64, grant: u64, leadership: Leadership) -> Result<()> {
+    async fn propose_revocation(&self, id: i64, grant: u64, leadership: Leadership) -> Result<()> {
         // After losing leadership, the deadlines of this member are void, and the new leader has its own. So do not
         // forward the revocation.
         if self.consensus.leadership() != leadership {
             return Err(NodeError::from_write(ConsensusError::NotLeader(None)));
         }
+
         // A client may have revoked the lease and granted a new one with the same ID.
         if self.store.granted(id).is_none_or(|granted| granted.grant != grant) {
             return Ok(());
         }
-        let done = self.propose_internal(Command::LeaseRevoke(LeaseRevoke { id })).await?;
-        match self.accepted(done) {
+
+        let applied = self.propose_internal(Command::LeaseRevoke(LeaseRevoke { id })).await?;
+        match self.command_response(applied) {
             Ok(_) | Err(NodeError::Storage(Error::LeaseNotFound)) => Ok(()),
             Err(error) => Err(error),
         }

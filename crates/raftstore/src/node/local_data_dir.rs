@@ -97,7 +97,7 @@ pub enum BootstrapState {
 
 /// Content of `member.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Written {
+struct MemberJson {
     format: u32,
     cluster: String,
     member: String,
@@ -119,25 +119,34 @@ struct Written {
 impl LocalDataDir {
     /// Locks the data directory, creates it if necessary, and restricts its permissions to the owner.
     pub(crate) fn lock(path: &Path) -> Result<LocalDataDir, DataDirError> {
-        let failed = |path: &Path| {
+        let io_error = |path: &Path| {
             let path = path.to_owned();
             move |source| DataDirError::Io { path, source }
         };
+
         for name in ["log", "snapshots"] {
-            permissions::create_directory(&path.join(name)).map_err(failed(path))?;
+            permissions::create_directory(&path.join(name)).map_err(io_error(path))?;
         }
+
         let lock_path = path.join("lock");
         let lock = permissions::file_options().create(true).truncate(false).write(true).open(&lock_path);
-        let directory = LocalDataDir::with_lock(path, lock.map_err(failed(&lock_path))?)?;
+        let directory = LocalDataDir::with_lock(path, lock.map_err(io_error(&lock_path))?)?;
+
         if let Err(error) = permissions::restrict(path, &NAMES) {
             // For example if the directory belongs to another user who gave this one access.
-            tracing::warn!(directory = %path.display(), %error, "can't restrict permissions to the owner; others may read Secrets");
+            tracing::warn!(
+                directory = %path.display(),
+                %error,
+                "can't restrict permissions to the owner; others may read Secrets"
+            );
         }
+
         if directory.member_file().exists() {
             directory.guard_against_etcd();
         }
-        // A crash may have come after the renaming of member.json and before this.
-        File::open(path).and_then(|directory| directory.sync_all()).map_err(failed(path))?;
+
+        // An earlier process may have crashed after it renamed member.json, and before it synced the directory.
+        File::open(path).and_then(|directory| directory.sync_all()).map_err(io_error(path))?;
         Ok(directory)
     }
 
@@ -145,7 +154,11 @@ impl LocalDataDir {
     fn guard_against_etcd(&self) {
         if let Err(error) = etcd_guard::create(&self.path) {
             // A member must also start on a full disk.
-            tracing::warn!(directory = %self.path.display(), %error, "can't create the file `member/snap`; etcd could start on this directory with no data");
+            tracing::warn!(
+                directory = %self.path.display(),
+                %error,
+                "can't create the file `member/snap`; etcd could start on this directory with no data"
+            );
         }
     }
 
@@ -189,22 +202,22 @@ impl LocalDataDir {
     /// Returns the identity of its member. `None` for a new directory. It is an error if the directory was
     /// used but has no `member.json`.
     pub(crate) fn identity(&self) -> Result<Option<Identity>, DataDirError> {
-        let Some(written) = self.written()? else { return Ok(None) };
+        let Some(contents) = self.read_checked()? else { return Ok(None) };
         let id = |text: &str| u64::from_str_radix(text, 16).map_err(|error| self.unreadable(error));
         Ok(Some(Identity {
-            cluster: id(&written.cluster)?,
-            member: id(&written.member)?,
-            token: written.token,
+            cluster: id(&contents.cluster)?,
+            member: id(&contents.member)?,
+            token: contents.token,
         }))
     }
 
     /// Returns whether the member may vote.
     pub(crate) fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        Ok(match self.written()? {
-            Some(Written { lost: true, alone: true, .. }) => BootstrapState::Contested,
-            Some(Written { lost: true, .. }) => BootstrapState::Lost,
-            Some(Written { alone: true, .. }) => BootstrapState::Alone,
-            Some(Written { bootstrap_pending: false, .. }) => BootstrapState::Complete,
+        Ok(match self.read_checked()? {
+            Some(MemberJson { lost: true, alone: true, .. }) => BootstrapState::Contested,
+            Some(MemberJson { lost: true, .. }) => BootstrapState::Lost,
+            Some(MemberJson { alone: true, .. }) => BootstrapState::Alone,
+            Some(MemberJson { bootstrap_pending: false, .. }) => BootstrapState::Complete,
             _ => BootstrapState::Pending,
         })
     }
@@ -217,7 +230,7 @@ impl LocalDataDir {
     ) -> Result<(), DataDirError> {
         let _changing = self.changing.lock();
         let before = self.read()?;
-        let written = Written {
+        let contents = MemberJson {
             format: before.as_ref().map_or(FORMAT_PLAIN, |before| before.format),
             cluster: format!("{:x}", identity.cluster),
             member: format!("{:x}", identity.member),
@@ -227,30 +240,31 @@ impl LocalDataDir {
             lost: matches!(bootstrap_state, BootstrapState::Lost | BootstrapState::Contested),
             log: before.is_some_and(|before| before.log),
         };
-        self.write(&written)?;
+
+        self.write(&contents)?;
         self.guard_against_etcd();
         Ok(())
     }
 
     /// Whether a log was created.
     pub(crate) fn has_log(&self) -> Result<bool, DataDirError> {
-        Ok(self.written()?.is_some_and(|written| written.log))
+        Ok(self.read_checked()?.is_some_and(|contents| contents.log))
     }
 
     /// Records durably that a log was created.
     pub(crate) fn record_log(&self) -> Result<(), DataDirError> {
-        self.change(|written| written.log = true)
+        self.change(|contents| contents.log = true)
     }
 
     /// Records durably that the directory may have compressed data. Earlier releases then reject it.
     pub(crate) fn record_compression(&self) -> Result<(), DataDirError> {
-        self.change(|written| written.format = FORMAT_COMPRESSED)
+        self.change(|contents| contents.format = FORMAT_COMPRESSED)
     }
 
     /// Changes `member.json`. Needs no disk space if that has no effect.
-    fn change(&self, change: impl FnOnce(&mut Written)) -> Result<(), DataDirError> {
+    fn change(&self, change: impl FnOnce(&mut MemberJson)) -> Result<(), DataDirError> {
         let _changing = self.changing.lock();
-        let before = self.written()?.ok_or_else(|| self.unreadable("it is missing"))?;
+        let before = self.read_checked()?.ok_or_else(|| self.unreadable("it is missing"))?;
 
         let mut after = before.clone();
         change(&mut after);
@@ -263,44 +277,47 @@ impl LocalDataDir {
         synced.map_err(|source| DataDirError::Io { path: self.member_file(), source })
     }
 
-    fn write(&self, written: &Written) -> Result<(), DataDirError> {
+    fn write(&self, contents: &MemberJson) -> Result<(), DataDirError> {
         let path = self.member_file();
         let temporary = self.path.join("member.json.new");
         let write = || -> io::Result<()> {
             let mut file =
                 permissions::file_options().write(true).create(true).truncate(true).open(&temporary)?;
-            file.write_all(&serde_json::to_vec_pretty(written)?)?;
+            file.write_all(&serde_json::to_vec_pretty(contents)?)?;
+            // Synced before the rename, so that a crash leaves either the old or the new file, and never a part.
             file.sync_all()?;
             fs::rename(&temporary, &path)
         };
+
         write().map_err(|source| DataDirError::Io { path: path.clone(), source })?;
         self.sync()
     }
 
     /// Reads `member.json`. It can only be missing in a new directory.
-    fn written(&self) -> Result<Option<Written>, DataDirError> {
-        let written = self.read()?;
-        if written.is_none() && self.is_used()? {
+    fn read_checked(&self) -> Result<Option<MemberJson>, DataDirError> {
+        let contents = self.read()?;
+        if contents.is_none() && self.is_used()? {
             return Err(self.unreadable("it is missing"));
         }
-        Ok(written)
+        Ok(contents)
     }
 
-    fn read(&self) -> Result<Option<Written>, DataDirError> {
+    fn read(&self) -> Result<Option<MemberJson>, DataDirError> {
         let path = self.member_file();
         let text = match fs::read(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(DataDirError::Io { path, source }),
         };
-        let written: Written = serde_json::from_slice(&text).map_err(|error| self.unreadable(error))?;
-        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&written.format) {
-            let format = written.format;
+
+        let contents: MemberJson = serde_json::from_slice(&text).map_err(|error| self.unreadable(error))?;
+        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&contents.format) {
+            let format = contents.format;
             return Err(self.unreadable(format_args!(
                 "it has format {format}, but this version supports formats up to {FORMAT_COMPRESSED}"
             )));
         }
-        Ok(Some(written))
+        Ok(Some(contents))
     }
 
     /// Whether there is a log or a snapshot.
@@ -344,6 +361,7 @@ mod tests {
         let directory = LocalDataDir::lock(&path).unwrap();
         assert!(directory.identity().unwrap().is_none());
         assert!(!path.join("member").exists(), "the guard must not come before member.json");
+
         let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
         assert_eq!(directory.bootstrap_state().unwrap(), BootstrapState::Pending);
         for bootstrap_state in [
@@ -359,20 +377,25 @@ mod tests {
                 (Some(identity.clone()), bootstrap_state)
             );
         }
+
         assert!(directory.check(&identity, 0xa).is_ok());
         assert!(directory.check(&identity, 0xb).unwrap_err().to_string().contains("belongs to member a"));
         assert!(matches!(LocalDataDir::lock(&path), Err(DataDirError::InUse(_))));
+
         drop(directory);
         fs::write(path.join("member.json"), b"{}").unwrap();
         assert!(matches!(
             LocalDataDir::lock(&path).unwrap().identity(),
             Err(DataDirError::Unreadable { .. })
         ));
+
         fs::remove_file(path.join("member.json")).unwrap();
         assert_eq!(LocalDataDir::lock(&path).unwrap().identity().unwrap(), None);
+
         fs::write(path.join("log/1"), b"").unwrap();
-        let used = LocalDataDir::lock(&path).unwrap().identity().unwrap_err();
-        assert!(used.to_string().ends_with("member.json can't be read: it is missing"), "{used}");
+        let error = LocalDataDir::lock(&path).unwrap().identity().unwrap_err();
+        assert!(error.to_string().ends_with("member.json can't be read: it is missing"), "{error}");
+
         fs::remove_dir_all(&path).unwrap();
     }
 
@@ -386,22 +409,21 @@ mod tests {
         for old in &files[..4] {
             fs::write(path.join(old), b"").unwrap();
         }
+
         let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
         let directories = ["", "log", "snapshots", "state", "state/state-1"];
         directories.iter().for_each(|directory| set_mode(&path.join(directory), 0o755));
         files[..4].iter().for_each(|file| set_mode(&path.join(file), 0o666));
 
         let directory = LocalDataDir::lock(&path).unwrap();
-        directory
-            .write_identity(
-                &Identity { cluster: 1, member: 2, token: String::new() },
-                BootstrapState::Complete,
-            )
-            .unwrap();
+        let identity = Identity { cluster: 1, member: 2, token: String::new() };
+        directory.write_identity(&identity, BootstrapState::Complete).unwrap();
         DataDir::log_files(&directory).unwrap().create("new", 100).unwrap();
+
         let mode = |name: &&str| fs::metadata(path.join(name)).unwrap().permissions().mode() & 0o7777;
         assert!(directories.iter().map(mode).all(|mode| mode == 0o700));
         assert!(files.iter().map(mode).all(|mode| mode == 0o600));
+
         fs::remove_dir_all(&path).unwrap();
     }
 
@@ -412,14 +434,17 @@ mod tests {
         let identity = Identity { cluster: 1, member: 2, token: String::new() };
         directory.write_identity(&identity, BootstrapState::Pending).unwrap();
         assert!(!directory.has_log().unwrap());
+
         directory.record_log().unwrap();
         assert_eq!(directory.read().unwrap().unwrap().format, FORMAT_PLAIN);
+
         directory.record_compression().unwrap();
         directory.write_identity(&identity, BootstrapState::Complete).unwrap();
         assert_eq!(directory.read().unwrap().unwrap().format, FORMAT_COMPRESSED);
         assert!(
             directory.has_log().unwrap() && directory.bootstrap_state().unwrap() == BootstrapState::Complete
         );
+
         fs::remove_dir_all(&path).unwrap();
     }
 }

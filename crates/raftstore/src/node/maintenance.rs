@@ -27,14 +27,16 @@ impl Inner {
     pub(super) async fn write_snapshot(&self) -> Result<u64> {
         executor::wait_for(Device::State).await;
         executor::wait_for(Device::Snapshots).await;
+
         let store = Arc::clone(&self.store);
-        let failed = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
+        let unavailable = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
         let written = executor::blocking(move || store.snapshot()).await;
-        let written = written.map_err(|ended| failed(ended.to_string()))?;
+        let written = written.map_err(|error| unavailable(error.to_string()))?;
         let file = written.map_err(|error| match error {
             SnapshotError::NoSpace { .. } => Error::NoSpace.into(),
-            error => failed(error.to_string()),
+            error => unavailable(error.to_string()),
         })?;
+
         self.consensus.snapshot().await.map_err(NodeError::from_read)?;
         Ok(file.entry_id.index)
     }
@@ -43,21 +45,28 @@ impl Inner {
 /// Reports that there is no leader when that has lasted three election timeouts, as etcd does, and reports when there
 /// is one again.
 pub(super) async fn watch_leadership(inner: Arc<Inner>) {
-    let election = inner.settings.election;
-    let mut since = Instant::now();
+    let election = inner.timeouts.election;
+    let mut last_contact = Instant::now();
     let mut leader = None;
+
     loop {
         let leadership = inner.consensus.leadership();
-        if let Some(known) = leadership.leader.filter(|known| leader != Some(*known)) {
+        if let Some(known) = leadership.leader
+            && leader != Some(known)
+        {
+            // The first leader after a start does not count as a change.
             inner.counters.leaders.fetch_add(u64::from(leader.is_some()), Ordering::Relaxed);
             tracing::info!(leader = format!("{known:x}"), term = leadership.term, "leader elected");
             leader = Some(known);
         }
+
         if inner.follows_leader() {
-            since = Instant::now();
+            last_contact = Instant::now();
         }
-        let is_lost = since.elapsed() > 3 * election;
-        if inner.leader_lost.send_if_modified(|was| std::mem::replace(was, is_lost) != is_lost) && is_lost {
+        let is_lost = last_contact.elapsed() > 3 * election;
+        let has_changed =
+            inner.leader_lost.send_if_modified(|was_lost| std::mem::replace(was_lost, is_lost) != is_lost);
+        if has_changed && is_lost {
             if inner.is_lagging() {
                 tracing::warn!(
                     "this member does not keep up with the leader; it rejects requests until it does"
@@ -94,12 +103,14 @@ pub(super) async fn watch_disk_space(inner: Arc<Inner>) {
 
 impl Inner {
     /// Measures the free space, and adapts the reserved space to it.
-    async fn measure_and_reserve(&self, held: &mut ReservedSpace) -> io::Result<()> {
-        let reserve = held.target(self.bounds.reserve_bytes, self.measure_space().await?);
-        if reserve != held.bytes {
+    async fn measure_and_reserve(&self, reserved: &mut ReservedSpace) -> io::Result<()> {
+        let free = self.measure_space().await?;
+        let reserve = reserved.target(self.bounds.reserve_bytes, free);
+
+        if reserve != reserved.bytes {
             let data_dir = Arc::clone(&self.data_dir);
             let reserving = executor::blocking(move || data_dir.set_reserve(reserve));
-            held.bytes = reserving.await.map_err(io::Error::other)??;
+            reserved.bytes = reserving.await.map_err(io::Error::other)??;
             self.measure_space().await?;
         }
         Ok(())
@@ -113,8 +124,8 @@ impl Inner {
 
     /// Records the free space in the quota and on the disk. Returns the latter, in bytes.
     async fn measure_space(&self) -> io::Result<u64> {
-        let rejected = self.disk_quota.over_quota();
-        if rejected > 0 && !self.exceeds_quota(rejected) {
+        let rejected_bytes = self.disk_quota.over_quota();
+        if rejected_bytes > 0 && !self.exceeds_quota(rejected_bytes) {
             self.disk_quota.set_over_quota(0);
         }
 

@@ -34,8 +34,8 @@ impl Node {
         Ok(self.inner.known_members())
     }
 
-    /// Rejects all future requests to add a member, with this reason. For a node that other members can't reach, where
-    /// a second voter would lose the quorum. Only the first call has an effect.
+    /// Rejects all future requests to add a member, with this reason. For a member that others can't reach, where a
+    /// second voter would lose the quorum. Only the first call has an effect.
     pub fn forbid_new_members(&self, why: &'static str) {
         self.inner.no_new_members.get_or_init(|| why);
     }
@@ -56,6 +56,7 @@ impl Node {
             return Err(NodeError::NewMembersForbidden(why));
         }
         check_peer_urls(&peer_urls)?;
+
         // Apply the removal of earlier members first, so that the ID is unique.
         self.linearize().await?;
         self.inner.expect_other_members().await?;
@@ -90,6 +91,7 @@ impl Node {
     /// [`NodeError`].
     pub async fn update_member(&self, id: u64, peer_urls: Vec<String>) -> Result<()> {
         check_peer_urls(&peer_urls)?;
+
         // A leader with an older version replaces all attributes of the member, so all of them must be current.
         self.linearize().await?;
         let known = self.inner.member(id).ok_or(NodeError::MemberNotFound)?;
@@ -105,15 +107,18 @@ impl Node {
     pub async fn announce(&self, name: &str, client_urls: Vec<String>) -> Result<()> {
         self.inner.bootstrap.completed().await;
         let id = self.inner.identity.member;
+
         let known = || self.inner.member(id).map(|own| own.member).ok_or(NodeError::MemberNotFound);
         let announced = |known: Member| {
             let name = name.to_owned();
             let client_urls = client_urls.clone();
             Member { name, client_urls, understands: self.max_cluster_version(), ..known }
         };
+
         if announced(known()?) == known()? {
             return Ok(());
         }
+
         // An operator may have changed the peer URLs while this member was down, and a leader with an older version
         // replaces them, too.
         self.linearize().await?;
@@ -125,7 +130,7 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn move_leader(&self, to: u64) -> Result<()> {
-        self.inner.lead(to).await
+        self.inner.transfer_leadership(to).await
     }
 }
 
@@ -136,10 +141,13 @@ impl Inner {
         if !members.is_empty() {
             return members;
         }
-        let initial = self.bootstrap.initial_members().iter();
-        initial
-            .map(|(id, member)| MemberStatus { id: *id, member: member.clone(), is_learner: false })
-            .collect()
+
+        let status = |(id, member): (&u64, &Member)| MemberStatus {
+            id: *id,
+            member: member.clone(),
+            is_learner: false,
+        };
+        self.bootstrap.initial_members().iter().map(status).collect()
     }
 
     pub(super) fn member(&self, id: u64) -> Option<MemberStatus> {
@@ -178,7 +186,9 @@ impl Inner {
                 Some(leader) => self.forward_change(leader, request.clone(), deadline).await,
                 None => Err(NodeError::NO_LEADER),
             };
+
             match outcome {
+                // Only a change that certainly had no effect is sent again.
                 Err(NodeError::Storage(Error::NotApplied(_))) if Instant::now() + PAUSE < deadline => {
                     tokio::time::sleep(PAUSE).await;
                 }
@@ -205,10 +215,11 @@ impl Inner {
     }
 
     /// Transfers leadership if this member is the leader, otherwise asks the leader to do so.
-    pub(super) async fn lead(&self, to: u64) -> Result<()> {
+    pub(super) async fn transfer_leadership(&self, to: u64) -> Result<()> {
         if self.member(to).is_none_or(|member| member.is_learner) {
             return Err(NodeError::BadLeaderTransferee);
         }
+
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let leadership = self.consensus.leadership();
         match leadership.leader {
@@ -229,6 +240,8 @@ impl Inner {
             }
             None => return Err(NodeError::NO_LEADER),
         }
+
+        // The transfer was only requested so far. It has succeeded when the transferee has won its election.
         let mut seen = leadership;
         while seen.leader != Some(to) {
             let changed = timeout_at(deadline, self.consensus.leadership_after(seen)).await;
@@ -243,6 +256,7 @@ pub(super) fn check_peer_urls(urls: &[String]) -> Result<()> {
     if urls.is_empty() {
         return Err(NodeError::BadUrls);
     }
+
     for url in urls {
         if let Err(error) = parse_peer_url(url) {
             tracing::warn!(%error, "invalid peer URL");
@@ -264,8 +278,11 @@ fn parse_rejection(message: &str) -> Option<NodeError> {
         NodeError::NotEnoughMembers,
         NodeError::Unhealthy,
     ];
+
     if message.is_empty() {
         return None;
     }
-    Some(KNOWN.into_iter().find(|error| error.to_string() == message).unwrap_or(NodeError::NotEnoughMembers))
+
+    let known = KNOWN.into_iter().find(|error| error.to_string() == message);
+    Some(known.unwrap_or(NodeError::NotEnoughMembers))
 }

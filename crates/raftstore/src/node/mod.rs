@@ -1,5 +1,4 @@
-//! A storage node: consensus, log and store of one cluster member, with the operations for clients and for other
-//! members.
+//! One member of the cluster: its consensus, log and store, with the operations for clients and for other members.
 //!
 //! ```text
 //! kv, leases, members   requests of clients
@@ -88,14 +87,14 @@ pub struct Node {
     inner: Arc<Inner>,
     tasks: TaskTracker,
     /// Cancelled when the streams of clients have to end.
-    leaving: CancellationToken,
+    streams_ending: CancellationToken,
     stop: CancellationToken,
 }
 
 #[derive(Debug)]
 struct Inner {
     identity: Identity,
-    settings: RaftTimeouts,
+    timeouts: RaftTimeouts,
     bounds: ResourceLimits,
     limits: Limits,
     store: Arc<Store>,
@@ -113,7 +112,7 @@ struct Inner {
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
     started: Instant,
-    /// Whether clients should use another member, because there was no leader for a long time or the node stops.
+    /// Whether clients should use another member, because there was no leader for a long time or this one stops.
     leader_lost: watch::Sender<bool>,
     /// Whether there is a CORRUPT alarm for any member. Then all writes are rejected.
     corrupt: Corrupt,
@@ -161,7 +160,7 @@ impl Node {
     /// Waits until the leadership differs from `seen`.
     ///
     /// # Errors
-    /// [`NodeError`] if the node has stopped.
+    /// [`NodeError`] if the member has stopped.
     pub async fn leadership_after(&self, seen: Leadership) -> Result<Leadership> {
         self.inner.consensus.leadership_after(seen).await.map_err(NodeError::from_read)
     }
@@ -170,8 +169,8 @@ impl Node {
     /// etcd uses the same time.
     pub async fn leaderless(&self) {
         let mut lost = self.inner.leader_lost.subscribe();
-        // The sender lives as long as the node, so an error is not possible here.
-        while lost.wait_for(|lost| *lost).await.is_ok() && !self.leaving.is_cancelled() {
+        // The sender lives as long as `self`, so an error is not possible here.
+        while lost.wait_for(|lost| *lost).await.is_ok() && !self.streams_ending.is_cancelled() {
             // The value may be outdated: do not disconnect a client that has just connected.
             if !self.follows_leader() {
                 return;
@@ -184,12 +183,12 @@ impl Node {
 
     /// Ends the streams of clients, which continue on another member. Requests are still served.
     pub fn end_streams(&self) {
-        self.leaving.cancel();
+        self.streams_ending.cancel();
     }
 
-    /// Waits until the streams of clients have to end, at the latest when the node stops.
+    /// Waits until the streams of clients have to end, at the latest when the member stops.
     pub async fn stopping(&self) {
-        self.leaving.cancelled().await;
+        self.streams_ending.cancelled().await;
     }
 
     /// Whether this member knows a leader and is in contact with it.
@@ -219,11 +218,11 @@ impl Node {
 
     /// Whether this member is a learner that was not added as a voter.
     pub fn is_learner(&self) -> bool {
-        let own = self.inner.identity.member;
+        let own_id = self.inner.identity.member;
         // An initial member is in no membership until its cluster is initialized.
-        self.inner.consensus.is_learner(own)
+        self.inner.consensus.is_learner(own_id)
             && self.inner.bootstrap.is_complete()
-            && self.inner.member(own).is_none_or(|member| !member.member.joins_as_voter)
+            && self.inner.member(own_id).is_none_or(|member| !member.member.joins_as_voter)
     }
 
     /// Whether this is the ID of a member of the cluster.
@@ -255,6 +254,7 @@ impl Node {
         if self.inner.is_current() {
             return Ok(());
         }
+
         self.inner.reads.linearize().await?;
         self.inner.wait_until_voting().await;
         Ok(())
@@ -314,17 +314,18 @@ impl Node {
         self.header_at(self.revision())
     }
 
-    /// Waits until the node has to stop because of an error, and returns the error. The process should exit.
+    /// Waits until the member has to stop because of an error, and returns the error. The process should exit.
     pub async fn failure(&self) -> String {
         let mut fatal_error = self.inner.fatal_error.subscribe();
         let found = async {
             let why = fatal_error.wait_for(Option::is_some).await.map(|why| why.clone().unwrap_or_default());
             match why {
                 Ok(why) => why,
-                // The node is dropped, so nobody waits.
+                // The `Node` is dropped, so nobody waits.
                 Err(_) => std::future::pending().await,
             }
         };
+
         tokio::select! {
             why = self.inner.consensus.failure() => why,
             why = found => why,
@@ -340,7 +341,7 @@ impl Node {
     /// Writes a snapshot now and returns when it is written. The log is purged slightly later.
     ///
     /// # Errors
-    /// [`NodeError`] if the node has stopped, nothing was applied yet, or the snapshot can't be written. The node
+    /// [`NodeError`] if the member has stopped, nothing was applied yet, or the snapshot can't be written. The member
     /// continues to run.
     pub async fn snapshot_now(&self) -> Result<()> {
         self.inner.write_snapshot().await.map(drop)
@@ -351,14 +352,16 @@ impl Node {
         if !self.leadership().is_leader {
             return;
         }
-        let own = self.inner.identity.member;
-        let matched = |id: u64| self.inner.consensus.match_index(id);
-        let others =
-            self.inner.consensus.members().into_iter().filter(|other| other.id != own && !other.is_learner);
-        let Some(next) = others.max_by_key(|other| matched(other.id)) else { return };
 
-        if let Err(error) = self.move_leader(next.id).await {
-            return tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");
+        let own_id = self.inner.identity.member;
+        let match_index = |id: u64| self.inner.consensus.match_index(id);
+        let members = self.inner.consensus.members();
+        let others = members.iter().filter(|other| other.id != own_id && !other.is_learner);
+        let Some(successor) = others.max_by_key(|other| match_index(other.id)) else { return };
+
+        if let Err(error) = self.move_leader(successor.id).await {
+            tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");
+            return;
         }
 
         // The last writes of this member are committed by the next leader, and their clients wait for the result.
@@ -372,9 +375,12 @@ impl Node {
         self.end_streams();
         self.stop.cancel();
         self.inner.leader_lost.send_replace(true);
+
         self.inner.consensus.stop().await;
         self.tasks.close();
         self.tasks.wait().await;
+
+        // Last, when consensus has stopped and applies no more entries.
         let store = Arc::clone(&self.inner.store);
         match executor::blocking(move || store.flush()).await {
             Ok(Ok(())) => {}

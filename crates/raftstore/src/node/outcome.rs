@@ -10,14 +10,15 @@ pub(super) fn wire(result: &Result<CommandResponse, CommandError>) -> wire::Outc
         Ok(CommandResponse::Txn(response)) => Outcome::Txn(response.clone()),
         Ok(CommandResponse::Done) => Outcome::Done(wire::Done {}),
         Ok(CommandResponse::Lease { id, ttl }) => Outcome::Lease(wire::LeaseGranted { id: *id, ttl: *ttl }),
-        Err(error) => Outcome::Refusal(i32::from(number(*error))),
+        Err(error) => Outcome::Refusal(i32::from(refusal(*error))),
     };
     wire::Outcome { outcome: Some(outcome) }
 }
 
+/// Decodes the result from the leader.
+///
 /// # Errors
-/// Decodes the result from the leader. If this version does not know its type, the result is unknown: the command was
-/// applied.
+/// [`Error::Unknown`] if this version does not know the type of the result. The command was applied.
 pub(super) fn read(outcome: Option<wire::Outcome>) -> Result<Result<CommandResponse, CommandError>, Error> {
     let unknown = || Error::Unknown(Reason::Unavailable("unknown type of response from the leader".into()));
     match outcome.and_then(|outcome| outcome.outcome).ok_or_else(unknown)? {
@@ -31,7 +32,7 @@ pub(super) fn read(outcome: Option<wire::Outcome>) -> Result<Result<CommandRespo
     }
 }
 
-fn number(error: CommandError) -> wire::Refusal {
+fn refusal(error: CommandError) -> wire::Refusal {
     match error {
         CommandError::Compacted => wire::Refusal::Compacted,
         CommandError::FutureRevision => wire::Refusal::FutureRevision,
@@ -41,8 +42,8 @@ fn number(error: CommandError) -> wire::Refusal {
     }
 }
 
-fn command_error(number: wire::Refusal) -> Option<CommandError> {
-    match number {
+fn command_error(refusal: wire::Refusal) -> Option<CommandError> {
+    match refusal {
         wire::Refusal::Unspecified => None,
         wire::Refusal::Compacted => Some(CommandError::Compacted),
         wire::Refusal::FutureRevision => Some(CommandError::FutureRevision),

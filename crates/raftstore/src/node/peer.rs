@@ -3,8 +3,6 @@
 use super::Node;
 use crate::executor;
 use crate::raft::{ConsensusError, PeerError, Rejection, wire_member};
-use crate::state_machine::CommandError;
-use crate::store::ReadError;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use pintle_wire::pintle::peer as wire;
@@ -85,11 +83,13 @@ impl Node {
     ) -> PeerResult<BoxStream<'static, wire::SnapshotPart>> {
         let store = &self.inner.store;
         let find_snapshot = || store.newest_snapshot().filter(|file| file.entry_id.index >= request.needed);
+
         if find_snapshot().is_none() && store.applied().is_some_and(|applied| applied.index >= request.needed)
         {
             self.inner.write_snapshot().await.map_err(|error| unavailable(&error.to_string()))?;
         }
         let file = find_snapshot().ok_or_else(|| unavailable("no snapshot reaches the requested index"))?;
+
         // The requesting member can't verify the content against its own log, so verify the file first.
         let store = Arc::clone(store);
         let verifying =
@@ -97,6 +97,7 @@ impl Node {
         let verified = verifying.await.map_err(|error| unavailable(&error.to_string()))?;
         let file = verified.map_err(|error| unavailable(&error.to_string()))?;
         let file = file.ok_or_else(|| unavailable("no snapshot reaches the requested index"))?;
+
         crate::raft::snapshot_parts(file, request.offset).map_err(|error| unavailable(&error.to_string()))
     }
 
@@ -156,8 +157,8 @@ impl Node {
         &self,
         request: wire::TimeToLiveRequest,
     ) -> PeerResult<wire::TimeToLiveResponse> {
-        let left = self.inner.time_to_live_as_leader(request.id).await?;
-        Ok(wire::TimeToLiveResponse { ttl: left.ttl, granted_ttl: left.granted })
+        let remaining = self.inner.time_to_live_as_leader(request.id).await?;
+        Ok(wire::TimeToLiveResponse { ttl: remaining.ttl, granted_ttl: remaining.granted })
     }
 
     /// Transfers leadership to another member as the leader.
@@ -168,7 +169,8 @@ impl Node {
         if !self.inner.consensus.leadership().is_leader {
             return Err(PeerError::Rejected(Rejection::NotLeader(self.inner.consensus.leadership().leader)));
         }
-        match self.inner.lead(request.to).await {
+
+        match self.inner.transfer_leadership(request.to).await {
             Ok(()) => Ok(wire::LeadResponse {}),
             Err(error) => Err(unavailable(&error.to_string())),
         }
@@ -182,9 +184,6 @@ impl Node {
         match self.inner.store.hash_kv(request.revision) {
             Ok(hash) => {
                 Ok(wire::HashResponse { hash: hash.hash, compacted: hash.compacted, revision: hash.revision })
-            }
-            Err(ReadError::Rejected(error @ (CommandError::Compacted | CommandError::FutureRevision))) => {
-                Err(unavailable(&error.to_string()))
             }
             Err(error) => Err(unavailable(&error.to_string())),
         }

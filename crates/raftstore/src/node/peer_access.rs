@@ -46,7 +46,7 @@ impl PeerAccess {
         &self.node
     }
 
-    /// Rejects requests of nodes that are not members.
+    /// Rejects requests of senders that are not members.
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
@@ -54,15 +54,19 @@ impl PeerAccess {
         if self.is_applied(from) || self.node.inner.member(from).is_some() {
             return Ok(());
         }
+
         let leader = self.node.leadership().leader;
         // A leader that removes itself leads until the others know it.
         if call == PeerCall::Consensus && (leader == Some(from) || !self.node.has_leader()) {
             return Ok(());
         }
+
+        // The sender may have been added by an entry that this member has not received yet.
         let linearized = timeout(LINEARIZE_TIMEOUT, self.node.linearize()).await;
         if self.is_applied(from) {
             return Ok(());
         }
+
         match linearized {
             Ok(Ok(())) => Err(PeerError::Rejected(Rejection::PermissionDenied(format!(
                 "member {from:x} is not in this cluster: it was removed, or never added"
@@ -76,12 +80,15 @@ impl PeerAccess {
 
     fn is_applied(&self, id: u64) -> bool {
         let Some((entry_id, membership)) = self.node.inner.store.membership() else { return false };
+
+        // Decoding the membership for each request would be costly, so its IDs are cached until another one is applied.
         {
-            let known = self.applied.read();
-            if known.0 == Some(entry_id) {
-                return known.1.contains(&id);
+            let (cached_entry, ids) = &*self.applied.read();
+            if *cached_entry == Some(entry_id) {
+                return ids.contains(&id);
             }
         }
+
         let Ok(membership) = members(membership) else { return false };
         let ids: BTreeSet<u64> = membership.into_keys().collect();
         let is_member = ids.contains(&id);

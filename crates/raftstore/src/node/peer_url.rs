@@ -19,6 +19,7 @@ pub enum PeerUrlError {
 /// [`PeerUrlError`].
 pub fn parse_peer_url(url: &str) -> Result<Endpoint, PeerUrlError> {
     let address = Endpoint::parse(url)?;
+
     if matches!(address.target, EndpointTarget::Tcp { .. }) && url.ends_with('/') {
         return Err(PeerUrlError::Path(url.to_owned()));
     }
@@ -46,12 +47,13 @@ mod tests {
 
     #[test]
     fn requires_a_port_and_no_path() {
-        for good in
+        for valid in
             ["http://10.0.0.1:2380", "https://[::1]:2380", "https://etcd-0.etcd:2380", "unix:///run/peer"]
         {
-            assert!(parse_peer_url(good).is_ok(), "{good}");
+            assert!(parse_peer_url(valid).is_ok(), "{valid}");
         }
-        for bad in [
+
+        for invalid in [
             "",
             "10.0.0.1:2380",
             "http://10.0.0.1",
@@ -60,7 +62,7 @@ mod tests {
             "ftp://a:2380",
             "http://:1",
         ] {
-            assert!(parse_peer_url(bad).is_err(), "{bad}");
+            assert!(parse_peer_url(invalid).is_err(), "{invalid}");
         }
     }
 

@@ -48,7 +48,7 @@ impl Inner {
         let command = self.command(body)?;
         let proposed = async {
             match self.propose_locally(command, Queueing::Skip, Instant::now() + WRITE_TIMEOUT).await {
-                Ok((_, done)) => Ok(done),
+                Ok((_, applied)) => Ok(applied),
                 Err(ProposeError::NotDelivered) => Err(NodeError::NO_LEADER),
                 Err(ProposeError::Final(error)) => Err(error),
             }
@@ -59,12 +59,14 @@ impl Inner {
     /// Encodes a command if all members support it and it is not too large.
     fn command(&self, body: command::Command) -> Result<Bytes> {
         self.check_capable(&body)?;
+
         // Keep-alives must continue, and checkpoints do not change keys.
         let changes_keys =
             !matches!(body, command::Command::ClusterVersion(_) | command::Command::LeaseCheckpoint(_));
         if self.corrupt.is_raised() && changes_keys {
             return Err(Error::NotApplied(Reason::Corrupt).into());
         }
+
         let command = Bytes::from(Command { command: Some(body) }.encode_to_vec());
         // As in etcd, the limit includes the encoding around the request.
         if command.len() > self.limits.request_bytes {
@@ -91,10 +93,10 @@ impl Inner {
 
             let leadership = self.consensus.leadership();
             let proposed = match leadership.leader {
-                Some(leader) if leader == self.identity.member => self
-                    .propose_locally(command.clone(), Queueing::Wait, deadline)
-                    .await
-                    .map(|(_, done)| done),
+                Some(leader) if leader == self.identity.member => {
+                    let outcome = self.propose_locally(command.clone(), Queueing::Wait, deadline).await;
+                    outcome.map(|(_, applied)| applied)
+                }
                 // A write that this member can't apply in time would end with an unknown outcome.
                 Some(leader) if self.consensus.has_leader_contact() && self.consensus.lag() == Lag::None => {
                     // Boxed, so that the future of a local write stays small.
@@ -102,8 +104,9 @@ impl Inner {
                 }
                 _ => Err(ProposeError::NotDelivered),
             };
+
             match proposed {
-                Ok(done) => return Ok(done),
+                Ok(applied) => return Ok(applied),
                 Err(ProposeError::Final(error)) => return Err(error),
                 Err(ProposeError::NotDelivered) => Box::pin(self.wait_to_retry(leadership, deadline)).await?,
             }
@@ -136,7 +139,10 @@ impl Inner {
             Queueing::Skip => Ok(self.consensus.skip_queue(command.len())),
         };
         let queued = queued.map_err(|error| ProposeError::Final(NodeError::from_write(error)))?;
+
+        // After the wait in the queue, during which the disk or the quota may have filled up.
         self.check_space(&command).await.map_err(|error| ProposeError::Final(error.into()))?;
+
         match timeout_at(deadline, self.consensus.propose(command, queued)).await {
             Ok(Ok((index, ApplyResult::Applied { result, revision }))) => {
                 Ok((index, AppliedCommand { result, revision }))
@@ -144,6 +150,7 @@ impl Inner {
             Ok(Ok((_, ApplyResult::Nothing))) => Err(ProposeError::Final(
                 Error::Unknown(Reason::Unavailable("the command has no result".into())).into(),
             )),
+            // No entry was appended, so the command can be sent to the next leader.
             Ok(Err(ConsensusError::NotLeader(_))) => Err(ProposeError::NotDelivered),
             Ok(Err(error)) => Err(ProposeError::Final(NodeError::from_write(error))),
             Err(_) => Err(ProposeError::Final(NodeError::TIMED_OUT)),
@@ -169,8 +176,9 @@ impl Inner {
                 return Err(ProposeError::Final(Error::NoSpace.into()));
             }
             Ok(Err(PeerError::Rejected(rejection))) => {
-                return Err(ProposeError::Final(Error::NotApplied(reason(&rejection)).into()));
+                return Err(ProposeError::Final(Error::NotApplied(rejection_reason(&rejection)).into()));
             }
+            // The leader may have appended the command. A second attempt could apply it twice.
             Ok(Err(PeerError::ConnectionLost(_))) => {
                 let is_replaced = self.consensus.leadership().leader != Some(leader);
                 let why = if is_replaced {
@@ -182,6 +190,7 @@ impl Inner {
             }
             Ok(Err(PeerError::TimedOut)) | Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         };
+
         // The command is applied on the leader. The client may read from this member next, so wait until it is applied
         // here, too. A member without disk space can't receive it, and rejects linearizable reads until it has.
         match timeout_at(deadline, self.consensus.wait_applied(response.index)).await {
@@ -189,6 +198,7 @@ impl Inner {
             Ok(Err(error)) => return Err(ProposeError::Final(NodeError::from_write(error))),
             Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         }
+
         let result = outcome::read(response.outcome).map_err(|error| ProposeError::Final(error.into()))?;
         Ok(AppliedCommand { result, revision: response.revision })
     }
@@ -205,21 +215,22 @@ impl Inner {
         if self.corrupt.is_raised() {
             return Err(PeerError::Rejected(Rejection::Unavailable(Reason::Corrupt.to_string())));
         }
+
         check_forwarded(&request.command)
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
 
-        // Consensus would say the same, but not once it has stopped.
+        // Consensus would return the same error, but once it has stopped it reports an unknown outcome instead.
         let leader = self.consensus.leadership().leader;
         if leader != Some(self.identity.member) {
             return Err(PeerError::Rejected(Rejection::NotLeader(leader)));
         }
 
         match self.propose_locally(request.command, Queueing::Wait, deadline).await {
-            Ok((index, done)) => Ok(ProposeResponse {
+            Ok((index, applied)) => Ok(ProposeResponse {
                 index,
-                revision: done.revision,
-                outcome: Some(outcome::wire(&done.result)),
+                revision: applied.revision,
+                outcome: Some(outcome::wire(&applied.result)),
             }),
             Err(ProposeError::NotDelivered) => {
                 Err(PeerError::Rejected(Rejection::NotLeader(self.consensus.leadership().leader)))
@@ -239,6 +250,7 @@ impl Inner {
     /// Rejects a command if the members' disks or the quota have no space for it. Commands that free space are always
     /// accepted.
     async fn check_space(&self, command: &Bytes) -> std::result::Result<(), Error> {
+        // Once a write has exceeded the quota, smaller ones are rejected, too, until there is space for that one.
         let bytes = self.disk_quota.over_quota().max(command.len() as u64);
         let exceeds_quota = self.exceeds_quota(bytes);
         let is_exhausted = self.disk_quota.is_exhausted();
@@ -252,6 +264,7 @@ impl Inner {
             }
             return Err(Error::NoSpace);
         }
+
         if is_exhausted {
             // Other programs have just filled the disk, and the reserved space is about to be released.
             Box::pin(timeout(RELEASE_MAX, self.disk_quota.available())).await.map_err(|_| Error::NoSpace)?;
@@ -284,13 +297,13 @@ fn grows_data(command: &Bytes) -> bool {
 fn has_put(txn: &TxnRequest) -> bool {
     txn.success.iter().chain(&txn.failure).any(|operation| match &operation.request {
         Some(Request::RequestPut(_)) => true,
-        Some(Request::RequestTxn(inner)) => has_put(inner),
+        Some(Request::RequestTxn(nested)) => has_put(nested),
         Some(Request::RequestRange(_) | Request::RequestDeleteRange(_)) | None => false,
     })
 }
 
 /// Converts the reason why a leader did not propose a command.
-fn reason(rejection: &Rejection) -> Reason {
+fn rejection_reason(rejection: &Rejection) -> Reason {
     let message = rejection.to_string();
     [Reason::TooManyRequests, Reason::Corrupt]
         .into_iter()

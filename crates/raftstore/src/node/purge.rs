@@ -20,10 +20,10 @@ impl Node {
     /// follower that lags behind this member then needs a snapshot.
     ///
     /// # Errors
-    /// [`NodeError`] without a leader, or without space for two snapshots. The node continues to run.
+    /// [`NodeError`] without a leader, or without space for two snapshots. The member continues to run.
     pub async fn purge_log(&self) -> Result<()> {
         let inner = &self.inner;
-        // A new segment takes space until the snapshots let the old one go.
+        // The new segment takes space in addition to the old one until the snapshots are written.
         if !inner.disk_quota.has(inner.bounds.log.segment_bytes + 2 * inner.store.stored_size()) {
             return Err(Error::NoSpace.into());
         }
@@ -51,8 +51,9 @@ impl Node {
                 return Ok(());
             }
         }
-        Err(Error::NotApplied(Reason::Unavailable("the log is still being replicated; try again".into()))
-            .into())
+
+        let why = "the log is still being replicated; try again";
+        Err(Error::NotApplied(Reason::Unavailable(why.into())).into())
     }
 
     /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.

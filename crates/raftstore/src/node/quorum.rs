@@ -28,11 +28,12 @@ pub(super) enum Role {
 /// members count. A second member can always be added to a single one.
 pub(super) fn check_add(members: &[MemberHealth], role: Role) -> Result<()> {
     let members = voters_and_joining(members);
-    let size = members.len() + 1;
-    let quorum = size / 2 + 1;
     if members.len() == 1 {
         return Ok(());
     }
+
+    let size = members.len() + 1;
+    let quorum = size / 2 + 1;
     if role != Role::Learner {
         check_started(&members, quorum)?;
     }
@@ -41,9 +42,11 @@ pub(super) fn check_add(members: &[MemberHealth], role: Role) -> Result<()> {
 
 /// Rejects the removal of a member if no majority of started and reachable members would be left.
 pub(super) fn check_remove(members: &[MemberHealth], id: u64) -> Result<()> {
+    // Only voters count for the quorum.
     if members.iter().any(|member| member.id == id && member.role != Role::Voter) {
         return Ok(());
     }
+
     let mut remaining = voters_and_joining(members);
     remaining.retain(|member| member.id != id);
     check_majority(&remaining)
@@ -97,26 +100,32 @@ mod tests {
 
     #[test]
     fn a_voter_is_added_only_if_the_others_have_a_quorum_without_it() {
-        for good in ["+", "+l", "++", "+++", "+++-", "++++-", "+++n"] {
-            assert_eq!(check_add(&members(good), Role::Voter), Ok(()), "{good}");
+        for accepted in ["+", "+l", "++", "+++", "+++-", "++++-", "+++n"] {
+            assert_eq!(check_add(&members(accepted), Role::Voter), Ok(()), "{accepted}");
         }
-        for bad in ["++-", "+++--"] {
-            assert_eq!(check_add(&members(bad), Role::Voter), Err(NodeError::Unhealthy), "{bad}");
+        for rejected in ["++-", "+++--"] {
+            assert_eq!(check_add(&members(rejected), Role::Voter), Err(NodeError::Unhealthy), "{rejected}");
         }
-        for bad in ["+n", "++n", "+++nn"] {
-            assert_eq!(check_add(&members(bad), Role::Voter), Err(NodeError::NotEnoughMembers), "{bad}");
+        for rejected in ["+n", "++n", "+++nn"] {
+            assert_eq!(
+                check_add(&members(rejected), Role::Voter),
+                Err(NodeError::NotEnoughMembers),
+                "{rejected}"
+            );
         }
+
         assert_eq!(check_add(&members("+++l"), Role::Learner), Ok(()));
         assert_eq!(check_add(&members("++-"), Role::Learner), Err(NodeError::Unhealthy), "as etcd");
     }
 
     #[test]
     fn a_voter_is_removed_only_if_the_others_have_a_quorum_without_it() {
-        for (good, id) in
+        for (accepted, id) in
             [("+++", 1), ("++-", 3), ("++", 2), ("++++-", 1), ("+++-", 2), ("++n", 3), ("+l", 2)]
         {
-            assert_eq!(check_remove(&members(good), id), Ok(()), "{good} {id}");
+            assert_eq!(check_remove(&members(accepted), id), Ok(()), "{accepted} {id}");
         }
+
         assert_eq!(check_remove(&members("++-"), 2), Err(NodeError::Unhealthy));
         assert_eq!(check_remove(&members("+++--"), 1), Err(NodeError::Unhealthy));
         assert_eq!(check_remove(&members("++n"), 2), Err(NodeError::NotEnoughMembers));

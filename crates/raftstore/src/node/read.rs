@@ -34,15 +34,11 @@ impl LinearizableReads {
     /// Waits until all writes acknowledged before this call can be read on this member.
     pub(super) async fn linearize(&self) -> Result<()> {
         let (sender, receiver) = oneshot::channel();
-        match self.queue.try_send(sender) {
-            Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(_)) => {
-                return Err(Error::NotApplied(Reason::TooManyRequests).into());
-            }
-            Err(mpsc::error::TrySendError::Closed(_)) => {
-                return Err(Error::NotApplied(Reason::Stopped).into());
-            }
-        }
+        self.queue.try_send(sender).map_err(|error| match error {
+            mpsc::error::TrySendError::Full(_) => Error::NotApplied(Reason::TooManyRequests),
+            mpsc::error::TrySendError::Closed(_) => Error::NotApplied(Reason::Stopped),
+        })?;
+
         receiver.await.unwrap_or(Err(Error::NotApplied(Reason::Stopped).into()))
     }
 }
@@ -55,6 +51,7 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
         while let Ok(another) = queue.try_recv() {
             waiting.push(another);
         }
+
         let outcome = inner.confirm_read().await;
         for sender in waiting {
             // The reader may no longer wait.
@@ -67,8 +64,8 @@ impl Inner {
     /// Whether all acknowledged writes are applied here without asking anybody. This holds if this member is the only
     /// voter and has applied an entry of its current term, because it acknowledges only applied writes.
     pub(super) fn is_current(&self) -> bool {
-        let applied = self.store.applied().map(|applied| applied.term);
-        applied.is_some() && self.consensus.sole_voter_term() == applied
+        let applied_term = self.store.applied().map(|entry_id| entry_id.term);
+        applied_term.is_some() && self.consensus.sole_voter_term() == applied_term
     }
 
     /// Requests the read index from the leader and waits until it is applied here.
@@ -78,6 +75,7 @@ impl Inner {
             let index = self.leader_read_index().await?;
             self.consensus.wait_applied(index).await.map_err(NodeError::from_read)
         };
+
         tokio::time::timeout_at(deadline, confirmed)
             .await
             .unwrap_or(Err(Error::NotApplied(Reason::TimedOut).into()))
@@ -90,9 +88,10 @@ impl Inner {
                 Some(leader) if leader == self.identity.member => {
                     self.consensus.read_index().await.map(|entry_id| entry_id.index).map_err(Retry::of)
                 }
-                Some(leader) => self.ask_index(leader).await,
+                Some(leader) => self.forward_read_index(leader).await,
                 None => Err(Retry::Changed),
             };
+
             match result {
                 Ok(index) => return Ok(index),
                 Err(Retry::Stopped(error)) => return Err(error),
@@ -108,7 +107,7 @@ impl Inner {
         }
     }
 
-    async fn ask_index(&self, leader: u64) -> std::result::Result<u64, Retry> {
+    async fn forward_read_index(&self, leader: u64) -> std::result::Result<u64, Retry> {
         let peer = self.peer(leader).ok_or(Retry::Changed)?;
         match self.consensus.while_leads(leader, peer.read_index(ReadIndexRequest {})).await {
             Ok(response) => Ok(response.read.map_or(0, |read| read.index)),

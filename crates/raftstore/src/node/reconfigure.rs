@@ -37,9 +37,11 @@ impl Default for ReconfigureOptions {
 impl Inner {
     /// Makes a membership change as the leader.
     pub(super) async fn change_as_leader(&self, request: &wire::ChangeMembershipRequest) -> Result<()> {
+        // Held until the change is committed, so that the next one is checked against the resulting membership.
         let options = self.changing.lock().await;
         let members = self.consensus.members();
         let find = |id: u64| members.iter().find(|member| member.id == id).ok_or(NodeError::MemberNotFound);
+
         match &request.change {
             Some(Change::Add(member)) => self.add(&members, member, Role::JoiningVoter, &options).await,
             Some(Change::AddLearner(member)) => self.add(&members, member, Role::Learner, &options).await,
@@ -60,9 +62,9 @@ impl Inner {
                 self.update_as_leader(&members, &find(member.id)?.member, member, request.updated()).await
             }
             Some(Change::Alarm(alarm)) => {
-                let known = find(alarm.member)?.member.clone();
-                self.write_member(alarm.member, &known, Member { corrupt: alarm.raised, ..known.clone() })
-                    .await
+                let known = &find(alarm.member)?.member;
+                let updated = Member { corrupt: alarm.raised, ..known.clone() };
+                self.write_member(alarm.member, known, updated).await
             }
             None => Err(NodeError::NotEnoughMembers),
         }
@@ -79,13 +81,16 @@ impl Inner {
         if members.iter().any(|known| known.id == member.id) || is_taken(members, member) {
             return Err(NodeError::PeerUrlExists);
         }
+
         let learners = members.iter().filter(|member| self::role(member) == Role::Learner).count();
         if role == Role::Learner && learners >= LEARNERS_MAX {
             return Err(NodeError::TooManyLearners);
         }
+
         if options.is_strict {
             self.check_health(members, |health| check_add(health, role)).await?;
         }
+
         let joins_as_voter = role == Role::JoiningVoter;
         let added = Member { joins_as_voter, ..read_member(member.clone()) };
         self.consensus.add_learner(member.id, added).await.map_err(NodeError::from_write)?;
@@ -96,15 +101,16 @@ impl Inner {
     async fn remove(&self, members: &[MemberStatus], id: u64, options: &ReconfigureOptions) -> Result<()> {
         let is_voter = members.iter().any(|member| member.id == id && role(member) == Role::Voter);
         if is_voter {
-            let is_left = |member: &MemberHealth| member.role == Role::Voter && member.id != id;
+            let remains_voter = |member: &MemberHealth| member.role == Role::Voter && member.id != id;
             self.check_health(members, |health| {
                 if options.is_strict {
                     check_remove(health, id)?;
                 }
-                check_voters(health, is_left)
+                check_voters(health, remains_voter)
             })
             .await?;
         }
+
         self.consensus.remove(id).await.map_err(NodeError::from_write)?;
         CrashPoint::MemberRemoved.reach();
         Ok(())
@@ -132,6 +138,7 @@ impl Inner {
                 return Err(NodeError::PeerUrlExists);
             }
         }
+
         let updated = match part {
             MemberPart::Attributes => Member {
                 name: update.name,
@@ -145,6 +152,7 @@ impl Inner {
                 Member { corrupt: known.corrupt, joins_as_voter: known.joins_as_voter, ..update }
             }
         };
+
         self.write_member(request.id, known, updated).await
     }
 
@@ -164,7 +172,7 @@ impl Inner {
     /// Whether a new voter has caught up and is reachable.
     fn has_caught_up(&self, id: u64) -> bool {
         let last = self.consensus.progress().last;
-        self.consensus.last_ack_age(id).is_some_and(|ago| ago < self.settings.election)
+        self.consensus.last_ack_age(id).is_some_and(|age| age < self.timeouts.election)
             && self.consensus.match_index(id).is_some_and(|matched| matched + JOINING_LAG_MAX >= last)
     }
 
@@ -176,8 +184,9 @@ impl Inner {
         check: impl Fn(&[MemberHealth]) -> Result<()>,
     ) -> Result<()> {
         let started = Instant::now();
-        let timeout = 2 * self.settings.election;
+        let timeout = 2 * self.timeouts.election;
         let ack_age = |id: u64| self.consensus.last_ack_age(id);
+
         let health = |is_reachable: &dyn Fn(u64) -> bool| {
             let health = members.iter().map(|member| MemberHealth {
                 id: member.id,
@@ -187,13 +196,16 @@ impl Inner {
             });
             check(&health.collect::<Vec<_>>())
         };
+
         loop {
-            let checked = health(&|id| ack_age(id).is_some_and(|ago| ago <= started.elapsed()));
+            let checked = health(&|id| ack_age(id).is_some_and(|age| age <= started.elapsed()));
             if checked.is_ok() || started.elapsed() >= timeout {
                 return checked;
             }
-            health(&|id| ack_age(id).is_none_or(|ago| ago < timeout))?;
-            tokio::time::sleep(self.settings.heartbeat / 4).await;
+
+            // Waiting is useless if the check fails even when only members that have long been silent count as lost.
+            health(&|id| ack_age(id).is_none_or(|age| age < timeout))?;
+            tokio::time::sleep(self.timeouts.heartbeat / 4).await;
         }
     }
 
@@ -205,10 +217,12 @@ impl Inner {
         if request.change.is_none() {
             return Err(PeerError::Rejected(Rejection::Invalid("the request has no change".to_owned())));
         }
+
         // The requesting member may be gone without closing the connection.
         let changed = timeout(CHANGE_TIMEOUT, self.change_as_leader(&request))
             .await
             .unwrap_or(Err(NodeError::TIMED_OUT));
+
         match changed {
             Ok(()) => Ok(wire::ChangeMembershipResponse { refused: String::new() }),
             Err(NodeError::Storage(Error::NotApplied(_))) => {
@@ -226,6 +240,7 @@ impl Inner {
         if !self.consensus.leadership().is_leader || !self.consensus.is_in_joint_consensus() {
             return;
         }
+
         match timeout(CHANGE_TIMEOUT, self.consensus.leave_joint_consensus()).await {
             Ok(Ok(())) => tracing::info!("unfinished change of the voters completed"),
             Ok(Err(error)) => {
@@ -239,8 +254,11 @@ impl Inner {
     async fn promote_joined(&self) {
         let _options = self.changing.lock().await;
         let members = self.consensus.members();
-        let joining = members.iter().filter(|member| role(member) == Role::JoiningVoter);
-        if let Some(joined) = joining.into_iter().find(|member| self.has_caught_up(member.id)) {
+        let is_ready =
+            |member: &&MemberStatus| role(member) == Role::JoiningVoter && self.has_caught_up(member.id);
+
+        // One at a time: `members` is outdated after a promotion.
+        if let Some(joined) = members.iter().find(is_ready) {
             let member = format!("{:x}", joined.id);
             match timeout(CHANGE_TIMEOUT, self.promote(&members, joined.id)).await {
                 Ok(Ok(())) => tracing::info!(member, "new member has caught up and votes from now on"),
@@ -262,7 +280,7 @@ impl Inner {
 /// section 4.3). Promotes new voters that have caught up.
 pub(super) async fn complete_changes(inner: Arc<Inner>) {
     while inner.consensus.wait_for_unfinished_change().await.is_ok() {
-        tokio::time::sleep(inner.settings.heartbeat).await;
+        tokio::time::sleep(inner.timeouts.heartbeat).await;
         if !inner.consensus.leadership().is_leader {
             continue;
         }

@@ -35,27 +35,30 @@ impl Inner {
     /// Whether another member confirms that this one was removed. IDs are never reused, so a removed member stays
     /// removed.
     async fn is_removed(&self) -> bool {
-        let own = self.identity.member;
-        let others = self.consensus.members().into_iter().filter(|other| other.id != own);
+        let own_id = self.identity.member;
+        let others = self.consensus.members().into_iter().filter(|other| other.id != own_id);
         let requests = others.map(|other| {
             let peer = self.peers.peer(other.id, &other.member);
             async move { peer.members().await }
         });
+
         // Members that don't respond or have no quorum say nothing about it.
-        let responses = join_all(requests).await.into_iter().flatten();
-        responses.into_iter().any(|response| response.members.iter().all(|member| member.id != own))
+        let mut responses = join_all(requests).await.into_iter().flatten();
+        responses.any(|response| response.members.iter().all(|member| member.id != own_id))
     }
 
     /// Returns the members, confirmed by a quorum.
     pub(super) async fn linearizable_members(&self) -> Result<wire::MembersResponse, PeerError> {
         let unavailable = |why: String| PeerError::Rejected(Rejection::Unavailable(why));
         self.reads.linearize().await.map_err(|error| unavailable(error.to_string()))?;
+
         // Use the applied membership: one that is only in the log may still be dropped.
         let (_, membership) =
             self.store.membership().ok_or_else(|| unavailable("it does not know any members".to_owned()))?;
-        let settled = members(membership).map_err(|error| unavailable(error.to_string()))?;
+        let confirmed = members(membership).map_err(|error| unavailable(error.to_string()))?;
+
         Ok(wire::MembersResponse {
-            members: settled.iter().map(|(id, member)| wire_member(*id, member)).collect(),
+            members: confirmed.iter().map(|(id, member)| wire_member(*id, member)).collect(),
         })
     }
 }

@@ -13,24 +13,25 @@ use tokio::time::Instant;
 /// Interval between measurements.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Measures until the node stops.
+/// Measures until the member stops.
 pub(super) async fn measure(inner: Arc<Inner>) {
     let mut histograms: HashMap<u64, Histogram> = HashMap::new();
     while inner.consensus.wait_for_other_members().await.is_ok() {
         tokio::time::sleep(INTERVAL).await;
+
         let others = inner.consensus.members().into_iter().filter(|other| other.id != inner.identity.member);
-        let measured = others.map(|other| {
-            let label = || histogram!(ROUND_TRIP, "To" => format!("{:x}", other.id));
-            let histogram = histograms.entry(other.id).or_insert_with(label).clone();
+        let probes = others.map(|other| {
+            let register = || histogram!(ROUND_TRIP, "To" => format!("{:x}", other.id));
+            let histogram = histograms.entry(other.id).or_insert_with(register).clone();
             let peer = inner.peers.peer(other.id, &other.member);
             async move {
-                let begun = Instant::now();
+                let started = Instant::now();
                 if peer.introduce().await.is_ok() {
-                    histogram.record(begun.elapsed().as_secs_f64());
+                    histogram.record(started.elapsed().as_secs_f64());
                 }
             }
         });
-        let measured: Vec<_> = measured.collect();
-        join_all(measured).await;
+        let probes: Vec<_> = probes.collect();
+        join_all(probes).await;
     }
 }

@@ -15,13 +15,16 @@ impl Node {
     pub async fn scan(&self, request: ScanRequest) -> Result<BoxStream<'static, Result<ScanResponse>>> {
         check_key(&request.key)?;
         self.linearize().await?;
+
         let requested = u64::try_from(request.revision).unwrap_or_default();
         let revision = if requested == 0 { self.revision() } else { requested };
         let span = Span::of(&request.key, &request.range_end);
         let scan = self.run_blocking(move |store| Scan::new(store, &span, revision)).await?;
         let scan = scan.map_err(|error| self.read_error(error))?;
-        let parts = stream::unfold(Some((self.clone(), scan)), |left| async move {
-            let (node, mut scan) = left?;
+
+        // Each part is read at the same revision, so writes in between do not show in the result.
+        let parts = stream::unfold(Some((self.clone(), scan)), |state| async move {
+            let (node, mut scan) = state?;
             let read = node.run_blocking(move |_| scan.read_part().map(|part| (part, scan))).await;
             match read.and_then(|read| read.map_err(|error| node.read_error(error))) {
                 Ok((part, scan)) => Some((Ok(ScanResponse { kvs: part? }), Some((node, scan)))),

@@ -1,4 +1,4 @@
-//! Start of a node: data directory, log, state, and then consensus.
+//! Start of a member: data directory, log, state, and then consensus.
 
 use super::bootstrap::{Bootstrap, complete_bootstrap};
 use super::data_dir::DataDir;
@@ -34,7 +34,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Options of a node.
+/// Options of a member.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Data directory.
@@ -98,7 +98,7 @@ impl Default for ResourceLimits {
     }
 }
 
-/// Error of starting a node.
+/// Error of starting a member.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// Data directory.
@@ -206,7 +206,7 @@ impl StartError {
 }
 
 impl Node {
-    /// Starts a node that connects to other members with `transport`.
+    /// Starts a member that connects to other members with `transport`.
     ///
     /// # Errors
     /// [`StartError`]; no data is lost.
@@ -215,7 +215,7 @@ impl Node {
         Node::start_at(Arc::new(directory), options, transport).await
     }
 
-    /// Starts a node with this data directory. The one in `options` is ignored.
+    /// Starts a member with this data directory. The one in `options` is ignored.
     ///
     /// # Errors
     /// [`StartError`]; no data is lost.
@@ -237,6 +237,7 @@ impl Node {
         if let Err(error) = data_dir.set_reserve(0) {
             tracing::warn!(%error, "can't release the reserved disk space; the start may fail on a full disk");
         }
+
         let identity = join::identify(&*data_dir, &options, transport).await?;
         let storage = Storage {
             logs: data_dir.log_files()?,
@@ -246,9 +247,10 @@ impl Node {
             member: identity.member,
             bounds: options.bounds,
         };
+
         let peers = transport.peers(identity.cluster, identity.member);
-        let opening = storage.clone();
-        let (mut log, store) = match blocking(move || opening.open()).await? {
+        let first_attempt = storage.clone();
+        let (mut log, store) = match blocking(move || first_attempt.open()).await? {
             Err(StartError::Store(store::OpenError::NeedsSnapshot { needed, damaged })) => {
                 let others = join::others(&options, &identity, transport).await;
                 let snapshots = Arc::clone(&storage.snapshots);
@@ -258,8 +260,9 @@ impl Node {
             opened => opened?,
         };
         record_log(&*data_dir, &mut log).await?;
-        // Leaders send heartbeats more often, and other members make contact within one election timeout
-        // after the last heartbeat.
+
+        // Long enough for a founder to hear from a cluster that it has been in before: a leader sends heartbeats, and
+        // other members make contact within one election timeout after the last heartbeat.
         let founder_delay =
             if transport.is_networked() { options.settings.election * 3 / 2 } else { Duration::ZERO };
         let parts = Components { data_dir, identity, log, store, peers, founder_delay };
@@ -271,12 +274,13 @@ impl Node {
         versions::check(store.cluster_version(), options.bounds.max_cluster_version)?;
 
         let disk_quota = DiskQuota::default();
-        let gauge = log.gauge();
+        let log_size = log.gauge();
         let log_reader = log.reader();
         let log_backlog = Arc::clone(log.backlog());
         let log_rotation = Arc::clone(log.rotation());
         let has_data = log.range().is_some() || store.applied().is_some();
         let bootstrap = Bootstrap::of(&options, &identity, data_dir.bootstrap_state()?, has_data);
+
         let consensus = Consensus::start(
             identity.member,
             options.settings,
@@ -286,23 +290,26 @@ impl Node {
             disk_quota.clone(),
         )
         .await?;
+
+        // Before the election timer is started below: a member that may have lost its data must not campaign.
         if !bootstrap.is_complete() {
             consensus.disable_elections();
         } else if !options.existing {
             consensus.initialize(bootstrap.initial_members().clone()).await?;
         }
+
         let (reads, read_queue) = LinearizableReads::new();
         let millis = u64::try_from((options.since_epoch)().as_millis()).unwrap_or_default();
         let ids = IdGenerator::new(identity.member, millis);
         let inner = Arc::new(Inner {
             identity,
-            settings: options.settings,
+            timeouts: options.settings,
             bounds: options.bounds,
             limits: options.limits,
             store,
             consensus,
             peers,
-            log: gauge,
+            log: log_size,
             log_reader,
             log_backlog,
             log_rotation,
@@ -322,12 +329,14 @@ impl Node {
             changing: tokio::sync::Mutex::default(),
             no_new_members: OnceLock::new(),
         });
+
         let node = Node {
             inner: Arc::clone(&inner),
             tasks: TaskTracker::new(),
-            leaving: CancellationToken::new(),
+            streams_ending: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
+
         node.run(inner.consensus.submit_proposals());
         node.run(confirm_reads(Arc::clone(&inner), read_queue));
         node.run(revoke_expired_leases(Arc::clone(&inner)));
@@ -353,7 +362,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Runs a background task until the node stops.
+    /// Runs a background task until the member stops.
     fn run(&self, work: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
@@ -409,10 +418,12 @@ impl Storage {
             bounds: self.bounds.store,
             compression,
         };
+
         let store = Store::open(options, || {
             opened = opening.take().map(BlockingTask::finish).transpose()?;
             Ok::<_, StartError>(opened.as_ref().and_then(|(_, needed)| *needed))
         });
+
         // Close the log before another attempt.
         drop(opening.map(BlockingTask::finish));
         let store = store?;
@@ -426,8 +437,8 @@ impl Storage {
 
         store.set_reserve(self.bounds.reserve_bytes);
 
-        // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log, because a
-        // majority had them. The log then continues after the state.
+        // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log,
+        // because a majority had them. The log then continues after the state.
         let purged = log.state().purged.map(|purged| purged.index);
         if store.newest_snapshot().map(|file| file.entry_id.index) < purged
             && let Err(error) = store.snapshot()
@@ -451,6 +462,7 @@ async fn record_log(data_dir: &dyn DataDir, log: &mut Log) -> Result<(), StartEr
     if data_dir.has_log()? {
         return Ok(());
     }
+
     if log.is_new() {
         let (sender, written) = oneshot::channel();
         log.append(Vec::new(), Box::new(move |outcome| drop(sender.send(outcome))));
@@ -460,6 +472,8 @@ async fn record_log(data_dir: &dyn DataDir, log: &mut Log) -> Result<(), StartEr
             source: io::Error::other(error),
         })?;
     }
+
+    // Only after the first segment is durable. Otherwise a crash in between would look like a lost log.
     if let Err(error) = data_dir.record_log() {
         // A member with a full disk has to start. The next start tries again.
         tracing::warn!(%error, "can't record that this member has a log; a lost log may go unnoticed");

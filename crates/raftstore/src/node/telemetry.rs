@@ -1,5 +1,5 @@
-//! Metrics of a node. They have etcd's names where etcd has the same metric, so that dashboards and alerts continue to
-//! work. Current values are read when metrics are collected; only events are counted as they happen.
+//! Metrics of a member. They have etcd's names where etcd has the same metric, so that dashboards and alerts continue
+//! to work. Current values are read when metrics are collected; only events are counted as they happen.
 
 use super::{Inner, Node};
 use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
@@ -32,6 +32,7 @@ pub fn describe() {
     describe_gauge!("etcd_server_id", "ID of this member, as a label.");
     describe_gauge!("etcd_server_version", "Version of etcd's API that is served, as a label.");
     describe_counter!("etcd_server_leader_changes_seen_total", "Number of leader changes.");
+
     describe_counter!("etcd_server_proposals_committed_total", "Index of the last committed log entry.");
     describe_counter!("etcd_server_proposals_applied_total", "Index of the last applied log entry.");
     describe_gauge!("etcd_server_proposals_pending", "Proposals in flight.");
@@ -39,8 +40,10 @@ pub fn describe() {
         "etcd_server_proposals_failed_total",
         "Proposals that failed or whose outcome is unknown."
     );
+
     describe_histogram!(LOG_SYNC, "Duration of log syncs in seconds.");
     describe_histogram!(STATE_WRITE, "Duration of writes to the state database in seconds.");
+
     describe_histogram!(ROUND_TRIP, "Round-trip time to another member in seconds.");
     describe_counter!("etcd_network_peer_sent_bytes_total", "Bytes sent to another member.");
     describe_counter!("etcd_network_peer_received_bytes_total", "Bytes received from another member.");
@@ -48,6 +51,7 @@ pub fn describe() {
         "etcd_network_peer_sent_failures_total",
         "Requests to another member that were not delivered or not answered."
     );
+
     describe_counter!("etcd_network_client_grpc_sent_bytes_total", "Bytes of gRPC messages sent to clients.");
     describe_counter!(
         "etcd_network_client_grpc_received_bytes_total",
@@ -57,6 +61,7 @@ pub fn describe() {
     describe_counter!("grpc_server_started_total", "gRPC calls of clients that were started.");
     describe_counter!("grpc_server_handled_total", "gRPC calls of clients that have ended, by status code.");
     describe_histogram!(GRPC_CALL, "Duration of gRPC calls of clients in seconds.");
+
     describe_gauge!(
         "etcd_mvcc_db_total_size_in_bytes",
         "Size of the state database in bytes, before compression."
@@ -69,6 +74,7 @@ pub fn describe() {
     describe_gauge!("etcd_debugging_mvcc_compact_revision", "Compact revision.");
     describe_gauge!("etcd_debugging_mvcc_watcher_total", "Watches.");
     describe_gauge!("etcd_debugging_lease_granted_total", "Number of leases.");
+
     describe_gauge!(
         "pintle_storage_disk_stalled",
         "Whether the disk of this member has stopped completing writes."
@@ -91,6 +97,7 @@ pub fn describe() {
         "Size in bytes that the data can reach: the quota, or what the disk has space for."
     );
     describe_gauge!("pintle_storage_snapshot_index", "Index of the last log entry in the newest snapshot.");
+
     describe_counter!(
         "pintle_storage_comparisons_total",
         "Number of comparisons of this member's state with that of the others."
@@ -105,7 +112,7 @@ pub fn describe() {
     );
 }
 
-/// Counted events of a node.
+/// Counted events of a member.
 #[derive(Debug, Default)]
 pub(super) struct NodeCounters {
     pub(super) leaders: AtomicU64,
@@ -139,18 +146,21 @@ impl Node {
         let progress = self.progress();
         let is_leader = self.reported_leader() == Some(self.identity().member);
         let counters = &self.inner.counters;
-        let number = |atomic: &AtomicU64| atomic.load(Ordering::Relaxed);
-        let yes = |yes: bool| f64::from(u8::from(yes));
-        gauge!("etcd_server_has_leader").set(yes(self.has_leader()));
-        gauge!("etcd_server_is_leader").set(yes(is_leader));
-        gauge!("etcd_server_is_learner").set(yes(self.is_learner()));
+        let load = |atomic: &AtomicU64| atomic.load(Ordering::Relaxed);
+        let flag = |is_set: bool| f64::from(u8::from(is_set));
+
+        gauge!("etcd_server_has_leader").set(flag(self.has_leader()));
+        gauge!("etcd_server_is_leader").set(flag(is_leader));
+        gauge!("etcd_server_is_learner").set(flag(self.is_learner()));
         gauge!("etcd_server_id", "server_id" => format!("{:x}", self.identity().member)).set(1.0);
         gauge!("etcd_server_version", "server_version" => super::ETCD_VERSION).set(1.0);
-        counter!("etcd_server_leader_changes_seen_total").absolute(number(&counters.leaders));
+        counter!("etcd_server_leader_changes_seen_total").absolute(load(&counters.leaders));
+
         counter!("etcd_server_proposals_committed_total").absolute(progress.committed);
         counter!("etcd_server_proposals_applied_total").absolute(progress.applied);
-        gauge!("etcd_server_proposals_pending").set(number(&counters.pending) as f64);
-        counter!("etcd_server_proposals_failed_total").absolute(number(&counters.failed));
+        gauge!("etcd_server_proposals_pending").set(load(&counters.pending) as f64);
+        counter!("etcd_server_proposals_failed_total").absolute(load(&counters.failed));
+
         let in_use = store.size_in_use();
         gauge!("etcd_mvcc_db_total_size_in_bytes").set(store.size().unwrap_or(in_use) as f64);
         gauge!("etcd_mvcc_db_total_size_in_use_in_bytes").set(in_use as f64);
@@ -158,20 +168,23 @@ impl Node {
         gauge!("etcd_debugging_mvcc_compact_revision").set(self.compacted() as f64);
         gauge!("etcd_debugging_mvcc_watcher_total").set(store.watchers() as f64);
         gauge!("etcd_debugging_lease_granted_total").set(store.lease_count() as f64);
+
         gauge!("pintle_storage_log_bytes").set(self.log_bytes() as f64);
         let disk = self.inner.disk_size();
         gauge!("pintle_storage_disk_available_bytes").set(disk.available as f64);
         gauge!("pintle_storage_disk_needed_bytes").set(disk.needed() as f64);
-        gauge!("pintle_storage_disk_stalled").set(yes(self.disk_stall().is_some()));
-        gauge!("pintle_storage_disk_full").set(yes(self.is_full()));
+        gauge!("pintle_storage_disk_stalled").set(flag(self.disk_stall().is_some()));
+        gauge!("pintle_storage_disk_full").set(flag(self.is_full()));
         gauge!("etcd_server_quota_backend_bytes").set(self.inner.size_limit() as f64);
-        counter!("pintle_storage_comparisons_total").absolute(number(&counters.comparisons));
+
+        counter!("pintle_storage_comparisons_total").absolute(load(&counters.comparisons));
         for member in self.inner.consensus.members() {
             let id = format!("{:x}", member.id);
-            gauge!("pintle_storage_corrupt", "member" => id).set(yes(member.member.corrupt));
+            gauge!("pintle_storage_corrupt", "member" => id).set(flag(member.member.corrupt));
         }
+
         gauge!("pintle_storage_snapshot_index").set(progress.snapshot as f64);
-        counter!("pintle_storage_disks_set_aside_total").absolute(number(&store.counters().disks_set_aside));
+        counter!("pintle_storage_disks_set_aside_total").absolute(load(&store.counters().disks_set_aside));
     }
 }
 

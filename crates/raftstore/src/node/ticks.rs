@@ -1,4 +1,4 @@
-//! Timers of the periodic tasks. They all count from the start of the node, so that an idle member wakes up once for
+//! Timers of the periodic tasks. They all count from the start of the member, so that an idle member wakes up once for
 //! all of them.
 
 use super::Inner;
@@ -17,7 +17,7 @@ impl Inner {
         let earliest = self.next_multiple(busy);
 
         if self.consensus.progress().last <= applied {
-            // An error is a reason to look, too.
+            // The caller checks its state again in any case, so the result does not matter.
             let _ = timeout_at(self.next_multiple(idle), self.consensus.wait_applied(applied + 1)).await;
         }
         sleep_until(earliest).await;

@@ -58,9 +58,12 @@ pub(super) async fn raise(inner: Arc<Inner>) {
         if !inner.consensus.leadership().is_leader {
             continue;
         }
-        let understood = inner.consensus.members().into_iter().map(|member| member.member.understands);
+
+        // Learners count, too: they apply the same entries as voters.
+        let supported = inner.consensus.members().into_iter().map(|member| member.member.understands);
         // This leader may not be the one that raised the version to its current value.
-        let version = understood.min().unwrap_or_default().min(inner.max_cluster_version());
+        let version = supported.min().unwrap_or_default().min(inner.max_cluster_version());
+
         if version > inner.store.cluster_version() {
             match inner.propose(Command::ClusterVersion(ClusterVersion { version })).await {
                 Ok(_) => {

@@ -16,7 +16,7 @@ pub(super) fn check_changed_once(operations: &[RequestOp]) -> Result<(), Error> 
     match operations {
         [] => Ok(()),
         // The usual transaction has one operation, so there is nothing to compare.
-        [one] if !matches!(one.request, Some(Request::RequestTxn(_))) => Ok(()),
+        [operation] if !matches!(operation.request, Some(Request::RequestTxn(_))) => Ok(()),
         operations => changes(operations).map(drop),
     }
 }
@@ -73,7 +73,12 @@ impl<'a> Edge<'a> {
 
 impl<'a> Changes<'a> {
     fn put(&mut self, key: &'a [u8]) -> Result<(), Error> {
-        if self.deletes(key) || !self.puts.insert(key) { Err(Error::DuplicateKey) } else { Ok(()) }
+        if self.deletes(key) {
+            return Err(Error::DuplicateKey);
+        }
+
+        let is_new = self.puts.insert(key);
+        if is_new { Ok(()) } else { Err(Error::DuplicateKey) }
     }
 
     fn delete(&mut self, start: Edge<'a>, end: Edge<'a>) -> Result<(), Error> {
@@ -86,6 +91,7 @@ impl<'a> Changes<'a> {
 
     fn deletes(&self, key: &[u8]) -> bool {
         let at = Edge::before(key);
+        // The intervals are disjoint, so only the last one that starts at or before the key can contain it.
         self.deletes.range(..=at).next_back().is_some_and(|(_, end)| *end > at)
     }
 
@@ -93,6 +99,7 @@ impl<'a> Changes<'a> {
         if start >= end {
             return false;
         }
+
         let start = match start {
             Edge::At { key, is_after: false } => Bound::Included(key),
             Edge::At { key, is_after: true } => Bound::Excluded(key),
@@ -103,6 +110,7 @@ impl<'a> Changes<'a> {
             Edge::At { key, is_after: true } => Bound::Included(key),
             Edge::End => Bound::Unbounded,
         };
+
         self.puts.range::<[u8], _>((start, end)).next().is_some()
     }
 
@@ -111,11 +119,13 @@ impl<'a> Changes<'a> {
         if start >= end {
             return;
         }
-        while let Some((&first, &last)) =
-            self.deletes.range(..=end).next_back().filter(|(_, last)| **last >= start)
+
+        while let Some((&other_start, &other_end)) = self.deletes.range(..=end).next_back()
+            && other_end >= start
         {
-            self.deletes.remove(&first);
-            (start, end) = (start.min(first), end.max(last));
+            self.deletes.remove(&other_start);
+            start = start.min(other_start);
+            end = end.max(other_end);
         }
         self.deletes.insert(start, end);
     }
@@ -124,12 +134,14 @@ impl<'a> Changes<'a> {
     /// grows almost linearly with the number of operations, however they are nested.
     fn and(self, other: Changes<'a>) -> Result<Changes<'a>, Error> {
         let (small, mut large) = self.by_size(other);
+
         // Compare everything before adding: the two branches of one list may put and delete the same key.
         let conflict = small.puts.iter().any(|key| large.puts.contains(key) || large.deletes(key))
             || small.deletes.iter().any(|(start, end)| large.puts_within(*start, *end));
         if conflict {
             return Err(Error::DuplicateKey);
         }
+
         large.add_all(small);
         Ok(large)
     }
@@ -143,7 +155,9 @@ impl<'a> Changes<'a> {
 
     fn add_all(&mut self, other: Changes<'a>) {
         self.puts.extend(other.puts);
-        other.deletes.into_iter().for_each(|(start, end)| self.add_deletion(start, end));
+        for (start, end) in other.deletes {
+            self.add_deletion(start, end);
+        }
     }
 
     /// Returns the smaller list first.
@@ -189,17 +203,19 @@ mod tests {
     fn conflicts(operations: &[RequestOp]) -> bool {
         let mut all = Vec::new();
         list(operations, &[], &mut 0, &mut all);
-        let exclude = |one: &Change, other: &Change| {
-            one.branches.iter().any(|(txn, branch)| other.branches.contains(&(*txn, !branch)))
+
+        let exclude = |change: &Change, other: &Change| {
+            change.branches.iter().any(|(txn, branch)| other.branches.contains(&(*txn, !branch)))
         };
-        let overlap = |one: &Change, other: &Change| match (&one.keys, other.is_put) {
-            (Span::Key(key), _) if one.is_put => other.keys.contains(key),
+        let overlap = |change: &Change, other: &Change| match (&change.keys, other.is_put) {
+            (Span::Key(key), _) if change.is_put => other.keys.contains(key),
             (keys, true) => matches!(&other.keys, Span::Key(key) if keys.contains(key)),
             _ => false,
         };
-        all.iter()
-            .enumerate()
-            .any(|(index, one)| all[..index].iter().any(|other| overlap(one, other) && !exclude(one, other)))
+
+        all.iter().enumerate().any(|(index, change)| {
+            all[..index].iter().any(|other| overlap(change, other) && !exclude(change, other))
+        })
     }
 
     struct Random(u64);
@@ -244,8 +260,9 @@ mod tests {
     /// Comparing each pair would take minutes.
     #[test]
     fn compares_a_hundred_thousand_operations_quickly() {
-        let operation = |key: u32| {
-            let (key, is_put) = (Bytes::copy_from_slice(&key.to_be_bytes()), key.is_multiple_of(2));
+        let operation = |number: u32| {
+            let key = Bytes::copy_from_slice(&number.to_be_bytes());
+            let is_put = number.is_multiple_of(2);
             let put = PutRequest { key: key.clone(), ..PutRequest::default() };
             let delete = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
             let request = if is_put { Request::RequestPut(put) } else { Request::RequestDeleteRange(delete) };
@@ -257,10 +274,12 @@ mod tests {
             let inner = TxnRequest { compare: Vec::new(), success, failure };
             RequestOp { request: Some(Request::RequestTxn(inner)) }
         };
+
         let mut operations: Vec<RequestOp> = (0..1 << 17).map(operation).collect();
         while operations.len() > 128 {
             operations = operations.chunks(100).map(<[_]>::to_vec).enumerate().map(inner).collect();
         }
+
         assert!(check_changed_once(&operations).is_ok());
         operations.push(operation(1 << 16));
         assert!(check_changed_once(&operations).is_err());
@@ -269,13 +288,15 @@ mod tests {
     #[test]
     fn finds_the_same_conflicts_as_comparing_each_pair() {
         let mut random = Random(7);
-        let mut found = 0;
+        let mut conflict_count = 0;
+
         for number in 0..20_000 {
             let operations = random.operations(3);
             let expected = conflicts(&operations);
-            found += u32::from(expected);
+            conflict_count += u32::from(expected);
             assert_eq!(check_changed_once(&operations).is_err(), expected, "{number}: {operations:?}");
         }
-        assert!((2_000..18_000).contains(&found), "{found} transactions have a conflict");
+
+        assert!((2_000..18_000).contains(&conflict_count), "{conflict_count} transactions have a conflict");
     }
 }

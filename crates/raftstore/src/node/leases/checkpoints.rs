@@ -28,6 +28,7 @@ impl Inner {
         if !is_possible {
             return;
         }
+
         let number = self.ids.next().cast_unsigned();
         let interval = self.bounds.lease_checkpoint_interval;
         let count = (self.limits.request_bytes / LEASE_BYTES).clamp(1, LEASES_MAX);
@@ -35,6 +36,7 @@ impl Inner {
             let mut deadlines = self.lease_expiry.deadlines.lock();
             deadlines.take_checkpoints(leases, number, interval, count, Instant::now())
         };
+
         if !due.is_empty()
             && let Err(error) = self.propose_checkpoint(number, due).await
         {
@@ -45,16 +47,18 @@ impl Inner {
     /// Commits that a lease was renewed, so that a new leader does not continue from the checkpoint `replaced`.
     pub(super) async fn commit_renewal(&self, id: i64, replaced: u64) -> std::result::Result<(), PeerError> {
         let renewed = CheckpointedLease { id, remaining_millis: 0, previous: 0 };
-        self.propose_checkpoint(self.ids.next().cast_unsigned(), vec![renewed])
-            .await
-            .map_err(|error| PeerError::Rejected(Rejection::Unavailable(error.to_string())))?;
-        self.lease_expiry.deadlines.lock().replaced(id, replaced);
+        let number = self.ids.next().cast_unsigned();
+        let committed = self.propose_checkpoint(number, vec![renewed]).await;
+        committed.map_err(|error| PeerError::Rejected(Rejection::Unavailable(error.to_string())))?;
+
+        // Only after the commit: until then, other keep-alives must not be acknowledged without one of their own.
+        self.lease_expiry.deadlines.lock().note_checkpoint_replaced(id, replaced);
         Ok(())
     }
 
     async fn propose_checkpoint(&self, number: u64, leases: Vec<CheckpointedLease>) -> Result<()> {
         let command = Command::LeaseCheckpoint(LeaseCheckpoint { number, leases });
-        let done = self.propose_internal(command).await?;
-        self.accepted(done).map(drop)
+        let applied = self.propose_internal(command).await?;
+        self.command_response(applied).map(drop)
     }
 }

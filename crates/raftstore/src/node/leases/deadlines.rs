@@ -68,7 +68,7 @@ impl LeaseDeadlines {
     }
 
     /// Whether the deadlines belong to this term.
-    pub(super) fn are_of(&self, term: u64) -> bool {
+    pub(super) fn are_of_term(&self, term: u64) -> bool {
         self.term == term
     }
 
@@ -86,32 +86,39 @@ impl LeaseDeadlines {
         if !self.enter(term) {
             return Renewal::Outdated;
         }
-        let deadline = self.of(granted);
+
+        let deadline = self.get_or_insert(granted);
         if deadline.is_ending || deadline.at <= now {
             let (waiting, ended) = oneshot::channel();
             deadline.waiting.retain(|waiting| !waiting.is_closed());
             deadline.waiting.push(waiting);
             return Renewal::Ending(ended);
         }
+
         // Before the checkpoint is replaced, so that a later one contains the renewal.
         deadline.at = now + Duration::from_secs(u64::try_from(granted.lease.ttl).unwrap_or_default());
         deadline.checkpoint.map_or(Renewal::Renewed, Renewal::Checkpointed)
     }
 
     /// Records that the checkpoint with this number was replaced by one with the granted TTL.
-    pub(super) fn replaced(&mut self, id: i64, checkpoint: u64) {
-        if let Some(deadline) = self.by_lease.get_mut(&id) {
-            deadline.checkpoint = deadline.checkpoint.filter(|last| *last != checkpoint);
+    pub(super) fn note_checkpoint_replaced(&mut self, id: i64, checkpoint: u64) {
+        if let Some(deadline) = self.by_lease.get_mut(&id)
+            && deadline.checkpoint == Some(checkpoint)
+        {
+            deadline.checkpoint = None;
         }
     }
 
     /// Returns the deadline of a lease. `None` if this member has been the leader in a later term.
     pub(super) fn deadline(&mut self, term: u64, granted: GrantedLease) -> Option<Instant> {
-        self.enter(term).then(|| self.of(granted).at)
+        if !self.enter(term) {
+            return None;
+        }
+        Some(self.get_or_insert(granted).at)
     }
 
     /// Returns the deadline of an existing lease. A new grant of the same ID starts with its full TTL.
-    fn of(&mut self, granted: GrantedLease) -> &mut Deadline {
+    fn get_or_insert(&mut self, granted: GrantedLease) -> &mut Deadline {
         let deadline = self.by_lease.entry(granted.lease.id).or_insert_with(|| Deadline::new(granted));
         if deadline.grant < granted.grant {
             *deadline = Deadline::new(granted);
@@ -124,9 +131,12 @@ impl LeaseDeadlines {
         if !self.enter(term) {
             return;
         }
+
         for granted in leases {
-            self.of(*granted);
+            self.get_or_insert(*granted);
         }
+
+        // Each lease has a deadline now, so there are obsolete ones only if there are more deadlines than leases.
         if self.by_lease.len() > leases.len() {
             let exists = |id: &i64| leases.binary_search_by_key(id, |granted| granted.lease.id).is_ok();
             self.by_lease.retain(|id, _| exists(id));
@@ -135,16 +145,17 @@ impl LeaseDeadlines {
 
     /// Returns the IDs and grants of expired leases, longest expired first. They can't be renewed any more.
     pub(super) fn take_expired(&mut self, now: Instant) -> Vec<(i64, u64)> {
-        let is_expired =
-            self.by_lease.iter_mut().filter(|(_, deadline)| !deadline.is_proposed && deadline.at <= now);
-        let mut over: Vec<_> = is_expired
-            .map(|(id, deadline)| {
-                (deadline.is_ending, deadline.is_proposed) = (true, true);
-                (deadline.at, *id, deadline.grant)
-            })
-            .collect();
-        over.sort_unstable();
-        over.into_iter().map(|(_, id, grant)| (id, grant)).collect()
+        let mut expired = Vec::new();
+        for (id, deadline) in &mut self.by_lease {
+            if !deadline.is_proposed && deadline.at <= now {
+                deadline.is_ending = true;
+                deadline.is_proposed = true;
+                expired.push((deadline.at, *id, deadline.grant));
+            }
+        }
+
+        expired.sort_unstable();
+        expired.into_iter().map(|(_, id, grant)| (id, grant)).collect()
     }
 
     /// Returns the checkpoints to propose with this number, at most `count`: of the leases to which a new leader would
@@ -163,11 +174,13 @@ impl LeaseDeadlines {
             let excess = lease.remaining().saturating_sub(deadline.at.saturating_duration_since(now));
             (excess >= interval).then_some((Reverse(excess), *lease))
         };
+
         let mut due: Vec<_> = leases.iter().filter_map(excess).collect();
         if due.len() > count {
             due.select_nth_unstable_by_key(count, |(excess, lease)| (*excess, lease.id));
             due.truncate(count);
         }
+
         due.into_iter().map(|(_, lease)| self.checkpoint(&lease, number, now)).collect()
     }
 
@@ -184,10 +197,12 @@ impl LeaseDeadlines {
     fn checkpoint(&mut self, lease: &LeaseRecord, number: u64, now: Instant) -> CheckpointedLease {
         let mut remaining_millis = 0;
         let mut previous = 0;
+
         // The first checkpoint has the granted TTL. It only gives the lease a number, which the next one names.
         if let (Some(last), Some(deadline)) = (lease.checkpoint, self.by_lease.get_mut(&lease.id)) {
             deadline.checkpoint = Some(number);
             let left = deadline.at.saturating_duration_since(now);
+            // At least 1, because 0 stands for the granted TTL.
             remaining_millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX).max(1);
             previous = last.number;
         }
@@ -196,11 +211,12 @@ impl LeaseDeadlines {
 
     /// Records the outcome of a proposed revocation. Without an outcome it may still be applied, so the lease can't be
     /// renewed, and the revocation is proposed again.
-    pub(super) fn proposed(&mut self, id: i64, grant: u64, has_ended: bool) {
+    pub(super) fn note_revocation(&mut self, id: i64, grant: u64, is_revoked: bool) {
         let Some(deadline) = self.by_lease.get_mut(&id).filter(|deadline| deadline.grant == grant) else {
             return;
         };
-        if has_ended {
+
+        if is_revoked {
             self.by_lease.remove(&id);
         } else {
             deadline.is_proposed = false;
@@ -232,11 +248,14 @@ mod tests {
         deadlines.sync(1, &[LEASE]);
         tokio::time::advance(Duration::from_secs(8)).await;
         deadlines.sync(1, &[REGRANTED]);
+
         assert_eq!(deadlines.take_expired(after(5)), []);
         assert_eq!(deadlines.take_expired(after(10)), [(7, 2)]);
+
         // The revocation of the earlier grant does not affect it.
-        deadlines.proposed(7, 1, true);
+        deadlines.note_revocation(7, 1, true);
         assert!(matches!(deadlines.renew(1, REGRANTED, after(10)), Renewal::Ending(_)));
+
         let granted = GrantedLease { grant: 3, ..LEASE };
         assert!(matches!(deadlines.renew(1, granted, after(0)), Renewal::Renewed));
     }
@@ -257,19 +276,22 @@ mod tests {
         let mut deadlines = LeaseDeadlines::default();
         let other = GrantedLease { lease: LeaseRecord::new(8, 10), grant: 1 };
         deadlines.sync(1, &[LEASE, other]);
+
         let Renewal::Ending(mut ended) = deadlines.renew(1, LEASE, after(10)) else {
             panic!("it was renewed")
         };
         assert_eq!(deadlines.take_expired(after(10)), [(7, 1), (8, 1)]);
         assert_eq!(deadlines.take_expired(after(10)), []);
-        deadlines.proposed(7, 1, false);
+
+        deadlines.note_revocation(7, 1, false);
         assert!(
             matches!(deadlines.renew(1, LEASE, after(0)), Renewal::Ending(_)),
             "it may be revoked at any time"
         );
         assert_eq!(deadlines.take_expired(after(10)), [(7, 1)]);
         assert_eq!(ended.try_recv(), Err(oneshot::error::TryRecvError::Empty));
-        deadlines.proposed(7, 1, true);
+
+        deadlines.note_revocation(7, 1, true);
         assert_eq!(ended.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }
 
@@ -278,6 +300,7 @@ mod tests {
         let mut deadlines = LeaseDeadlines::default();
         deadlines.sync(1, &[LEASE]);
         assert_eq!(deadlines.take_expired(after(10)), [(7, 1)]);
+
         deadlines.sync(2, &[LEASE]);
         assert_eq!(deadlines.take_expired(after(9)), []);
         assert!(matches!(deadlines.renew(1, LEASE, after(0)), Renewal::Outdated));
@@ -290,6 +313,7 @@ mod tests {
         deadlines.sync(1, &[with_checkpoint(5, 3000)]);
         assert_eq!(deadlines.take_expired(after(2)), []);
         assert_eq!(deadlines.take_expired(after(3)), [(7, 1)]);
+
         deadlines.sync(2, &[with_checkpoint(6, 0)]);
         assert_eq!(deadlines.take_expired(after(9)), [], "it was renewed");
     }
@@ -302,6 +326,7 @@ mod tests {
             let due = deadlines.take_checkpoints(&[lease], number, Duration::from_secs(3), 9, after(at));
             due.first().map(|due| (due.remaining_millis, due.previous))
         };
+
         assert_eq!(due(LEASE, 1, 2), None);
         assert_eq!(due(LEASE, 1, 3), Some((0, 0)), "the first one has the whole TTL");
         assert_eq!(due(with_checkpoint(1, 0), 2, 4), Some((6000, 1)));
@@ -316,15 +341,18 @@ mod tests {
         let mut lease = with_checkpoint(1, 0);
         deadlines.sync(1, &[lease]);
         assert!(matches!(deadlines.renew(1, lease, after(0)), Renewal::Renewed), "it has the whole TTL");
+
         // The checkpoint is proposed, but not yet applied.
         assert_eq!(deadlines.take_checkpoints(&[lease], 2, Duration::from_secs(3), 9, after(5)).len(), 1);
         assert!(matches!(deadlines.renew(1, lease, after(5)), Renewal::Checkpointed(2)));
+
         // Another one, from the renewed deadline, is proposed before the first one is replaced.
         lease = with_checkpoint(2, 10_000);
         assert_eq!(deadlines.take_checkpoints(&[lease], 3, Duration::from_secs(3), 9, after(8)).len(), 1);
-        deadlines.replaced(7, 2);
+        deadlines.note_checkpoint_replaced(7, 2);
         assert!(matches!(deadlines.renew(1, lease, after(8)), Renewal::Checkpointed(3)));
-        deadlines.replaced(7, 3);
+
+        deadlines.note_checkpoint_replaced(7, 3);
         assert!(matches!(deadlines.renew(1, lease, after(8)), Renewal::Renewed));
     }
 
@@ -334,6 +362,7 @@ mod tests {
         let leases: Vec<GrantedLease> =
             (1..=5).map(|id| GrantedLease { lease: LeaseRecord::new(id, 10 * id), grant: 1 }).collect();
         deadlines.sync(1, &leases);
+
         // 35 s later, those with the longest TTL have the most to lose.
         let due = deadlines.take_checkpoints(&leases, 1, Duration::from_secs(3), 2, after(35));
         assert_eq!(due.iter().map(|due| due.id).collect::<std::collections::BTreeSet<_>>(), [4, 5].into());

@@ -1,10 +1,10 @@
-//! The rule for the size of a member's disk. A member that has what the rule asks for never runs out of space by itself.
+//! The rule for the size of a member's disk. A member with that much never runs out of space by itself.
 
 use crate::compression::scaled;
 use crate::node::Inner;
 
-/// Disk space for each byte of compressed data: up to 2 in the state database before it is defragmented, 1 in the snapshot, 1.5
-/// for a copy of either, and the rest for the log.
+/// Disk space for each byte of compressed data: up to 2 in the state database before it is defragmented, 1 in the
+/// snapshot, 1.5 for a copy of either, and the rest for the log.
 const PER_BYTE: u64 = 5;
 
 /// Disk space of a member, in bytes.

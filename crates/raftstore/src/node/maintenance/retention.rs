@@ -148,14 +148,17 @@ impl Retention {
     fn is_snapshot_due(&mut self) -> bool {
         let sizes = self.sizes();
         let Inner { bounds, disk_quota, .. } = &*self.inner;
+
         // A damaged one could not be replaced, at the start or later.
         let is_missing = self.growth.snapshot < self.inner.consensus.progress().purged
             || self.inner.store.is_newest_snapshot_unusable();
-        let has_news = is_missing || sizes.grown > 0;
-        let is_possible = has_news && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
+        let has_changes = is_missing || sizes.grown > 0;
+        let is_possible =
+            has_changes && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
         if !is_possible {
             return false;
         }
+
         if is_missing || sizes.is_log_long(bounds) {
             return true;
         }
@@ -187,8 +190,11 @@ impl Retention {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        // Otherwise a later tick purges the log.
-        timeout(TICK, known).await.is_ok().then_some(written)
+        if timeout(TICK, known).await.is_err() {
+            // A later tick purges the log.
+            return None;
+        }
+        Some(written)
     }
 
     /// Purges the log. `verified` is the last entry of a snapshot that was just verified.
@@ -233,7 +239,7 @@ impl Retention {
         kept_bytes: u64,
         verified: Option<u64>,
     ) -> Result<Option<u64>, SnapshotError> {
-        // Before the second snapshot, the whole log does the job of an older one.
+        // Before the second snapshot, the whole log serves as the fallback for a damaged one.
         let older = self.on_disk(Store::older_snapshot).await?;
         let fallback = older.unwrap_or_default();
         let has_fallback = fallback.index >= progress.purged;
