@@ -122,6 +122,7 @@ mod tests {
         };
         let nodes = BTreeMap::from([(1, member.clone()), (2, member.clone()), (9, member)]);
         let membership = Membership::new(vec![BTreeSet::from([1]), BTreeSet::from([1, 2])], nodes).unwrap();
+
         for payload in [
             EntryPayload::Blank,
             EntryPayload::Normal(Proposal(Bytes::from_static(b"do it"))),
@@ -130,9 +131,11 @@ mod tests {
             let entry = Entry { log_id: id, payload };
             assert_eq!(decode_entry(encode_entry(&entry)).unwrap(), entry);
         }
+
         let vote = Vote { leader_id: LeaderId { term: 3, voted_for: 9 }, committed: true };
         assert_eq!(decode_vote(encode_vote(&vote)).unwrap(), vote);
         assert_eq!(decode_log_id(encode_log_id(&id)).unwrap(), id);
+
         assert!(decode_entry(Bytes::from_static(b"\xff")).is_err());
     }
 }

@@ -38,6 +38,8 @@ impl Confirmations {
             if term > accepted.term {
                 *accepted = Accepted { term, followers: BTreeMap::new() };
             }
+
+            // A late response from an earlier term confirms nothing: another member may have led in between.
             if term == accepted.term {
                 let last = accepted.followers.entry(follower).or_insert(heartbeat);
                 *last = heartbeat.max(*last);
@@ -45,7 +47,8 @@ impl Confirmations {
         });
     }
 
-    /// Waits until a majority of each set of voters has accepted a heartbeat of `term` that was sent after `read` began.
+    /// Waits until a majority of each set of voters has accepted a heartbeat of `term` that was sent after `read`
+    /// began.
     pub(super) async fn wait_for_quorum(
         &self,
         leader: u64,
@@ -57,6 +60,9 @@ impl Confirmations {
             let has_accepted = |voter: u64| {
                 accepted.term == term && accepted.followers.get(&voter).is_some_and(|sent| *sent > read)
             };
+
+            // Any two majorities of a set overlap, so no other leader can have been elected before `read` began. In a
+            // joint consensus an election needs both sets, and so does this.
             configs.iter().all(|voters| {
                 let count = voters.iter().filter(|voter| **voter == leader || has_accepted(**voter)).count();
                 count > voters.len() / 2
@@ -81,6 +87,7 @@ mod tests {
             confirmations.wait_for_quorum(1, 7, read, configs).now_or_never().is_some()
         };
         let three = [BTreeSet::from([1, 2, 3])];
+
         assert!(is_confirmed(&[BTreeSet::from([1])]));
 
         confirmations.note(3, 6, confirmations.ticket());

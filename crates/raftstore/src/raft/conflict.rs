@@ -19,9 +19,10 @@ use std::io;
 /// If the entry at the applied index can't be read.
 pub(crate) fn drop_conflicting_entries(log: &mut Log, applied: EntryId) -> io::Result<()> {
     let purged = log.state().purged.map(|purged| purged.index);
-    if purged >= Some(applied.index) || has(log, applied)? {
+    if purged >= Some(applied.index) || contains_entry(log, applied)? {
         return Ok(());
     }
+
     if let Some((first, last)) = log.range() {
         tracing::warn!(
             first,
@@ -29,21 +30,22 @@ pub(crate) fn drop_conflicting_entries(log: &mut Log, applied: EntryId) -> io::R
             applied = applied.index,
             "dropped the log entries: they end before the installed snapshot or conflict with it"
         );
-        log.truncate(first, Box::new(report));
+        log.truncate(first, Box::new(log_failure));
     }
+
     let id = encode_log_id(&log_id(applied));
-    log.purge(Purged { index: applied.index, id }, Box::new(report));
+    log.purge(Purged { index: applied.index, id }, Box::new(log_failure));
     Ok(())
 }
 
 /// Whether the log contains this entry with the same term.
-fn has(log: &Log, entry_id: EntryId) -> io::Result<bool> {
+fn contains_entry(log: &Log, entry_id: EntryId) -> io::Result<bool> {
     let found = log.reader().read(entry_id.index..entry_id.index + 1, 0)?.pop();
     let found = found.map(|entry| decode_entry(entry.payload)).transpose()?;
     Ok(found.is_some_and(|entry| entry.log_id == log_id(entry_id)))
 }
 
-fn report(outcome: Result<(), LogError>) {
+fn log_failure(outcome: Result<(), LogError>) {
     if let Err(error) = outcome {
         tracing::error!(%error, "can't remove the dropped log entries from disk; the next start drops them again");
     }
@@ -80,12 +82,13 @@ mod tests {
     #[test]
     fn drops_the_log_only_without_the_applied_entry() {
         let applied = EntryId { term: 2, index: 4 };
-        let has_it = [1, 1, 2, 2, 2, 2, 3];
+        let contains_applied = [1, 1, 2, 2, 2, 2, 3];
         let conflicts = [1; 9];
         let is_short = [1, 1, 2];
         let is_short_and_newer = [1, 1, 3];
-        for (terms, stays) in [
-            (has_it.as_slice(), true),
+
+        for (terms, is_kept) in [
+            (contains_applied.as_slice(), true),
             (conflicts.as_slice(), false),
             (is_short.as_slice(), false),
             (is_short_and_newer.as_slice(), false),
@@ -93,17 +96,21 @@ mod tests {
             let files = MemoryFiles::new();
             let mut log = log(&files, terms);
             log.save_vote(bytes::Bytes::from_static(b"vote"), Box::new(|_| ()));
+
             drop_conflicting_entries(&mut log, applied).unwrap();
+
             let last = terms.len() as u64 - 1;
-            let left = (log.range(), log.state().purged.map(|purged| purged.index));
-            let wanted = if stays { (Some((0, last)), None) } else { (None, Some(applied.index)) };
-            assert_eq!(left, wanted, "{terms:?}");
+            let actual = (log.range(), log.state().purged.map(|purged| purged.index));
+            let expected = if is_kept { (Some((0, last)), None) } else { (None, Some(applied.index)) };
+            assert_eq!(actual, expected, "{terms:?}");
+
             // The same holds after a restart, and new entries are appended after it.
             drop(log);
             let mut log = Log::open(Arc::new(files), options()).unwrap();
-            assert_eq!((log.range(), log.state().purged.map(|purged| purged.index)), wanted, "{terms:?}");
+            assert_eq!((log.range(), log.state().purged.map(|purged| purged.index)), expected, "{terms:?}");
             assert!(log.state().vote.is_some());
-            if !stays {
+
+            if !is_kept {
                 log.append(vec![entry(4, 5)], Box::new(|_| ()));
                 drop_conflicting_entries(&mut log, applied).unwrap();
                 assert_eq!(log.range(), Some((5, 5)));

@@ -73,7 +73,7 @@ pub struct Consensus {
     applied: watch::Receiver<u64>,
     snapshot_receiver: Arc<SnapshotReceiver>,
     disk_quota: DiskQuota,
-    settings: RaftTimeouts,
+    timeouts: RaftTimeouts,
     leader_contact: LeaderContact,
     /// Whether this leader sends no heartbeats, because it has lost its quorum.
     are_heartbeats_paused: Arc<AtomicBool>,
@@ -101,7 +101,7 @@ impl Consensus {
     /// If the log can't be read, or openraft finds it inconsistent.
     pub async fn start(
         id: u64,
-        settings: RaftTimeouts,
+        timeouts: RaftTimeouts,
         log: Log,
         store: Arc<Store>,
         peers: Arc<dyn Peers>,
@@ -111,7 +111,8 @@ impl Consensus {
         let applier = Applier::new(Arc::clone(&store), purged);
         let applier = applier.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
         let applied = applier.applied();
-        let config = Arc::new(config(settings)?);
+
+        let config = Arc::new(config(timeouts)?);
         let acknowledgements = Arc::new(Acknowledgements::default());
         let confirmations = Arc::new(Confirmations::default());
         let pre_votes = Arc::new(PreVotes::default());
@@ -122,8 +123,10 @@ impl Consensus {
             Arc::clone(&confirmations),
             Arc::clone(&pre_votes),
         );
+
         let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
         let raft = raft.map_err(stopped)?;
+
         let snapshot_receiver = Arc::new(SnapshotReceiver::new(store, disk_quota.clone()));
         let metrics = raft.metrics();
         Ok(Consensus {
@@ -133,8 +136,8 @@ impl Consensus {
             applied,
             snapshot_receiver,
             disk_quota,
-            settings,
-            leader_contact: LeaderContact::new(settings.election),
+            timeouts,
+            leader_contact: LeaderContact::new(timeouts.election),
             are_heartbeats_paused: Arc::default(),
             participation: Arc::default(),
             acknowledgements,
@@ -162,6 +165,7 @@ impl Consensus {
                 Err(RaftError::Fatal(fatal)) => return Err(stopped(fatal)),
             }
         }
+
         let mut metrics = self.raft.metrics();
         let membership_known = async {
             while metrics.borrow_watched().membership_config.voter_ids().next().is_none() {
@@ -170,7 +174,7 @@ impl Consensus {
             Ok(())
         };
         // A member that has only voted so far learns the membership from the leader.
-        timeout(self.settings.election, membership_known).await.unwrap_or(Ok(()))
+        timeout(self.timeouts.election, membership_known).await.unwrap_or(Ok(()))
     }
 
     /// Sends heartbeats and starts elections. Runs until consensus stops.
@@ -220,12 +224,13 @@ impl Consensus {
     /// [`NotLeader`](ConsensusError::NotLeader), [`NoQuorum`](ConsensusError::NoQuorum),
     /// [`Stopped`](ConsensusError::Stopped).
     pub async fn read_index(&self) -> Result<EntryId, ConsensusError> {
-        let begun = self.confirmations.ticket();
+        // The ticket comes first, so that the heartbeat which openraft sends for this read has a later one.
+        let ticket = self.confirmations.ticket();
         let read = self.ask_for_read_index().await?;
 
         let configs = self.metrics.borrow_watched().membership_config.membership().get_joint_config().clone();
-        let confirmed = self.confirmations.wait_for_quorum(self.id, read.term, begun, &configs);
-        timeout(self.settings.election, confirmed).await.map_err(|_| ConsensusError::NoQuorum)?;
+        let confirmed = self.confirmations.wait_for_quorum(self.id, read.term, ticket, &configs);
+        timeout(self.timeouts.election, confirmed).await.map_err(|_| ConsensusError::NoQuorum)?;
         Ok(read)
     }
 
@@ -257,13 +262,16 @@ impl Consensus {
         if *self.applied.borrow() >= index {
             return Ok(());
         }
+
         let mut applied = self.applied.clone();
         let not_received = async {
             self.disk_quota.exhausted().await;
+            // An entry that is already in the log needs no more space, and will be applied.
             if self.progress().last >= index {
                 std::future::pending::<()>().await;
             }
         };
+
         tokio::select! {
             biased;
             reached = applied.wait_for(|applied| *applied >= index) => match reached {
@@ -298,25 +306,28 @@ impl Consensus {
     }
 }
 
-fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
+fn config(timeouts: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+
     // `election_timeout_max` is the lease of a leader, during which nobody votes. `election_timeout_min` is how long
     // its successor may wait for the last entries in a transfer.
-    let heartbeat = millis(settings.heartbeat);
-    let election_min = millis(settings.election).saturating_sub(1).max(heartbeat.saturating_add(1));
-    let election_max = millis(settings.election).max(election_min.saturating_add(1));
+    let heartbeat = millis(timeouts.heartbeat);
+    let election_min = millis(timeouts.election).saturating_sub(1).max(heartbeat.saturating_add(1));
+    let election_max = millis(timeouts.election).max(election_min.saturating_add(1));
+
     let config = openraft::Config {
         cluster_name: "pintle".to_owned(),
         heartbeat_interval: heartbeat,
         election_timeout_min: election_min,
         election_timeout_max: election_max,
         max_payload_entries: PAYLOAD_ENTRIES,
-        // The node requests snapshots and purges itself, because it counts bytes and not entries.
+        // `Node` requests snapshots and purges itself, because it counts bytes and not entries.
         snapshot_policy: SnapshotPolicy::Never,
         replication_lag_threshold: u64::MAX,
         max_in_snapshot_log_to_keep: u64::MAX,
         // `run_timers` replaces the tick.
         enable_tick: false,
+        // A restarted leader would otherwise resume its term without an election.
         enable_leader_restore: Some(false),
         ..openraft::Config::default()
     };

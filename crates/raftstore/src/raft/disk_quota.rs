@@ -76,11 +76,13 @@ impl DiskQuota {
             DiskSpace::Sufficient => None,
             DiskSpace::Low | DiskSpace::Exhausted => before.low_since.or_else(|| Some(Instant::now())),
         };
-        let left = Some(free.saturating_sub(exhausted_below(reserve)));
+
+        let free_bytes = Some(free.saturating_sub(exhausted_below(reserve)));
         // The margin takes the writes that arrive while a snapshot is written.
         let is_short = free < reserve.saturating_mul(2).saturating_add(copy + copy / 3);
         let is_scarce = free < reserve.saturating_add(reserve / 2).saturating_add(copy);
-        self.0.disk.send_replace(Disk { space, free_bytes: left, low_since, is_short, is_scarce });
+        self.0.disk.send_replace(Disk { space, free_bytes, low_since, is_short, is_scarce });
+
         if space == before.space {
             return;
         }
@@ -123,15 +125,15 @@ impl DiskQuota {
         self.when(|space| space != DiskSpace::Exhausted).await;
     }
 
-    async fn when(&self, is_true: impl Fn(DiskSpace) -> bool) {
+    async fn when(&self, is_reached: impl Fn(DiskSpace) -> bool) {
         let mut disk = self.0.disk.subscribe();
         // Can fail only without a sender, which `self` has.
-        let _ = disk.wait_for(|disk| is_true(disk.space)).await;
+        let _ = disk.wait_for(|disk| is_reached(disk.space)).await;
     }
 
     /// Whether this many bytes can be written before the disk is exhausted, according to the last measurement.
     pub fn has(&self, bytes: u64) -> bool {
-        self.0.disk.borrow().free_bytes.is_none_or(|left| bytes <= left)
+        self.0.disk.borrow().free_bytes.is_none_or(|free_bytes| bytes <= free_bytes)
     }
 
     /// Whether this member's free disk space is below the reserve.
@@ -178,15 +180,17 @@ impl DiskQuota {
 
     /// Records that a write of this size exceeds the quota. 0: there is space again.
     pub fn set_over_quota(&self, bytes: u64) {
-        if (self.0.over_quota.swap(bytes, Ordering::Relaxed) > 0) != (bytes > 0) {
-            match bytes {
-                0 => tracing::info!("the data is below its quota again"),
-                _ => tracing::error!(
-                    bytes,
-                    "a write exceeds --quota-backend-bytes (alarm NOSPACE): writes that grow the data are rejected; delete \
-                     keys and compact"
-                ),
-            }
+        let was_exceeded = self.0.over_quota.swap(bytes, Ordering::Relaxed) > 0;
+        let is_exceeded = bytes > 0;
+
+        if is_exceeded && !was_exceeded {
+            tracing::error!(
+                bytes,
+                "a write exceeds --quota-backend-bytes (alarm NOSPACE): writes that grow the data are rejected; \
+                 delete keys and compact"
+            );
+        } else if was_exceeded && !is_exceeded {
+            tracing::info!("the data is below its quota again");
         }
     }
 
@@ -224,10 +228,13 @@ impl DiskSpace {
     fn of(reserve: u64, copy: u64, free: u64, before: DiskSpace) -> DiskSpace {
         let margin = if before == DiskSpace::Sufficient { 0 } else { reserve / 8 };
         let sufficient = reserve.saturating_add(copy).saturating_add(margin);
-        match free {
-            free if free < exhausted_below(reserve) => DiskSpace::Exhausted,
-            free if free < sufficient => DiskSpace::Low,
-            _ => DiskSpace::Sufficient,
+
+        if free < exhausted_below(reserve) {
+            DiskSpace::Exhausted
+        } else if free < sufficient {
+            DiskSpace::Low
+        } else {
+            DiskSpace::Sufficient
         }
     }
 }
@@ -246,6 +253,7 @@ impl ReservedSpace {
     pub fn target(&mut self, reserve: u64, free: u64) -> u64 {
         let share = reserve / 4;
         let free_before = std::mem::replace(&mut self.free_before, free);
+
         if free.saturating_add(self.bytes) >= reserve + 2 * share {
             share
         } else if free < share && free >= free_before {
@@ -292,18 +300,21 @@ mod tests {
 
     #[test]
     fn releases_reserved_space_after_other_programs_filled_the_disk() {
-        let mut held = ReservedSpace::default();
-        assert_eq!(held.target(800, 1199), 0, "reserving must not make disk space low");
-        assert_eq!(held.target(800, 10_000), 200);
-        held.bytes = 200;
+        let mut reserved = ReservedSpace::default();
+        assert_eq!(reserved.target(800, 1199), 0, "reserving must not make disk space low");
+        assert_eq!(reserved.target(800, 10_000), 200);
+
+        reserved.bytes = 200;
         for free in [9800, 300, 150, 0] {
-            assert_eq!(held.target(800, free), 200, "{free}: other programs are still writing");
+            assert_eq!(reserved.target(800, free), 200, "{free}: other programs are still writing");
         }
-        assert_eq!(held.target(800, 0), 0);
-        held.bytes = 0;
-        assert_eq!(held.target(800, 200), 0);
-        held.bytes = 100;
-        assert_eq!(held.target(800, 200), 100, "there is enough free space");
-        assert_eq!(held.target(800, 10_000), 200);
+        assert_eq!(reserved.target(800, 0), 0);
+
+        reserved.bytes = 0;
+        assert_eq!(reserved.target(800, 200), 0);
+
+        reserved.bytes = 100;
+        assert_eq!(reserved.target(800, 200), 100, "there is enough free space");
+        assert_eq!(reserved.target(800, 10_000), 200);
     }
 }

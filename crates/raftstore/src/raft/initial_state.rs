@@ -35,10 +35,12 @@ impl InitialRaftState {
         let first =
             voters.first().copied().ok_or_else(|| io::Error::other("a cluster needs at least one member"))?;
         let membership = Membership::new(vec![voters], members).map_err(io::Error::other)?;
+
         let id = log_id(FIRST);
         // A vote in the term of the entry that no member has won, so the first election is for the next term.
         let leader_id = LeaderId { term: FIRST.term, voted_for: first };
         let vote = Vote { leader_id, committed: false };
+
         let log = HardState {
             vote: Some(encode_vote(&vote)),
             committed: Some(encode_log_id(&id)),

@@ -54,12 +54,14 @@ impl LeaderContact {
         let mut slot = self.contact.lock();
         let Some(contact) = slot.as_mut().filter(|contact| now - contact.last_message < self.timeout())
         else {
+            // This is the first message, or the first one after contact was lost.
             *slot =
                 Some(Contact { last_message: now, target: committed, target_set: now, returned: Some(now) });
             return;
         };
 
         contact.last_message = now;
+        // The target stays until it is applied, so its age is the delay of this member.
         if applied >= contact.target {
             if now - contact.target_set < self.election_timeout {
                 contact.returned = None;
@@ -124,11 +126,13 @@ mod tests {
     async fn a_member_that_stops_applying_falls_behind() {
         let contact = LeaderContact::new(ELECTION);
         contact.note(10, 10);
+
         for _ in 0..APPLY_DELAY_MAX.as_secs() {
             contact.note(20, 10);
             assert_eq!(contact.lag(10), Lag::None);
             advance(ELECTION).await;
         }
+
         assert_eq!(contact.lag(10), Lag::Behind);
         assert_eq!(contact.lag(20), Lag::None);
     }

@@ -53,29 +53,32 @@ impl Acknowledgements {
     /// Records a successful append request.
     pub(super) fn note_appended(&self, follower: u64, term: u64, through: Option<LogId>) {
         self.update(follower, term, |acknowledged| {
-            acknowledged.appended = acknowledged.appended.max(count(through));
-            acknowledged.matched = acknowledged.matched.max(count(through));
+            acknowledged.appended = acknowledged.appended.max(entry_count(through));
+            acknowledged.matched = acknowledged.matched.max(entry_count(through));
         });
     }
 
     /// Records an accepted snapshot.
     pub(super) fn note_installed(&self, follower: u64, term: u64, through: Option<LogId>) {
         self.update(follower, term, |acknowledged| {
-            acknowledged.matched = acknowledged.matched.max(count(through))
+            acknowledged.matched = acknowledged.matched.max(entry_count(through))
         });
     }
 
     /// Logs, once in a term, that a follower has lost entries and does not get them again.
     pub(super) fn log_loss(&self, follower: u64, term: u64, index: u64) {
         self.update(follower, term, |acknowledged| {
-            if !std::mem::replace(&mut acknowledged.is_loss_logged, true) {
-                tracing::error!(
-                    member = format!("{follower:x}"),
-                    index,
-                    "follower log is reverted: the member lacks an entry that it has acknowledged; remove it, and \
-                     add it again with an empty data directory"
-                );
+            if acknowledged.is_loss_logged {
+                return;
             }
+
+            acknowledged.is_loss_logged = true;
+            tracing::error!(
+                member = format!("{follower:x}"),
+                index,
+                "follower log is reverted: the member lacks an entry that it has acknowledged; remove it, and \
+                 add it again with an empty data directory"
+            );
         });
     }
 
@@ -106,12 +109,13 @@ impl Acknowledgements {
         if term > state.term {
             *state = State { term, ..State::default() };
         }
+
         if term == state.term {
             change(state.followers.entry(follower).or_default());
         }
     }
 }
 
-fn count(through: Option<LogId>) -> u64 {
+fn entry_count(through: Option<LogId>) -> u64 {
     through.map_or(0, |id| id.index.saturating_add(1))
 }

@@ -38,12 +38,12 @@ impl LogStore {
 /// Creates a callback and a future that waits for it.
 fn durable() -> (log::Callback, impl Future<Output = io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
-    let done = Box::new(move |outcome: Result<(), LogError>| {
+    let callback = Box::new(move |outcome: Result<(), LogError>| {
         // Nobody waits any more when the member stops.
         let _ = sender.send(outcome);
     });
     let wait = async move { receiver.await.unwrap_or(Err(LogError::Closed)).map_err(io::Error::other) };
-    (done, wait)
+    (callback, wait)
 }
 
 impl LogStoreReader {
@@ -63,9 +63,10 @@ impl RaftLogReader<Config> for LogStoreReader {
         &mut self,
         range: R,
     ) -> Result<Vec<Entry>, io::Error> {
-        let range = within(&range, self.reader.range());
+        let range = clamp_to_log(&range, self.reader.range());
         let mut entries = Vec::new();
         let mut from = range.start;
+
         while from < range.end {
             let read = self.read(from..range.end).await?;
             let Some(last) = read.last() else { break };
@@ -92,6 +93,7 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<Config>, io::Error> {
         let purged = self.log.state().purged.map(|purged| decode_log_id(purged.id)).transpose()?;
+
         let last = match self.log.range() {
             Some((_, last)) => {
                 let mut read = self.log.reader().read(last..last + 1, READ_MAX)?;
@@ -109,13 +111,15 @@ impl RaftLogStorage<Config> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (done, wait) = durable();
+        let (callback, wait) = durable();
         self.log.backlog().wait_for_capacity().await;
-        self.log.save_vote(encode_vote(vote), done);
+        self.log.save_vote(encode_vote(vote), callback);
+        // A vote must be durable before it is sent, or this member could vote twice in a term after a crash.
         wait.await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
+        // It need not be durable at once: a member that has lost its commit index learns it from the leader again.
         if let Some(committed) = committed {
             self.log.save_committed(encode_log_id(&committed));
         }
@@ -135,38 +139,42 @@ impl RaftLogStorage<Config> for LogStore {
             let index = entry.log_id.index;
             log::Entry { index, payload: encode_entry(&entry) }
         });
-        let done = Box::new(move |outcome: Result<(), LogError>| {
+        // There is no wait for the disk here: openraft counts the entries for a commit only after this callback.
+        let on_durable = Box::new(move |outcome: Result<(), LogError>| {
             callback.io_completed(outcome.map_err(io::Error::other));
         });
+
         self.log.backlog().wait_for_capacity().await;
-        self.log.append(entries.collect(), done);
+        self.log.append(entries.collect(), on_durable);
         Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
-        let (done, wait) = durable();
+        let (callback, wait) = durable();
         self.log.backlog().wait_for_capacity().await;
-        self.log.truncate(last.map_or(0, |last| last.index + 1), done);
+        self.log.truncate(last.map_or(0, |last| last.index + 1), callback);
         wait.await
     }
 
     /// Does not wait for the disk, because openraft does nothing else meanwhile. The log is written in order, and a
     /// start repeats a purge that it needs.
     async fn purge(&mut self, id: LogId) -> Result<(), io::Error> {
-        let done = Box::new(|outcome: Result<(), LogError>| {
+        let callback = Box::new(|outcome: Result<(), LogError>| {
             if let Err(error) = outcome {
                 tracing::error!(%error, "can't purge the log; this member stops at its next write");
             }
         });
+
         self.log.backlog().wait_for_capacity().await;
-        self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, done);
+        self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, callback);
         Ok(())
     }
 }
 
 /// Returns the part of `range` that is in the log.
-fn within(range: &impl RangeBounds<u64>, have: Option<(u64, u64)>) -> Range<u64> {
-    let Some((first, last)) = have else { return 0..0 };
+fn clamp_to_log(range: &impl RangeBounds<u64>, log_range: Option<(u64, u64)>) -> Range<u64> {
+    let Some((first, last)) = log_range else { return 0..0 };
+
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
         Bound::Excluded(before) => before + 1,

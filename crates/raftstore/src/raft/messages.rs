@@ -40,9 +40,11 @@ fn check_append(request: &AppendEntriesRequest<Config>) -> io::Result<()> {
     if !request.vote.committed {
         return Err(invalid("entries from a member that is not a leader"));
     }
+
     let mut last = request.prev_log_id;
     for entry in &request.entries {
         let id = entry.log_id;
+        // Within a log, indexes are consecutive and terms never decrease. No entry is newer than its leader's term.
         let follows = match last {
             None => id.index == 0,
             Some(last) => {
@@ -93,9 +95,10 @@ pub(super) fn read_vote_request(request: wire::VoteRequest) -> io::Result<VoteRe
     if vote.committed {
         return Err(invalid("a leader requests votes"));
     }
-    let mut read = VoteRequest::new(vote, request.last.map(read_log_id));
-    read.leadership_transfer = request.leadership_transfer;
-    Ok(read)
+
+    let mut vote_request = VoteRequest::new(vote, request.last.map(read_log_id));
+    vote_request.leadership_transfer = request.leadership_transfer;
+    Ok(vote_request)
 }
 
 pub(super) fn wire_voted(response: &VoteResponse<Config>) -> wire::VoteResponse {
@@ -156,15 +159,16 @@ mod tests {
 
     #[test]
     fn passes_only_valid_messages_to_consensus() {
-        for good in [
+        for valid in [
             append(3, None, &[(0, 0), (1, 1)]),
             append(3, Some((2, 7)), &[(2, 8), (3, 9)]),
             append(3, Some((2, 7)), &[]),
         ] {
-            assert!(read_append(good).is_ok());
+            assert!(read_append(valid).is_ok());
         }
+
         let no_leader = raft_wire::Vote { term: 3, node: 1, committed: false };
-        for bad in [
+        for malformed in [
             append(3, None, &[(1, 1)]),
             append(3, Some((2, 7)), &[(2, 9)]),
             append(3, Some((2, 7)), &[(2, 8), (1, 9)]),
@@ -174,7 +178,7 @@ mod tests {
             wire::AppendRequest { vote: Some(no_leader), ..append(3, None, &[]) },
             wire::AppendRequest { vote: None, ..append(3, None, &[]) },
         ] {
-            assert!(read_append(bad.clone()).is_err(), "{bad:?}");
+            assert!(read_append(malformed.clone()).is_err(), "{malformed:?}");
         }
     }
 }

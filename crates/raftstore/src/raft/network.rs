@@ -105,8 +105,8 @@ impl RaftNetworkV2<Config> for Connection {
         request: AppendEntriesRequest<Config>,
         option: RPCOption,
     ) -> Rpc<AppendEntriesResponse<Config>> {
-        let one = Box::pin(stream::once(async { request }));
-        match self.stream_append(one, option).await?.next().await {
+        let requests = Box::pin(stream::once(async { request }));
+        match self.stream_append(requests, option).await?.next().await {
             Some(result) => Ok(result?.into()),
             None => Err(connection_lost("the member ended the stream without a response")),
         }
@@ -139,20 +139,22 @@ impl RaftNetworkV2<Config> for Connection {
                 counter.fetch_add(1, Ordering::Relaxed);
                 wire_append(&request, required)
             });
+
             let peer = self.peers.peer(self.target, &member);
-            let responses = peer.append(requests.boxed()).await.map_err(failed)?;
-            let reading = AppendResponses { responses, sent, received: 0, follower };
-            Ok(stream::unfold(Some(reading), |reading| async move {
-                let mut reading = reading?;
-                match reading.next().await {
-                    Ok(Some(Ok(matched))) => Some((Ok(Ok(matched)), Some(reading))),
+            let responses = peer.append(requests.boxed()).await.map_err(rpc_error)?;
+
+            let responses = AppendResponses { responses, sent, received: 0, follower };
+            let results = stream::unfold(Some(responses), |responses| async move {
+                let mut responses = responses?;
+                match responses.next().await {
+                    Ok(Some(Ok(matched))) => Some((Ok(Ok(matched)), Some(responses))),
                     // The stream ends after the first rejection.
                     Ok(Some(rejection)) => Some((Ok(rejection), None)),
                     Ok(None) => None,
                     Err(error) => Some((Err(error), None)),
                 }
-            })
-            .boxed())
+            });
+            Ok(results.boxed())
         })
     }
 
@@ -188,14 +190,16 @@ impl RaftNetworkV2<Config> for Connection {
                 Ok(response) => response,
                 Err(error) => {
                     replace_if_damaged(&self.store, file, &error).await;
-                    return Err(snapshot_failed(error));
+                    return Err(streaming_error(error));
                 }
             };
+
             let vote =
                 vote(response.vote).map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
             self.acknowledgements.note_installed(self.target, leader.leader_id.term, last);
             Ok(SnapshotResponse::new(vote))
         };
+
         tokio::select! {
             response = sending => response,
             closed = cancel => Err(StreamingError::Closed(closed)),
@@ -207,10 +211,11 @@ impl RaftNetworkV2<Config> for Connection {
         request: TransferLeaderRequest<Config>,
         _: RPCOption,
     ) -> Rpc<TransferLeaderResponse<Config>> {
-        let response = self.peer().transfer_leader(wire_transfer(&request)).await.map_err(failed)?;
+        let response = self.peer().transfer_leader(wire_transfer(&request)).await.map_err(rpc_error)?;
         if response.refused.is_empty() {
             return Ok(Ok(()));
         }
+
         // openraft treats both kinds of rejection alike: the leader stays the leader.
         tracing::info!(reason = %response.refused, "the member does not take over leadership");
         let expected = request.last_log_id().copied();
@@ -248,14 +253,16 @@ impl Connection {
         let follower = self.follower_log(&member, request.vote.leader_id.term);
         let request = wire_append(request, follower.required);
 
+        // Taken before the heartbeat is sent: the response proves the leadership only for reads that began earlier.
         let ticket = self.confirmations.ticket();
         let sent = match self.heartbeats.take() {
             Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
             _ => HeartbeatStream::open(&*self.peers.peer(self.target, &member), request).await,
         };
-        let (response, stream) = sent.map_err(failed)?;
+        let (response, stream) = sent.map_err(rpc_error)?;
 
         let result = follower.read(response)?;
+        // A conflict in the log also shows that the follower accepts this term.
         if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
             self.confirmations.note(self.target, follower.term, ticket);
         }
@@ -268,7 +275,7 @@ impl Connection {
     }
 
     async fn request_vote(&self, request: VoteRequest<Config>, pre_vote: bool) -> Rpc<VoteResponse<Config>> {
-        let response = self.peer().vote(wire_vote_request(&request, pre_vote)).await.map_err(failed)?;
+        let response = self.peer().vote(wire_vote_request(&request, pre_vote)).await.map_err(rpc_error)?;
         read_voted(response).map_err(invalid_message)
     }
 }
@@ -304,6 +311,8 @@ impl FollowerLog {
             Err(StreamAppendError::HigherVote(_)) => return true,
             Err(StreamAppendError::Conflict(id)) => id.index,
         };
+
+        // A conflict at an entry that was never acknowledged is the normal search for where the logs match.
         if !self.before.contains(missing) || !self.acknowledgements.of(self.id, self.term).contains(missing) {
             return true;
         }
@@ -327,33 +336,34 @@ struct AppendResponses {
 
 impl AppendResponses {
     async fn next(&mut self) -> Rpc<Option<StreamAppendResult<Config>>> {
-        let mut due = self.sent.load(Ordering::Relaxed);
+        let mut sent_before_wait = self.sent.load(Ordering::Relaxed);
         let response = loop {
             match tokio::time::timeout(RESPONSE_TIMEOUT, self.responses.next()).await {
                 Ok(response) => break response,
                 // A request sent before this wait began has had no response during all of it.
-                Err(_) if due > self.received => {
+                Err(_) if sent_before_wait > self.received => {
                     return Err(connection_lost("the member did not respond to an append request in time"));
                 }
-                Err(_) => due = self.sent.load(Ordering::Relaxed),
+                Err(_) => sent_before_wait = self.sent.load(Ordering::Relaxed),
             }
         };
+
         let Some(response) = response else { return Ok(None) };
         self.received += 1;
-        self.follower.read(response.map_err(failed)?).map(Some)
+        self.follower.read(response.map_err(rpc_error)?).map(Some)
     }
 }
 
 /// Converts an error for openraft, which waits before it retries an unreachable member and retries immediately after
 /// other errors.
-fn failed(error: PeerError) -> RPCError<Config> {
+fn rpc_error(error: PeerError) -> RPCError<Config> {
     match error {
         PeerError::Unreachable(_) | PeerError::Rejected(_) => RPCError::Unreachable(Unreachable::new(&error)),
         PeerError::ConnectionLost(_) | PeerError::TimedOut => RPCError::Network(NetworkError::new(&error)),
     }
 }
 
-fn snapshot_failed(error: PeerError) -> StreamingError<Config> {
+fn streaming_error(error: PeerError) -> StreamingError<Config> {
     match error {
         PeerError::Unreachable(_) | PeerError::Rejected(_) => {
             StreamingError::Unreachable(Unreachable::new(&error))
@@ -370,6 +380,7 @@ async fn replace_if_damaged(store: &Arc<Store>, file: SnapshotFile, error: &Peer
     if !matches!(error, PeerError::Rejected(Rejection::Unavailable(_))) {
         return;
     }
+
     let store = Arc::clone(store);
     match executor::blocking(move || store.replace_if_damaged(&file)).await {
         Ok(Ok(_)) => {}
@@ -418,15 +429,18 @@ mod tests {
         );
         let mut connection = network.new_client(3, &Member::default()).await;
         let option = || RPCOption::new(Duration::from_secs(1));
+
         // openraft delays its retries in this stream.
         let waiting = connection.stream_append(stream::pending(), option());
         assert!(waiting.now_or_never().is_none(), "the member was contacted without a request");
+
         let leader_id = LeaderId { term: 1, voted_for: 2 };
         let vote = Vote { leader_id, committed: true };
         let request =
             AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let result = connection.append_entries(request, option()).await;
         assert!(matches!(result, Err(RPCError::Unreachable(_))), "{result:?}");
+
         let silent = connection.stream_append(stream::empty(), option()).await;
         assert_eq!(silent.map(|responses| responses.boxed().count().now_or_never()).ok(), Some(Some(0)));
     }

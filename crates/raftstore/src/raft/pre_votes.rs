@@ -10,7 +10,7 @@ use tokio::sync::watch;
 pub(super) struct PreVotes(Mutex<BTreeMap<u64, watch::Receiver<bool>>>);
 
 impl PreVotes {
-    /// Records a request, which is pending until the result is dropped. That takes whether it was granted.
+    /// Records a request, which is pending until the returned sender is dropped. Send on it whether it was granted.
     pub(super) fn begin(&self, voter: u64) -> watch::Sender<bool> {
         let (sender, receiver) = watch::channel(false);
 

@@ -76,12 +76,15 @@ impl ProposalQueue {
         let (mut proposal, admission) = {
             let mut state = self.0.lock();
             let cost = bytes.max(COST_MIN);
+
+            // Nothing overtakes a waiting proposal, or small ones could starve a large one.
             if state.waiting.is_empty() && state.fits(cost) {
                 return Some(self.admit(&mut state, cost));
             }
             if state.is_too_long_for(cost) {
                 return None;
             }
+
             let (sender, receiver) = oneshot::channel();
             let number = state.number();
             state.waiting.insert(number, (cost, sender));
@@ -89,8 +92,9 @@ impl ProposalQueue {
             let queue = Arc::clone(self);
             (QueuedProposal { queue, number, cost, admitted: Instant::now() }, receiver)
         };
-        let until = deadline.min(proposal.admitted + WAIT_MAX);
-        tokio::time::timeout_at(until, admission).await.ok()?.ok()?;
+
+        let wait_deadline = deadline.min(proposal.admitted + WAIT_MAX);
+        tokio::time::timeout_at(wait_deadline, admission).await.ok()?.ok()?;
         proposal.admitted = Instant::now();
         Some(proposal)
     }
@@ -156,6 +160,7 @@ impl QueuedProposal {
 impl Drop for QueuedProposal {
     fn drop(&mut self) {
         let mut state = self.queue.0.lock();
+        // A proposal that is not waiting was admitted, even if its client has not noticed that.
         match state.waiting.remove(&self.number) {
             Some((cost, _)) => state.waiting_bytes -= cost,
             None => state.in_flight -= self.cost,
@@ -189,10 +194,13 @@ mod tests {
         let first = queue.enter(LARGE, later()).now_or_never().flatten().expect("it is the only one");
         let mut second = Box::pin(queue.enter(LARGE, later()));
         let mut third = Box::pin(queue.enter(1, later()));
+
         assert!((&mut second).now_or_never().is_none());
         assert!((&mut third).now_or_never().is_none(), "a small one does not overtake");
+
         drop(first);
         assert!((&mut third).now_or_never().is_none(), "the second fills the window");
+
         drop(second.await.unwrap());
         assert!(third.await.is_some());
         assert!(is_empty(&queue));
@@ -202,16 +210,19 @@ mod tests {
     async fn drops_abandoned_proposals_and_rejects_late_ones() {
         let queue = ProposalQueue::new();
         let first = queue.enter(LARGE, later()).await.unwrap();
+
         let mut abandoned = Box::pin(queue.enter(LARGE, later()));
         assert!((&mut abandoned).now_or_never().is_none());
         drop(abandoned);
         assert!(queue.enter(1, later()).await.is_none(), "it waits no longer than WAIT_MAX");
+
         let mut waiting: Vec<_> = (0..5).map(|_| Box::pin(queue.enter(LARGE, later()))).collect();
         assert!(waiting.iter_mut().all(|waiting| waiting.now_or_never().is_none()));
         assert!(
             matches!(queue.enter(LARGE, later()).now_or_never(), Some(None)),
             "too many bytes are waiting"
         );
+
         drop((first, waiting));
         assert!(is_empty(&queue));
     }
@@ -223,8 +234,10 @@ mod tests {
         let slow: Vec<_> = (0..5).map(|_| queue.enter_at_once(size)).collect();
         tokio::time::advance(LATENCY).await;
         slow.into_iter().for_each(QueuedProposal::applied);
+
         let _in_flight = queue.enter_at_once(WINDOW_FIRST);
         let mut waiting: Vec<_> = (0..20).map(|_| Box::pin(queue.enter(size, later()))).collect();
+
         let rejected = waiting.iter_mut().filter_map(|waiting| waiting.now_or_never());
         assert_eq!(rejected.filter(Option::is_none).count(), 14, "30 MiB are two seconds of work");
         assert!(queue.enter(1, later()).now_or_never().is_none(), "it waits");
@@ -245,12 +258,14 @@ mod tests {
     async fn adapts_the_window_to_the_latency_of_proposals() {
         let queue = ProposalQueue::new();
         let window = || queue.0.lock().window;
+
         for _ in 0..20 {
             let slow = queue.enter(1 << 20, later()).await.unwrap();
             tokio::time::advance(LATENCY * 2).await;
             slow.applied();
         }
         assert_eq!(window(), WINDOW_MIN);
+
         for _ in 0..100 {
             let fast = queue.enter(1 << 20, later()).await.unwrap();
             let mut waiting = Box::pin(queue.enter(LARGE, later()));

@@ -39,20 +39,25 @@ mod tests {
     fn requires_purged_entries_and_committed_ones_beyond_the_log() {
         let mut log = Log::open(Arc::new(MemoryFiles::new()), Options::default()).unwrap();
         assert_eq!(required_index(&log).unwrap(), None, "a new log needs no state");
+
         let entry = |index| Entry { index, payload: Bytes::from_static(b"entry") };
         log.append((0..10).map(entry).collect(), Box::new(|_| ()));
         log.save_committed(id(9));
         assert_eq!(required_index(&log).unwrap(), None, "all entries are in the log");
+
         log.purge(Purged { index: 4, id: id(4) }, Box::new(|_| ()));
         assert_eq!(required_index(&log).unwrap(), Some(4), "the other entries are in the log");
+
         log.save_committed(id(30));
         assert_eq!(
             required_index(&log).unwrap(),
             Some(30),
             "a snapshot was installed, but the log was not purged after it"
         );
+
         log.purge(Purged { index: 30, id: id(30) }, Box::new(|_| ()));
         assert_eq!(required_index(&log).unwrap(), Some(30));
+
         log.save_committed(Bytes::from_static(b"\xff"));
         assert!(required_index(&log).is_err());
     }

@@ -55,29 +55,33 @@ impl SnapshotReceiver {
     }
 
     /// Receives the parts in a stream. The first message identifies the leader and the snapshot.
-    pub(super) async fn take(
+    pub(super) async fn receive(
         &self,
         mut requests: BoxStream<'static, Result<InstallSnapshotRequest, PeerError>>,
     ) -> Result<Received, PeerError> {
         let first = requests.next().await.ok_or_else(|| invalid_snapshot("the stream has no message"))??;
         let leader = vote(first.vote).map_err(|error| invalid_snapshot(&error.to_string()))?;
-        let head = first
-            .part
-            .and_then(|part| part.head)
-            .ok_or_else(|| invalid_snapshot("the snapshot has no header"))?;
-        if let Some(file) = self.have(&head)? {
+        let head = first.part.and_then(|part| part.head);
+        let head = head.ok_or_else(|| invalid_snapshot("the snapshot has no header"))?;
+
+        if let Some(file) = self.find_existing(&head)? {
             return Ok(Received::Complete(leader, file));
         }
+
         // Two concurrent streams can only come from an old and a new leader. The second one waits and continues.
         let mut current = self.current.lock().await;
-        if let Some((_, why)) = current.rejected.as_ref().filter(|(rejected, _)| *rejected == head) {
+        if let Some((rejected_head, why)) = &current.rejected
+            && *rejected_head == head
+        {
             return Err(invalid_snapshot(why));
         }
-        let received = self.take_parts(&mut current.partial, head.clone(), requests).await;
+
+        let received = self.receive_parts(&mut current.partial, head.clone(), requests).await;
         match received {
-            Ok(None) => Ok(Received::Partial(
-                current.partial.as_ref().map_or(0, |partial| partial.receiving.received()),
-            )),
+            Ok(None) => {
+                let offset = current.partial.as_ref().map_or(0, |partial| partial.receiving.received());
+                Ok(Received::Partial(offset))
+            }
             Ok(Some(file)) => Ok(Received::Complete(leader, file)),
             Err(ReceiveError::Peer(error)) => Err(error),
             Err(ReceiveError::Snapshot(
@@ -96,13 +100,14 @@ impl SnapshotReceiver {
     /// Removes the received part of a snapshot if the member has applied its entries. After a change of the leader it
     /// may have got them from the log, and no further stream comes.
     pub(super) fn remove_obsolete(&self, applied: u64) {
+        // If it is locked, a transfer is in progress.
         let Ok(mut current) = self.current.try_lock() else { return };
         current.partial.take_if(|partial| partial.head.last.is_none_or(|last| last.index <= applied));
     }
 
     /// Adds the parts of a stream to those received before. Returns the verified file when it is complete; otherwise
     /// `partial` keeps the received part.
-    async fn take_parts(
+    async fn receive_parts(
         &self,
         partial: &mut Option<PartialSnapshot>,
         head: SnapshotHead,
@@ -112,8 +117,8 @@ impl SnapshotReceiver {
         partial.take_if(|partial| partial.head != head);
 
         let received = partial.as_ref().map_or(0, |partial| partial.receiving.received());
-        if !self.disk_quota.admit_snapshot(self.store.space_for_install(head.bytes).saturating_sub(received))
-        {
+        let needed = self.store.space_for_install(head.bytes).saturating_sub(received);
+        if !self.disk_quota.admit_snapshot(needed) {
             return Err(PeerError::Rejected(Rejection::NoSpace).into());
         }
 
@@ -121,21 +126,26 @@ impl SnapshotReceiver {
             Some(current) => current,
             None => PartialSnapshot { head, receiving: self.store.receive()? },
         };
+
         while let Some(request) = requests.next().await {
+            // A broken stream is no error: what it has delivered is kept for the next one.
             let Ok(request) = request else { break };
             let Some(part) = request.part else { continue };
-            current = current.with(part).await?;
+            current = current.add_part(part).await?;
         }
+
         if current.receiving.received() < current.head.bytes {
             *partial = Some(current);
             return Ok(None);
         }
+
         let verifying = executor::blocking(move || current.receiving.verify());
-        Ok(Some(verifying.await.map_err(|error| unavailable(&error))??))
+        let verified = verifying.await.map_err(|error| unavailable(&error))?;
+        Ok(Some(verified?))
     }
 
     /// Returns the newest snapshot if it is the one described by `head`.
-    fn have(&self, head: &SnapshotHead) -> Result<Option<SnapshotFile>, PeerError> {
+    fn find_existing(&self, head: &SnapshotHead) -> Result<Option<SnapshotFile>, PeerError> {
         let head = read_head(head.clone()).map_err(|error| invalid_snapshot(&error.to_string()))?;
         let newest = self.store.newest_snapshot();
         Ok(newest.filter(|file| {
@@ -145,8 +155,8 @@ impl SnapshotReceiver {
 }
 
 impl PartialSnapshot {
-    /// Adds a part. An invalid part ends the stream; the parts before it are kept.
-    async fn with(mut self, part: SnapshotPart) -> Result<PartialSnapshot, ReceiveError> {
+    /// Adds a part. After an error, the parts before it are dropped, too.
+    async fn add_part(mut self, part: SnapshotPart) -> Result<PartialSnapshot, ReceiveError> {
         let end = part.offset.saturating_add(part.data.len() as u64);
         if part.offset != self.receiving.received() || end > self.head.bytes {
             return Err(invalid_snapshot("the part of the snapshot is not the next one").into());
@@ -154,6 +164,7 @@ impl PartialSnapshot {
         if crc32c::crc32c(&part.data) != part.crc32c {
             return Err(invalid_snapshot("the part of the snapshot was damaged during the transfer").into());
         }
+
         executor::wait_for(Device::Snapshots).await;
         let writing = executor::blocking(move || {
             let written: Result<(), SnapshotError> = self.receiving.write_chunk(&part.data);

@@ -32,11 +32,14 @@ pub(super) async fn send_snapshot(
         vote: Some(wire_vote(leader)),
         part: Some(SnapshotPart { head: Some(head), ..SnapshotPart::default() }),
     };
+
     let probe = stream::iter([first.clone()]).boxed();
     let response = peer.install_snapshot(probe).await?;
+    // The peer responds with its vote only when it has the whole snapshot.
     if response.vote.is_some() {
         return Ok(response);
     }
+
     let parts = parts(file, response.offset);
     let requests = parts.map(|part| InstallSnapshotRequest { vote: None, part: Some(part) });
     peer.install_snapshot(stream::iter([first]).chain(requests).boxed()).await
@@ -51,6 +54,7 @@ pub(super) fn head(file: &SnapshotFile) -> io::Result<SnapshotHead> {
         }
         None => (None, None),
     };
+
     let last = Some(wire_log_id(&log_id(file.entry_id)));
     Ok(SnapshotHead { last, membership_at, membership, bytes: file.size })
 }
@@ -95,6 +99,7 @@ pub(super) fn parts(file: SnapshotFile, offset: u64) -> BoxStream<'static, Snaps
             if length == 0 {
                 return None;
             }
+
             executor::wait_for(Device::Snapshots).await;
             let reading = executor::blocking(move || read(&file, offset, length)).await;
             match reading.map_err(io::Error::other).and_then(|read| read) {

@@ -37,7 +37,7 @@ impl Applier {
     pub(super) fn new(store: Arc<Store>, purged: Option<u64>) -> io::Result<Applier> {
         let missing_snapshot = if store.newest_snapshot().map(|file| file.entry_id.index) < purged {
             let last_log_id = store.applied().map(log_id);
-            Some(SnapshotMeta { last_log_id, last_membership: stored(store.membership())? })
+            Some(SnapshotMeta { last_log_id, last_membership: stored_membership(store.membership())? })
         } else {
             None
         };
@@ -69,21 +69,23 @@ impl Applier {
 
     /// Applies entries in order. Work that waits for the disk runs on a blocking thread.
     async fn apply_in_batches(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
-        let mut turn = Vec::with_capacity(entries.len());
+        let mut batch = Vec::with_capacity(entries.len());
         let mut bytes = 0;
+
         for (entry, responder) in entries {
             let size = match &entry.payload {
                 EntryPayload::Normal(proposal) => proposal.0.len(),
                 EntryPayload::Blank | EntryPayload::Membership(_) => 0,
             };
             if bytes > 0 && bytes + size > APPLY_BYTES_MAX {
-                self.apply_batch_with_capacity(std::mem::take(&mut turn)).await?;
+                self.apply_batch_with_capacity(std::mem::take(&mut batch)).await?;
                 bytes = 0;
             }
+
             bytes += size;
-            turn.push((entry, responder));
+            batch.push((entry, responder));
         }
-        self.apply_batch_with_capacity(turn).await
+        self.apply_batch_with_capacity(batch).await
     }
 
     async fn apply_batch_with_capacity(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
@@ -99,8 +101,9 @@ impl Applier {
     async fn apply_all(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
         let (batch, waiting): (Vec<_>, Vec<Option<ApplyResponder<Config>>>) = entries
             .into_iter()
-            .map(|(entry, waiting)| (committed(entry, waiting.is_some()), waiting))
+            .map(|(entry, waiting)| (committed_entry(entry, waiting.is_some()), waiting))
             .unzip();
+
         let batch = self.store.decode(batch).map_err(io::Error::other)?;
         let replies = if batch.is_long() {
             let store = Arc::clone(&self.store);
@@ -108,6 +111,8 @@ impl Applier {
         } else {
             self.store.apply_batch(batch).map_err(io::Error::other)?
         };
+
+        // Before the responses: a client that has its response must find the write applied on this member.
         self.note_applied();
         for (responder, reply) in waiting.into_iter().zip(replies) {
             if let Some(responder) = responder {
@@ -123,7 +128,7 @@ impl RaftStateMachine<Config> for Applier {
     type SnapshotBuilder = Applier;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let membership = stored(self.store.membership())?;
+        let membership = stored_membership(self.store.membership())?;
         Ok((self.store.applied().map(log_id), membership))
     }
 
@@ -131,8 +136,8 @@ impl RaftStateMachine<Config> for Applier {
     where
         Strm: Stream<Item = Result<EntryResponder<Config>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut together = entries.ready_chunks(APPLY_ENTRIES_MAX);
-        while let Some(entries) = together.next().await {
+        let mut chunks = entries.ready_chunks(APPLY_ENTRIES_MAX);
+        while let Some(entries) = chunks.next().await {
             let entries = entries.into_iter().collect::<io::Result<Vec<_>>>()?;
             self.apply_in_batches(entries).await?;
         }
@@ -147,6 +152,7 @@ impl RaftStateMachine<Config> for Applier {
         let file = file.ok_or_else(|| io::Error::other("the snapshot to install has no file"))?;
         executor::wait_for(Device::Snapshots).await;
         executor::wait_for(Device::State).await;
+
         let store = Arc::clone(&self.store);
         blocking(move || store.install(&file).map_err(io::Error::other)).await?;
         self.note_applied();
@@ -161,7 +167,7 @@ impl RaftStateMachine<Config> for Applier {
 impl RaftSnapshotBuilder<Config> for Applier {
     type SnapshotData = SnapshotData;
 
-    /// Returns the newest snapshot file. The node creates snapshots itself, because openraft stops when one can't be
+    /// Returns the newest snapshot file. `Node` creates snapshots itself, because openraft stops when one can't be
     /// written.
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         self.current_snapshot()?.ok_or_else(|| io::Error::other("no snapshot was written"))
@@ -172,7 +178,7 @@ impl RaftSnapshotBuilder<Config> for Applier {
 pub(super) fn snapshot(file: SnapshotFile) -> io::Result<Snapshot> {
     let meta = SnapshotMeta {
         last_log_id: Some(log_id(file.entry_id)),
-        last_membership: stored(file.membership.clone())?,
+        last_membership: stored_membership(file.membership.clone())?,
     };
     Ok(Snapshot { meta, snapshot: Some(file) })
 }
@@ -182,7 +188,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send
     executor::blocking(work).await.map_err(io::Error::other)?
 }
 
-fn stored(membership: Option<(EntryId, bytes::Bytes)>) -> io::Result<StoredMembership> {
+fn stored_membership(membership: Option<(EntryId, bytes::Bytes)>) -> io::Result<StoredMembership> {
     match membership {
         Some((entry_id, bytes)) => {
             Ok(StoredMembership::new(Some(log_id(entry_id)), decode_membership(bytes)?))
@@ -191,7 +197,7 @@ fn stored(membership: Option<(EntryId, bytes::Bytes)>) -> io::Result<StoredMembe
     }
 }
 
-fn committed(entry: Entry, is_awaited: bool) -> CommittedEntry {
+fn committed_entry(entry: Entry, is_awaited: bool) -> CommittedEntry {
     let entry_id = entry_id(&entry.log_id());
     let content = match entry.payload {
         EntryPayload::Blank => EntryContent::Blank,

@@ -38,6 +38,7 @@ impl AppendWindow {
     pub(super) async fn enter(&self, request: &AppendRequest) {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
         let bytes = u32::try_from(bytes).unwrap_or(BYTES_MAX).min(BYTES_MAX);
+
         // Closed: nobody reads the responses any more, and openraft ends the stream when it notices.
         let Ok(permits) = self.0.free_bytes.acquire_many(bytes).await else { return };
         permits.forget();
@@ -73,9 +74,11 @@ mod tests {
     fn delays_requests_until_earlier_ones_have_responses() {
         let (window, responses) = append_window();
         let enter = |request: &AppendRequest| window.enter(request).now_or_never().is_some();
+
         assert!(enter(&entries(2 * BYTES_MAX as usize)), "a single request may have any size");
         assert!(enter(&AppendRequest::default()), "a heartbeat has no entries");
         assert!(!enter(&entries(1)));
+
         responses.count();
         assert!(enter(&entries(1)));
     }
@@ -84,9 +87,11 @@ mod tests {
     fn delays_nothing_after_the_responses_are_dropped() {
         let (window, responses) = append_window();
         assert!(window.enter(&entries(BYTES_MAX as usize)).now_or_never().is_some());
+
         let request = entries(1);
         let mut waiting = Box::pin(window.enter(&request));
         assert!((&mut waiting).now_or_never().is_none());
+
         drop(responses);
         assert!(waiting.now_or_never().is_some());
     }

@@ -51,6 +51,7 @@ impl Consensus {
                 changes.changed().await.map_err(|_| ended())?;
                 continue;
             }
+
             due = self.next_campaign(due, previous, role);
             previous = role;
 
@@ -80,8 +81,8 @@ impl Consensus {
         }
 
         match role.renewed {
-            Some(heard) if role.vote.committed && role.renewed != previous.renewed => {
-                due.max(heard + self.tolerated_silence())
+            Some(last_heard) if role.vote.committed && role.renewed != previous.renewed => {
+                due.max(last_heard + self.tolerated_silence())
             }
             _ => due,
         }
@@ -98,7 +99,7 @@ impl Consensus {
         }
 
         // As in etcd. Candidate and voters each wait for one round trip, and for one sync of the other.
-        one_to_two_times(self.settings.election)
+        one_to_two_times(self.timeouts.election)
     }
 
     /// An election timeout, plus the time until the turn of this member.
@@ -106,13 +107,13 @@ impl Consensus {
         let metrics = self.metrics.borrow_watched();
         let voters = metrics.membership_config.voter_ids();
         let earlier = voters.filter(|id| *id < self.id && Some(*id) != metrics.current_leader);
-        let turn = self.settings.election / TURNS;
-        earlier.fold(self.settings.election + turn, |silence, _| silence + turn)
+        let turn = self.timeouts.election / TURNS;
+        earlier.fold(self.timeouts.election + turn, |silence, _| silence + turn)
     }
 
     /// Time between two pre-votes. A late response to the first also counts for the second.
     fn retry_delay(&self) -> Duration {
-        one_to_two_times(self.settings.election / 2)
+        one_to_two_times(self.timeouts.election / 2)
     }
 
     async fn campaign(&self, role: Role) -> Result<(), ConsensusError> {

@@ -40,7 +40,7 @@ impl Consensus {
             if !is_paused {
                 self.raft.trigger().heartbeat().await.map_err(stopped)?;
             }
-            sleep(self.settings.heartbeat).await;
+            sleep(self.timeouts.heartbeat).await;
         }
         Ok(())
     }
@@ -61,6 +61,7 @@ impl Consensus {
     ) -> Result<StreamAppendResult<Config>, ConsensusError> {
         let vote = request.vote;
         let previous = request.prev_log_id;
+
         // Asked after the request has arrived: the response confirms reads that began before it was sent.
         let is_accepted = async {
             let follows = self.inspect(move |state| *state.vote_ref() == vote).await;

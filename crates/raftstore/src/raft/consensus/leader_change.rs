@@ -31,8 +31,9 @@ impl Consensus {
     ) -> Result<T, PeerError> {
         let overdue = async {
             self.other_leader_than(leader).await?;
+            // Once an entry of the new term is committed, each earlier entry is either committed or replaced.
             self.commit_of_current_term().await?;
-            tokio::time::sleep(self.settings.election / 3).await;
+            tokio::time::sleep(self.timeouts.election / 3).await;
             Ok(())
         };
         respond_before(request, overdue).await

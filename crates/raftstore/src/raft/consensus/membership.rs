@@ -29,11 +29,13 @@ impl Consensus {
     /// # Errors
     /// As [`add_learner`](Self::add_learner).
     pub async fn remove(&self, id: u64) -> Result<(), ConsensusError> {
-        let votes = self.members().iter().any(|member| member.id == id && !member.is_learner);
+        let is_voter = self.members().iter().any(|member| member.id == id && !member.is_learner);
         let ids = BTreeSet::from([id]);
+
         // `retain` is false, so the removed voter does not stay as a learner.
-        self.change(if votes { ChangeMembers::RemoveVoters(ids) } else { ChangeMembers::RemoveNodes(ids) })
-            .await
+        let change =
+            if is_voter { ChangeMembers::RemoveVoters(ids) } else { ChangeMembers::RemoveNodes(ids) };
+        self.change(change).await
     }
 
     /// Updates the name and addresses of a member.
@@ -83,14 +85,15 @@ impl Consensus {
             return Err(ConsensusError::NotLeader(None));
         }
 
-        let at = || *self.metrics.borrow_watched().membership_config.log_id();
-        let before = at();
+        let membership_log_id = || *self.metrics.borrow_watched().membership_config.log_id();
+        let before = membership_log_id();
         match self.raft.change_membership(change, false).await.map_err(not_written) {
             Ok(written) => {
                 self.membership_published(written.log_id).await;
                 Ok(())
             }
-            Err(_) if at() != before => Err(ConsensusError::LeaderChanged),
+            // The first entry was written, so the error must not say that nothing was changed.
+            Err(_) if membership_log_id() != before => Err(ConsensusError::LeaderChanged),
             Err(error) => Err(error),
         }
     }

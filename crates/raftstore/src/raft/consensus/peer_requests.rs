@@ -25,8 +25,6 @@ impl Consensus {
         &self,
         requests: BoxStream<'static, Result<wire::AppendRequest, PeerError>>,
     ) -> BoxStream<'static, Result<wire::AppendResponse, PeerError>> {
-        let (rejection_sender, rejection_receiver) = oneshot::channel();
-        let mut rejection_sender = Some(rejection_sender);
         let (window, response_counter) = append_window();
         let requests = requests.then(move |request| {
             let window = window.clone();
@@ -38,6 +36,8 @@ impl Consensus {
             }
         });
 
+        let (rejection_sender, rejection_receiver) = oneshot::channel();
+        let mut rejection_sender = Some(rejection_sender);
         let acknowledged = Arc::new(AtomicU64::new(0));
         let last_acknowledged = Arc::clone(&acknowledged);
         let consensus = self.clone();
@@ -45,35 +45,40 @@ impl Consensus {
             if let Ok(request) = &request {
                 last_acknowledged.store(request.acknowledged, Ordering::SeqCst);
             }
-            let outcome = consensus
-                .check_append(request)
-                .map_err(|error| rejection_sender.take().map(|sender| sender.send(error)));
-            std::future::ready(outcome.ok())
+
+            match consensus.check_append(request) {
+                Ok(request) => std::future::ready(Some(request)),
+                Err(rejection) => {
+                    if let Some(sender) = rejection_sender.take() {
+                        // The responses may have been dropped.
+                        let _ = sender.send(rejection);
+                    }
+                    std::future::ready(None)
+                }
+            }
         });
 
         let is_log_reverted = self.is_log_reverted.clone();
         let responses = self.respond_in_order(checked.boxed()).map(move |result| {
             response_counter.count();
+
+            // Raft assumes that an acknowledged entry is never lost. The leader may have committed it on that basis.
             if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
             {
                 is_log_reverted.send_replace(true);
             }
+
             match result {
                 Ok(result) => Ok(wire_appended(&result)),
                 Err(error) => Err(unavailable(&error)),
             }
         });
+
         // The error that ended the requests, if the leader did not end them itself. It is sent after all earlier
         // responses.
-        let last = stream::once(rejection_receiver).filter_map(|received| {
-            std::future::ready(received.ok().map(|rejection| match rejection {
-                AppendRejection::NoSpace => Ok(wire::AppendResponse {
-                    outcome: Some(wire::append_response::Outcome::NoSpace(wire::NoSpace {})),
-                }),
-                AppendRejection::Failed(error) => Err(error),
-            }))
-        });
+        let last = stream::once(rejection_receiver)
+            .filter_map(|received| std::future::ready(received.ok().map(AppendRejection::into_response)));
         responses.chain(last).boxed()
     }
 
@@ -92,7 +97,7 @@ impl Consensus {
             }
 
             let result = consensus.handle_heartbeat(request).await;
-            let state = matches!(result, Ok(Ok(_))).then_some((consensus, requests));
+            let state = if matches!(result, Ok(Ok(_))) { Some((consensus, requests)) } else { None };
             Some((stream::iter([result]).boxed(), state))
         });
         parts.flatten().boxed()
@@ -105,12 +110,15 @@ impl Consensus {
         let request = request.map_err(AppendRejection::Failed)?;
         let committed = request.committed.map_or(0, |id| id.index);
         let applied = *self.applied.borrow();
+        // Before the checks: a request that is rejected still shows that the leader is alive.
         self.leader_contact.note(committed, applied);
 
         self.participation.lock().check_log_writable().map_err(AppendRejection::Failed)?;
+        // Heartbeats need no space, so a member with a full disk still counts for the leader's quorum.
         if self.disk_quota.is_exhausted() && !request.entries.is_empty() {
             return Err(AppendRejection::NoSpace);
         }
+
         read_append(request).map_err(|error| AppendRejection::Failed(invalid_message(error)))
     }
 
@@ -120,6 +128,7 @@ impl Consensus {
     /// [`PeerError::Rejected`].
     pub async fn vote(&self, request: wire::VoteRequest) -> Result<wire::VoteResponse, PeerError> {
         self.participation.lock().check_may_vote()?;
+
         let pre_vote = request.pre_vote;
         let request = read_vote_request(request).map_err(invalid_message)?;
         let is_outrun = pre_vote && self.outruns(request.vote.leader_id.voted_for).await;
@@ -127,14 +136,20 @@ impl Consensus {
         let response =
             if pre_vote { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
         let mut response = response.map_err(|error| unavailable(&error))?;
-        response.vote_granted &= !is_outrun;
+        if is_outrun {
+            response.vote_granted = false;
+        }
         Ok(wire_voted(&response))
     }
 
     /// Whether the pre-vote of `rival` has crossed one of this member, which goes first.
     async fn outruns(&self, rival: u64) -> bool {
-        let is_granted = timeout(self.settings.election / 2, self.pre_votes.is_being_granted_by(rival));
-        self.id < rival && is_granted.await == Ok(true)
+        if self.id >= rival {
+            return false;
+        }
+
+        let is_granted = timeout(self.timeouts.election / 2, self.pre_votes.is_being_granted_by(rival));
+        is_granted.await == Ok(true)
     }
 
     /// Handles the request of a leader to take over leadership.
@@ -146,9 +161,11 @@ impl Consensus {
         request: wire::TransferLeaderRequest,
     ) -> Result<wire::TransferLeaderResponse, PeerError> {
         self.participation.lock().check_may_lead()?;
+
         let request = read_transfer(request).map_err(invalid_message)?;
         let response =
             self.raft.handle_transfer_leader(request).await.map_err(|error| unavailable(&error))?;
+
         let refused = response.err().map(|error| error.to_string()).unwrap_or_default();
         Ok(wire::TransferLeaderResponse { refused })
     }
@@ -161,16 +178,13 @@ impl Consensus {
         &self,
         requests: BoxStream<'static, Result<wire::InstallSnapshotRequest, PeerError>>,
     ) -> Result<wire::InstallSnapshotResponse, PeerError> {
-        match self.snapshot_receiver.take(requests).await? {
+        match self.snapshot_receiver.receive(requests).await? {
             Received::Partial(offset) => Ok(wire::InstallSnapshotResponse { vote: None, offset }),
             Received::Complete(leader, file) => {
                 let offset = file.size;
                 let snapshot = snapshot(file).map_err(invalid_message)?;
-                let response = self
-                    .raft
-                    .install_full_snapshot(leader, snapshot)
-                    .await
-                    .map_err(|error| unavailable(&error))?;
+                let installed = self.raft.install_full_snapshot(leader, snapshot).await;
+                let response = installed.map_err(|error| unavailable(&error))?;
                 Ok(wire::InstallSnapshotResponse { vote: Some(wire_vote(&response.vote)), offset })
             }
         }
@@ -186,6 +200,18 @@ impl Consensus {
 enum AppendRejection {
     NoSpace,
     Failed(PeerError),
+}
+
+impl AppendRejection {
+    fn into_response(self) -> Result<wire::AppendResponse, PeerError> {
+        match self {
+            AppendRejection::NoSpace => {
+                let outcome = wire::append_response::Outcome::NoSpace(wire::NoSpace {});
+                Ok(wire::AppendResponse { outcome: Some(outcome) })
+            }
+            AppendRejection::Failed(error) => Err(error),
+        }
+    }
 }
 
 fn invalid_message(error: io::Error) -> PeerError {

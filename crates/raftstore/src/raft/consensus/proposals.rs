@@ -81,7 +81,8 @@ impl Consensus {
                 // openraft appends consecutive proposals together.
                 for PendingProposal { command, responder } in batch {
                     if let Err(error) = raft.client_write_ff(Proposal(command), Some(responder)).await {
-                        return tracing::debug!(%error, "consensus has stopped; proposals fail");
+                        tracing::debug!(%error, "consensus has stopped; proposals fail");
+                        return;
                     }
                 }
             }

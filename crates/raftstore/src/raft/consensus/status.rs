@@ -79,6 +79,7 @@ impl Consensus {
     pub fn has_leader_contact(&self) -> bool {
         let timeout = self.leader_contact.timeout();
         let metrics = self.metrics.borrow_watched();
+
         match metrics.current_leader {
             None => false,
             Some(leader) if leader != self.id => self.leader_contact.is_recent(),
@@ -108,6 +109,7 @@ impl Consensus {
     pub fn lag(&self) -> Lag {
         let applied = *self.applied.borrow();
         let lag = self.leader_contact.lag(applied);
+
         if lag == Lag::None || self.leadership().is_leader || self.disk_quota.is_exhausted() {
             return Lag::None;
         }
@@ -119,6 +121,7 @@ impl Consensus {
     /// # Errors
     /// [`Stopped`](ConsensusError::Stopped).
     pub async fn leadership_after(&self, seen: Leadership) -> Result<Leadership, ConsensusError> {
+        // Subscribed before the check, so that a change in between is not missed.
         let mut metrics = self.raft.metrics();
         loop {
             let leadership = self.leadership();
@@ -158,11 +161,11 @@ impl Consensus {
         // Other metrics change with every entry. They have the reason at the end.
         let mut server_metrics = self.raft.server_metrics();
         loop {
-            let ended = server_metrics.changed().await.is_err();
+            let has_ended = server_metrics.changed().await.is_err();
             if let Err(fatal) = &self.metrics.borrow_watched().running_state {
                 return fatal.to_string();
             }
-            if ended {
+            if has_ended {
                 return "consensus has stopped".to_owned();
             }
         }
@@ -171,14 +174,12 @@ impl Consensus {
     /// Returns all members, ordered by ID.
     pub fn members(&self) -> Vec<MemberStatus> {
         let metrics = self.metrics.borrow_watched();
-        let nodes = metrics.membership_config.membership().nodes();
-        nodes
-            .map(|(id, member)| MemberStatus {
-                id: *id,
-                member: member.clone(),
-                is_learner: !voters(&metrics).any(|voter| voter == *id),
-            })
-            .collect()
+        let status = |(id, member): (&u64, &Member)| MemberStatus {
+            id: *id,
+            member: member.clone(),
+            is_learner: !voters(&metrics).any(|voter| voter == *id),
+        };
+        metrics.membership_config.membership().nodes().map(status).collect()
     }
 
     /// Returns the IDs of the voters: one set, or the old and the new one during a joint consensus.

@@ -37,20 +37,27 @@ impl Reports {
         self.0.get(&member).filter(|report| report.at.elapsed() < REPORT_TIMEOUT)
     }
 
-    /// Whether a majority of `voters` can't be reached that has space. `own` is the ID of this member; its disk is low
-    /// since `low_since`.
+    /// Whether fewer than a majority of `voters` are known to have space. `own` is the ID of this member; its disk is
+    /// low since `low_since`.
     pub(super) fn majority_lacks_space(&self, own: u64, low_since: Option<Instant>, voters: &[u64]) -> bool {
         let has_space = |voter: &u64| {
             if *voter == own {
                 return Some(low_since.is_none());
             }
+
+            let report = self.recent(*voter)?;
+            if report.no_space {
+                return Some(false);
+            }
+
             // Members store the same data, so their disks fill up together: an earlier report does not prove that there
             // is still space.
-            let report = self.recent(*voter)?;
-            let is_new = low_since.is_none_or(|since| report.at > since);
-            (is_new || report.no_space).then_some(!report.no_space)
+            let is_outdated = low_since.is_some_and(|since| report.at <= since);
+            if is_outdated { None } else { Some(true) }
         };
-        majority_lacks_space(&voters.iter().map(has_space).collect::<Vec<_>>())
+
+        let voters: Vec<_> = voters.iter().map(has_space).collect();
+        majority_lacks_space(&voters)
     }
 }
 
@@ -66,33 +73,42 @@ mod tests {
 
     #[test]
     fn needs_space_on_a_majority_for_growth() {
-        let able = Some(true);
+        let free = Some(true);
         let full = Some(false);
-        let away = None;
+        let unknown = None;
+
         assert!(majority_lacks_space(&[full]));
-        assert!(!majority_lacks_space(&[able]));
-        assert!(!majority_lacks_space(&[able, able, full]));
-        assert!(majority_lacks_space(&[able, full, full]));
-        assert!(majority_lacks_space(&[able, full, away]));
-        assert!(!majority_lacks_space(&[able, away, away]), "this is a lost quorum, not a lack of space");
-        assert!(majority_lacks_space(&[able, full]));
+        assert!(!majority_lacks_space(&[free]));
+        assert!(!majority_lacks_space(&[free, free, full]));
+        assert!(majority_lacks_space(&[free, full, full]));
+        assert!(majority_lacks_space(&[free, full, unknown]));
+        assert!(
+            !majority_lacks_space(&[free, unknown, unknown]),
+            "this is a lost quorum, not a lack of space"
+        );
+        assert!(majority_lacks_space(&[free, full]));
     }
 
     #[tokio::test(start_paused = true)]
     async fn ignores_older_reports_when_the_own_disk_is_low() {
         let mut reports = Reports::default();
         let lacks = |reports: &Reports, low_since| reports.majority_lacks_space(1, low_since, &[1, 2, 3]);
+
         [2, 3].into_iter().for_each(|member| reports.note(member, false));
         assert!(!lacks(&reports, None));
+
         tokio::time::advance(Duration::from_millis(100)).await;
         let low_since = Some(Instant::now());
         assert!(lacks(&reports, low_since), "the other disks may be full by now");
+
         tokio::time::advance(Duration::from_millis(100)).await;
         [2, 3].into_iter().for_each(|member| reports.note(member, false));
         assert!(!lacks(&reports, low_since));
+
         reports.note(3, true);
         assert!(lacks(&reports, low_since) && !lacks(&reports, None));
         assert!(reports.lacks_space(3) && !reports.lacks_space(2));
+
         tokio::time::advance(REPORT_TIMEOUT).await;
         assert!(!lacks(&reports, None), "old reports prove nothing");
         assert_eq!(reports.has_space(2), None);
