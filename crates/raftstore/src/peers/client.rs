@@ -39,19 +39,24 @@ impl GrpcTransport {
     /// # Errors
     /// If the certificate files can't be used.
     pub fn new(tls: PeerTls) -> Result<GrpcTransport, ConfigError> {
-        let none = tls == PeerTls::default();
         let advice = TlsAdvice::new(&tls);
-        Ok(GrpcTransport { tls: if none { None } else { Some(Arc::new(MemberTls::load(tls)?)) }, advice })
+        if tls == PeerTls::default() {
+            return Ok(GrpcTransport { tls: None, advice });
+        }
+
+        let tls = Arc::new(MemberTls::load(tls)?);
+        Ok(GrpcTransport { tls: Some(tls), advice })
     }
 }
 
 impl raft::Transport for GrpcTransport {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, wire::IntroduceResponse> {
         Box::pin(async move {
-            let connection =
-                PeerConnection::new(urls.iter().filter_map(|url| parse(url)).collect(), self.tls.clone());
+            let addresses = urls.iter().filter_map(|url| parse_address(url)).collect();
+            let connection = PeerConnection::new(addresses, self.tls.clone());
             let (transport, origin) = connected(&connection, self.advice).await?;
             let mut client = PeerClient::with_origin(transport, origin);
+
             match timeout(INTRODUCE_TIMEOUT, client.introduce(wire::IntroduceRequest {})).await {
                 Ok(Ok(response)) => Ok(response.into_inner()),
                 Ok(Err(status)) => Err(read_status(&status, self.advice)),
@@ -100,17 +105,21 @@ type Client = PeerClient<CountedTransport<Transport>>;
 impl Peers for GrpcPeers {
     fn peer(&self, id: u64, member: &Member) -> Arc<dyn Peer> {
         let mut known = self.known.lock();
-        let before = match known.get(&id) {
+        let previous = match known.get(&id) {
             Some(known) if known.urls == member.peer_urls => return Arc::clone(&known.peer) as Arc<dyn Peer>,
-            before => before,
+            previous => previous,
         };
+
         // `member update` runs before the member moves, and may contain a typo. So the previous URLs are tried after
         // the new ones.
-        let last = before.into_iter().flat_map(|before| &before.urls);
-        let urls = member.peer_urls.iter().chain(last.filter(|url| !member.peer_urls.contains(url)));
-        let addresses: Vec<Endpoint> = urls.filter_map(|url| parse(url)).collect();
-        let reachability = before
-            .map_or_else(|| Arc::new(Reachability::new(id)), |before| Arc::clone(&before.peer.reachability));
+        let previous_urls = previous.into_iter().flat_map(|previous| &previous.urls);
+        let urls = member.peer_urls.iter().chain(previous_urls.filter(|url| !member.peer_urls.contains(url)));
+        let addresses: Vec<Endpoint> = urls.filter_map(|url| parse_address(url)).collect();
+
+        let reachability = previous.map_or_else(
+            || Arc::new(Reachability::new(id)),
+            |previous| Arc::clone(&previous.peer.reachability),
+        );
         let peer = Arc::new(GrpcPeer {
             credentials: Credentials::new(self.cluster, self.member, id),
             connection: PeerConnection::new(addresses.clone(), self.tls.clone()),
@@ -119,6 +128,7 @@ impl Peers for GrpcPeers {
             reachability,
             traffic: PeerTraffic::new(id),
         });
+
         known.insert(id, KnownMember { urls: member.peer_urls.clone(), peer: Arc::clone(&peer) });
         peer
     }
@@ -143,7 +153,7 @@ async fn connected(connection: &PeerConnection, advice: TlsAdvice) -> Result<(Tr
     })
 }
 
-fn parse(url: &str) -> Option<Endpoint> {
+fn parse_address(url: &str) -> Option<Endpoint> {
     match Endpoint::parse(url) {
         Ok(address) => Some(address),
         Err(error) => {
@@ -160,6 +170,7 @@ impl GrpcPeer {
             self.traffic.failures.increment(1);
             self.reachability.note(&Contact::Unreachable(&error.to_string()));
         })?;
+
         let transport = CountedTransport { transport, traffic: self.traffic.clone() };
         let client = PeerClient::with_origin(transport, origin);
         Ok(client.max_decoding_message_size(MESSAGE_MAX).max_encoding_message_size(MESSAGE_MAX))
@@ -168,11 +179,11 @@ impl GrpcPeer {
     /// Sends a request on the connection for small messages.
     async fn ask<T>(
         &self,
-        time: Duration,
+        time_limit: Duration,
         request: impl AsyncFnOnce(Client) -> Result<Response<T>, Status>,
     ) -> Result<T, PeerError> {
         let client = self.client(&self.connection).await?;
-        match timeout(time, request(client)).await {
+        match timeout(time_limit, request(client)).await {
             Ok(result) => self.record_result(result),
             Err(_) => Err(self.timed_out()),
         }
@@ -193,18 +204,17 @@ impl GrpcPeer {
             Err(status) => {
                 let error = read_status(&status, self.advice);
                 let why = error.to_string();
+
+                // A status with a source was created on this side, not by the member.
                 if status.source().is_some() {
                     self.traffic.failures.increment(1);
-                }
-                self.reachability.note(&match error {
-                    // A status with a source was created on this side, not by the member.
-                    _ if status.source().is_some() => Contact::Broken(&why),
-                    PeerError::Rejected(Rejection::PermissionDenied(_)) => Contact::Rejected(&why),
-                    _ => Contact::Responded,
-                });
-                if matches!(error, PeerError::Rejected(Rejection::PermissionDenied(_))) {
+                    self.reachability.note(&Contact::Broken(&why));
+                } else if matches!(error, PeerError::Rejected(Rejection::PermissionDenied(_))) {
+                    self.reachability.note(&Contact::Rejected(&why));
                     self.connection.note_wrong_member();
                     self.bulk_connection.note_wrong_member();
+                } else {
+                    self.reachability.note(&Contact::Responded);
                 }
                 Err(error)
             }
@@ -250,6 +260,7 @@ impl Peer for GrpcPeer {
                 Ok(result) => self.record_result(result)?,
                 Err(_) => return Err(self.timed_out()),
             };
+
             let reachability = Arc::clone(&self.reachability);
             let failures = self.traffic.failures.clone();
             let record_response = move |result: Result<_, Status>| {
@@ -296,6 +307,7 @@ impl Peer for GrpcPeer {
         Box::pin(async move {
             let mut client = self.client(&self.bulk_connection).await?;
             let request = client.fetch_snapshot(self.credentials.with(request));
+
             let parts = match timeout(REQUEST_TIMEOUT, request).await {
                 Ok(parts) => self.record_result(parts)?,
                 Err(_) => return Err(self.timed_out()),

@@ -75,9 +75,13 @@ impl PeerConnection {
     /// Returns the last attempt, or starts a new one if that has failed or its connection is closed.
     fn attempt(&self) -> Attempt {
         let mut state = self.state.lock();
-        if let Some(attempt) = state.attempt.as_ref().filter(|attempt| is_usable(attempt)) {
+        if let Some(attempt) = &state.attempt
+            && is_usable(attempt)
+        {
             return attempt.clone();
         }
+
+        // A `JoinSet` keeps finished tasks until they are joined.
         while state.tasks.try_join_next().is_some() {}
 
         let (outcome, attempt) = watch::channel(None);
@@ -107,6 +111,7 @@ async fn connect_and_drive(
             return;
         }
     };
+
     outcome.send_replace(Some(Ok(open)));
     // The connection closes when nobody has its transport any more.
     drop(outcome);
@@ -125,6 +130,7 @@ async fn connect(addresses: &[Endpoint], tls: Option<&Arc<MemberTls>>) -> Result
             why = format!("{address}: this member has no peer certificates (--peer-cert-file)");
             continue;
         }
+
         match timeout(CONNECT_TIMEOUT, dial(address, tls)).await {
             Ok(Ok((transport, driver))) => {
                 return Ok((Open { transport, origin: address.origin.clone() }, driver));

@@ -23,7 +23,7 @@ pub(super) struct Credentials {
 
 impl Credentials {
     pub(super) fn new(cluster: u64, from: u64, to: u64) -> Credentials {
-        Credentials { cluster: number(cluster), from: number(from), to: number(to) }
+        Credentials { cluster: hex_value(cluster), from: hex_value(from), to: hex_value(to) }
     }
 
     /// Adds the metadata to a request.
@@ -48,6 +48,7 @@ pub(super) fn check(own: &Identity, metadata: &MetadataMap) -> Result<u64, Statu
     else {
         return rejected("the request does not identify its sender".to_owned());
     };
+
     if version != u64::from(VERSION) {
         return rejected(format!(
             "it uses version {version} of the peer protocol, this member uses version {VERSION}"
@@ -79,7 +80,7 @@ pub(super) fn sender(headers: &HeaderMap) -> Option<u64> {
     u64::from_str_radix(headers.get(FROM)?.to_str().ok()?, 16).ok()
 }
 
-fn number(number: u64) -> MetadataValue<Ascii> {
+fn hex_value(number: u64) -> MetadataValue<Ascii> {
     MetadataValue::try_from(format!("{number:x}")).expect("hexadecimal digits are ASCII")
 }
 
@@ -90,9 +91,12 @@ mod tests {
     #[test]
     fn accepts_only_requests_of_the_cluster_for_this_member() {
         let own = Identity { cluster: 0xc, member: 0xa, token: String::new() };
-        let ask = |cluster, from, to| Credentials::new(cluster, from, to).with(()).metadata().clone();
-        assert_eq!(check(&own, &ask(0xc, 0xb, 0xa)).unwrap(), 0xb);
-        for metadata in [ask(0xd, 0xb, 0xa), ask(0xc, 0xb, 0xb), MetadataMap::new()] {
+        let request_metadata =
+            |cluster, from, to| Credentials::new(cluster, from, to).with(()).metadata().clone();
+
+        assert_eq!(check(&own, &request_metadata(0xc, 0xb, 0xa)).unwrap(), 0xb);
+        for metadata in [request_metadata(0xd, 0xb, 0xa), request_metadata(0xc, 0xb, 0xb), MetadataMap::new()]
+        {
             assert_eq!(check(&own, &metadata).unwrap_err().code(), tonic::Code::PermissionDenied);
         }
     }

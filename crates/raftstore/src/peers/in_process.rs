@@ -1,4 +1,4 @@
-//! Members in the same process, which call each other directly. An embedded node is the only one on its transport.
+//! Members in the same process, which call each other directly. An embedded member is the only one on its transport.
 //! Tests connect several, and can simulate network partitions.
 
 use crate::node::Node;
@@ -7,6 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use parking_lot::RwLock;
 use pintle_wire::pintle::peer as wire;
+use pintle_wire::pintle::raft as raft_wire;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -22,12 +23,12 @@ struct Connections {
 }
 
 impl InProcessTransport {
-    /// Makes a node reachable.
+    /// Makes a member reachable.
     pub fn join(&self, node: Node) {
         self.0.write().nodes.insert(node.identity().member, node);
     }
 
-    /// Makes a node unreachable.
+    /// Makes a member unreachable.
     pub fn leave(&self, id: u64) {
         self.0.write().nodes.remove(&id);
     }
@@ -47,11 +48,9 @@ impl InProcessTransport {
         if connections.cut.contains(&(from, to)) {
             return Err(PeerError::Unreachable("the connection is blocked".to_owned()));
         }
-        connections
-            .nodes
-            .get(&to)
-            .cloned()
-            .ok_or_else(|| PeerError::Unreachable("the member is not running".to_owned()))
+
+        let node = connections.nodes.get(&to);
+        node.cloned().ok_or_else(not_running)
     }
 }
 
@@ -59,16 +58,14 @@ impl Transport for InProcessTransport {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, wire::IntroduceResponse> {
         Box::pin(async move {
             let nodes: Vec<Node> = self.0.read().nodes.values().cloned().collect();
-            let known = nodes.into_iter().find(|node| {
-                let own = node.identity().member;
-                let introduced = node.introduce_for_peer();
-                introduced
-                    .members
-                    .iter()
-                    .any(|member| member.id == own && member.peer_urls.iter().any(|url| urls.contains(url)))
+            let has_url = |member: &raft_wire::Member| member.peer_urls.iter().any(|url| urls.contains(url));
+
+            let target = nodes.into_iter().find(|node| {
+                let own_id = node.identity().member;
+                let response = node.introduce_for_peer();
+                response.members.iter().any(|member| member.id == own_id && has_url(member))
             });
-            let unreachable = || PeerError::Unreachable("the member is not running".to_owned());
-            known.map(|node| node.introduce_for_peer()).ok_or_else(unreachable)
+            target.map(|node| node.introduce_for_peer()).ok_or_else(not_running)
         })
     }
 
@@ -103,7 +100,9 @@ struct InProcessPeer {
 impl InProcessPeer {
     /// Sends a request. Its response is lost if the connection is blocked meanwhile.
     async fn ask<T>(&self, call: impl AsyncFnOnce(Node) -> Result<T, PeerError>) -> Result<T, PeerError> {
-        let response = call(self.transport.reach(self.from, self.to)?).await?;
+        let node = self.transport.reach(self.from, self.to)?;
+        let response = call(node).await?;
+
         match self.transport.reach(self.from, self.to) {
             Ok(_) => Ok(response),
             Err(error) => Err(PeerError::ConnectionLost(error.to_string())),
@@ -164,7 +163,8 @@ impl Peer for InProcessPeer {
     ) -> PeerFuture<'_, BoxStream<'static, Result<wire::SnapshotPart, PeerError>>> {
         Box::pin(async move {
             let node = self.transport.reach(self.from, self.to)?;
-            Ok(self.while_reached(node.snapshot_for_peer(&request).await?).map(Ok).boxed())
+            let parts = node.snapshot_for_peer(&request).await?;
+            Ok(self.while_reached(parts).map(Ok).boxed())
         })
     }
 
@@ -198,4 +198,8 @@ impl Peer for InProcessPeer {
     fn hash(&self, request: wire::HashRequest) -> PeerFuture<'_, wire::HashResponse> {
         Box::pin(self.ask(async move |node| node.hash_for_peer(&request)))
     }
+}
+
+fn not_running() -> PeerError {
+    PeerError::Unreachable("the member is not running".to_owned())
 }

@@ -58,13 +58,13 @@ impl Reachability {
 
     /// Records that a request is sent.
     pub(super) fn note_request(&self) {
-        let change = self.state.lock().ask(Instant::now());
+        let change = self.state.lock().note_request(Instant::now());
         self.log(change);
     }
 
     /// Records the outcome of a request.
     pub(super) fn note(&self, contact: &Contact<'_>) {
-        let change = self.state.lock().end(contact, Instant::now());
+        let change = self.state.lock().note_outcome(contact, Instant::now());
         self.log(change);
     }
 
@@ -76,29 +76,31 @@ impl Reachability {
             Some(Change::Rejects(error)) => {
                 tracing::warn!(member, error, "member rejects requests of this one; retrying")
             }
-            Some(Change::Reachable(away)) => {
-                tracing::info!(member, seconds = away.as_secs(), "member reachable again");
+            Some(Change::Reachable(downtime)) => {
+                tracing::info!(member, seconds = downtime.as_secs(), "member reachable again");
             }
         }
     }
 }
 
 impl State {
-    fn ask(&mut self, now: Instant) -> Option<Change> {
+    fn note_request(&mut self, now: Instant) -> Option<Change> {
         let first = match self.silent {
             Some((first, last)) if now - last < PAUSE_MAX => first,
             _ => now,
         };
         self.silent = Some((first, now));
+
         if self.failing.is_some() || now - first < SILENCE_TIMEOUT {
             return None;
         }
+
         self.failing = Some(first);
         let error = if self.error.is_empty() { "no response" } else { &self.error };
         Some(Change::Unreachable(error.to_owned()))
     }
 
-    fn end(&mut self, contact: &Contact<'_>, now: Instant) -> Option<Change> {
+    fn note_outcome(&mut self, contact: &Contact<'_>, now: Instant) -> Option<Change> {
         match contact {
             Contact::Responded => {
                 self.silent = None;
@@ -122,7 +124,11 @@ impl State {
             Contact::Rejected(error) => {
                 self.silent = None;
                 self.failing.get_or_insert(now);
-                (!std::mem::replace(&mut self.rejects, true)).then(|| Change::Rejects((*error).to_owned()))
+                if self.rejects {
+                    return None;
+                }
+                self.rejects = true;
+                Some(Change::Rejects((*error).to_owned()))
             }
         }
     }
@@ -135,38 +141,46 @@ mod tests {
     #[test]
     fn logs_once_that_a_member_is_down_and_once_that_it_is_back() {
         let mut state = State::default();
-        let begun = Instant::now();
-        let at = |millis| begun + Duration::from_millis(millis);
+        let started = Instant::now();
+        let at = |millis| started + Duration::from_millis(millis);
         let unreachable = Contact::Unreachable("connection refused");
-        assert_eq!(state.end(&Contact::Responded, at(0)), None, "nothing has changed");
+
+        assert_eq!(state.note_outcome(&Contact::Responded, at(0)), None, "nothing has changed");
         assert_eq!(
-            state.end(&unreachable, at(10)),
+            state.note_outcome(&unreachable, at(10)),
             Some(Change::Unreachable("connection refused".to_owned()))
         );
-        for tried in 1..1000 {
-            assert_eq!(state.ask(at(10 + tried * 100)), None);
-            assert_eq!(state.end(&unreachable, at(20 + tried * 100)), None);
+
+        for attempt in 1..1000 {
+            assert_eq!(state.note_request(at(10 + attempt * 100)), None);
+            assert_eq!(state.note_outcome(&unreachable, at(20 + attempt * 100)), None);
         }
-        let away = Duration::from_secs(200);
-        assert_eq!(state.end(&Contact::Responded, at(10) + away), Some(Change::Reachable(away)));
-        assert_eq!(state.end(&Contact::Responded, at(20) + away), None);
+
+        let downtime = Duration::from_secs(200);
+        assert_eq!(
+            state.note_outcome(&Contact::Responded, at(10) + downtime),
+            Some(Change::Reachable(downtime))
+        );
+        assert_eq!(state.note_outcome(&Contact::Responded, at(20) + downtime), None);
     }
 
     #[test]
     fn detects_a_frozen_member() {
         let mut state = State::default();
-        let begun = Instant::now();
-        let changes: Vec<_> =
-            (0..100).filter_map(|tried| state.ask(begun + Duration::from_millis(tried * 100))).collect();
+        let started = Instant::now();
+
+        let changes: Vec<_> = (0..100)
+            .filter_map(|attempt| state.note_request(started + Duration::from_millis(attempt * 100)))
+            .collect();
         assert_eq!(changes, [Change::Unreachable("no response".to_owned())]);
     }
 
     #[test]
     fn ignores_requests_abandoned_long_ago() {
         let mut state = State::default();
-        let begun = Instant::now();
+        let started = Instant::now();
         for minute in 0..10 {
-            assert_eq!(state.ask(begun + Duration::from_secs(minute * 60)), None);
+            assert_eq!(state.note_request(started + Duration::from_secs(minute * 60)), None);
         }
     }
 
@@ -175,7 +189,10 @@ mod tests {
         let mut state = State::default();
         let now = Instant::now();
         let rejected = Contact::Rejected("it belongs to cluster a, this member to cluster b");
-        assert!(matches!(state.end(&rejected, now), Some(Change::Rejects(why)) if why.contains("cluster a")));
-        assert_eq!(state.end(&rejected, now), None);
+
+        assert!(
+            matches!(state.note_outcome(&rejected, now), Some(Change::Rejects(why)) if why.contains("cluster a"))
+        );
+        assert_eq!(state.note_outcome(&rejected, now), None);
     }
 }

@@ -32,6 +32,7 @@ impl PeerService {
 
     /// Checks that a request is meant for this member, and returns the ID of its sender.
     fn sender(&self, metadata: &MetadataMap) -> Result<u64, Status> {
+        // First, because a request can show a lost data directory even if its credentials are rejected.
         if let Some((cluster, member)) = credentials::recipient(metadata) {
             self.node().check_recipient(cluster, member).map_err(status::status)?;
         }
@@ -99,6 +100,7 @@ impl Peer for PeerService {
         &self,
         _: Request<wire::IntroduceRequest>,
     ) -> Result<Response<wire::IntroduceResponse>, Status> {
+        // No credentials are checked: a new member asks before it knows its own ID and that of the cluster.
         Ok(Response::new(self.node().introduce_for_peer()))
     }
 
@@ -115,8 +117,8 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<wire::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let responses =
-            self.node().append_for_peer(self.admit_stream(request, |request| request.vote.as_ref()).await?);
+        let requests = self.admit_stream(request, |request| request.vote.as_ref()).await?;
+        let responses = self.node().append_for_peer(requests);
         Ok(Response::new(responses.map(|result| result.map_err(status::status)).boxed()))
     }
 
@@ -157,42 +159,48 @@ impl Peer for PeerService {
         &self,
         request: Request<wire::ReadIndexRequest>,
     ) -> Result<Response<wire::ReadIndexResponse>, Status> {
-        respond(self.node().read_index_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().read_index_for_peer(request).await)
     }
 
     async fn propose(
         &self,
         request: Request<wire::ProposeRequest>,
     ) -> Result<Response<wire::ProposeResponse>, Status> {
-        respond(self.node().propose_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().propose_for_peer(request).await)
     }
 
     async fn change_membership(
         &self,
         request: Request<wire::ChangeMembershipRequest>,
     ) -> Result<Response<wire::ChangeMembershipResponse>, Status> {
-        respond(self.node().change_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().change_for_peer(request).await)
     }
 
     async fn keep_alive(
         &self,
         request: Request<wire::KeepAliveRequest>,
     ) -> Result<Response<wire::KeepAliveResponse>, Status> {
-        respond(self.node().keep_alive_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().keep_alive_for_peer(request).await)
     }
 
     async fn time_to_live(
         &self,
         request: Request<wire::TimeToLiveRequest>,
     ) -> Result<Response<wire::TimeToLiveResponse>, Status> {
-        respond(self.node().time_to_live_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().time_to_live_for_peer(request).await)
     }
 
     async fn lead(
         &self,
         request: Request<wire::LeadRequest>,
     ) -> Result<Response<wire::LeadResponse>, Status> {
-        respond(self.node().lead_for_peer(self.admit(request).await?).await)
+        let request = self.admit(request).await?;
+        respond(self.node().lead_for_peer(request).await)
     }
 
     async fn hash(

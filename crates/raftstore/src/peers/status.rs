@@ -36,6 +36,7 @@ pub(super) fn status(error: PeerError) -> Status {
 
 pub(super) fn read(status: &Status) -> PeerError {
     let why = status.message().to_owned();
+
     // A status with a source was created on this side because of a connection error.
     if let Some(source) = status.source() {
         return match source.downcast_ref::<TransportError>() {
@@ -43,6 +44,7 @@ pub(super) fn read(status: &Status) -> PeerError {
             _ => PeerError::ConnectionLost(why),
         };
     }
+
     let rejection = match status.code() {
         Code::FailedPrecondition => {
             let leader = status.metadata().get(LEADER).and_then(|value| value.to_str().ok());
@@ -56,6 +58,7 @@ pub(super) fn read(status: &Status) -> PeerError {
         Code::DeadlineExceeded => return PeerError::TimedOut,
         _ => return PeerError::ConnectionLost(why),
     };
+
     // gRPC also returns "resource exhausted" if a response is too large, after the request was processed.
     let error = PeerError::Rejected(rejection);
     let has_own_text = matches!(
@@ -107,6 +110,7 @@ mod tests {
         ] {
             assert_eq!(read(&status(error.clone())), error);
         }
+
         // The other member may have reached a third one before it became unreachable.
         let relayed = read(&status(PeerError::Unreachable("away".to_owned())));
         assert_eq!(relayed, PeerError::ConnectionLost("away".to_owned()));
@@ -123,15 +127,21 @@ mod tests {
 
     #[test]
     fn an_error_of_grpc_itself_is_never_a_rejection() {
-        let said = |code, message: &str| read(&Status::new(code, message));
+        let read_code = |code, message: &str| read(&Status::new(code, message));
         let too_large = "Error, encoded message length too large: found 9 bytes, the limit is: 8 bytes";
+
         for code in [Code::ResourceExhausted, Code::NotFound, Code::FailedPrecondition, Code::OutOfRange] {
-            assert_eq!(said(code, too_large), PeerError::ConnectionLost(too_large.to_owned()), "{code:?}");
+            assert_eq!(
+                read_code(code, too_large),
+                PeerError::ConnectionLost(too_large.to_owned()),
+                "{code:?}"
+            );
         }
+
         for code in
             [Code::Cancelled, Code::Internal, Code::Unavailable, Code::DataLoss, Code::Unauthenticated]
         {
-            assert!(matches!(said(code, "why"), PeerError::ConnectionLost(_)), "{code:?}");
+            assert!(matches!(read_code(code, "why"), PeerError::ConnectionLost(_)), "{code:?}");
         }
     }
 }

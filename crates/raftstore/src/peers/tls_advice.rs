@@ -33,6 +33,7 @@ impl TlsAdvice {
                 "its certificate was issued by another CA than --peer-trusted-ca-file",
             ),
         ];
+
         match ADVICE.iter().find(|(alert, _)| error.contains(alert)) {
             Some((_, advice)) => format!("{advice} ({error})"),
             None => error.to_owned(),
@@ -44,6 +45,7 @@ impl TlsAdvice {
     pub(super) fn explain_broken(self, error: &(dyn Error + 'static)) -> String {
         let error = pintle_tls::tls_error_text(error).unwrap_or_else(|| error_chain(error));
         let explained = self.explain(&error);
+
         if explained == error && self.lacks_certificate {
             return format!(
                 "this member has no client certificate: set --peer-cert-file and --peer-key-file if others require \
@@ -62,7 +64,7 @@ mod tests {
 
     #[test]
     fn names_the_flags_for_a_rejected_certificate() {
-        let with = |certificate: Option<&str>| {
+        let advice = |certificate: Option<&str>| {
             let file = |path: &str| pintle_tls::Pem::File(path.into());
             TlsAdvice::new(&PeerTls {
                 ca: Some(file("ca.crt")),
@@ -70,11 +72,13 @@ mod tests {
                 key: None,
             })
         };
+
         let alert = io::Error::other(rustls::Error::AlertReceived(AlertDescription::CertificateRequired));
-        assert!(with(None).explain_broken(&alert).contains("requires a client certificate"));
+        assert!(advice(None).explain_broken(&alert).contains("requires a client certificate"));
+
         let broken = io::Error::other("broken pipe");
-        assert!(with(None).explain_broken(&broken).contains("--peer-cert-file"));
-        assert_eq!(with(Some("member.crt")).explain_broken(&broken), "broken pipe");
+        assert!(advice(None).explain_broken(&broken).contains("--peer-cert-file"));
+        assert_eq!(advice(Some("member.crt")).explain_broken(&broken), "broken pipe");
         assert_eq!(TlsAdvice::new(&PeerTls::default()).explain_broken(&broken), "broken pipe");
     }
 }

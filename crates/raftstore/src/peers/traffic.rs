@@ -84,8 +84,13 @@ impl<S> CountedService<S> {
         if let Some(known) = senders.get(&sender) {
             return Some(known.clone());
         }
-        let is_member = self.node.has_member(sender);
-        is_member.then(|| senders.entry(sender).or_insert_with(|| PeerTraffic::new(sender)).clone())
+        if !self.node.has_member(sender) {
+            return None;
+        }
+
+        let traffic = PeerTraffic::new(sender);
+        senders.insert(sender, traffic.clone());
+        Some(traffic)
     }
 }
 
@@ -111,6 +116,7 @@ where
         let Some(PeerTraffic { sent, received, .. }) = sender.and_then(|sender| self.traffic(sender)) else {
             return self.service.call(request).boxed();
         };
+
         let response = self.service.call(request.map(|body| Body::new(CountedBody::new(body, received))));
         let counted = |response: Response<Body>| response.map(|body| Body::new(CountedBody::new(body, sent)));
         response.map(|response| response.map(counted)).boxed()

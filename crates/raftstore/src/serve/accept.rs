@@ -88,8 +88,9 @@ pub(super) fn incoming(
 ) -> io::Result<(impl Stream<Item = io::Result<Connection>>, JoinSet<()>)> {
     let Listener { socket, tls: uses_tls, url, memory, .. } = listener;
     let socket = socket.listen()?;
+
     let (ready, mut connections) = mpsc::channel(WAITING_MAX);
-    let tls = tls.filter(|_| uses_tls);
+    let tls = if uses_tls { tls } else { None };
     let rejections = Arc::default();
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
@@ -101,6 +102,7 @@ pub(super) fn incoming(
             () = accepting.run() => {}
         }
     });
+
     let connections = stream::poll_fn(move |context| connections.poll_recv(context));
     Ok((connections.map(Ok), task))
 }
@@ -138,23 +140,28 @@ impl Accepting {
                 Ok((Box::new(stream), client.ip()))
             }
             Listening::Unix(_, socket) => {
-                Ok((Box::new(socket.accept().await?.0), Ipv4Addr::LOCALHOST.into()))
+                let (stream, _) = socket.accept().await?;
+                Ok((Box::new(stream), Ipv4Addr::LOCALHOST.into()))
             }
         }
     }
 
     async fn handshake(&self, connection: Box<dyn Duplex>, client: IpAddr) {
         let Some(tls) = &self.tls else {
-            return pass_on(&self.ready, Connection::new(connection, client, self.memory.as_ref())).await;
+            pass_on(&self.ready, Connection::new(connection, client, self.memory.as_ref())).await;
+            return;
         };
+
         while self.handshakes.len() >= HANDSHAKES_MAX {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+
         let config = tls.current().await;
         let ready = self.ready.clone();
         let rejections = Arc::clone(&self.rejections);
         let url = Arc::clone(&self.url);
         let memory = self.memory.clone();
+
         self.handshakes.spawn(async move {
             let handshake = TlsAcceptor::from(config).accept(connection);
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
@@ -199,6 +206,7 @@ impl AsyncRead for Connection {
             }
             return self.unless_closed(cx, read);
         }
+
         let read = Pin::new(stream).poll_read(cx, buffer);
         self.unless_closed(cx, read)
     }

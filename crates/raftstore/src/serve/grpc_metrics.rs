@@ -1,6 +1,6 @@
-//! Metrics of the gRPC services for clients, with the names and labels that etcd's dashboards and alerts use. All series
-//! are created at the start with value 0: a rate needs a value before the first error. Paths that name no method create
-//! none.
+//! Metrics of the gRPC services for clients, with the names and labels that etcd's dashboards and alerts use. All
+//! series are created at the start with value 0: a rate needs a value before the first error. Paths that name no method
+//! create none.
 //!
 //! Upstream: the interceptors of go-grpc-middleware's prometheus provider, which etcd installs.
 
@@ -39,6 +39,7 @@ impl GrpcMetrics {
         let by_path = METHODS.iter().map(|method| {
             (format!("/{}/{}", method.service, method.name), Arc::new(MethodMetrics::new(method)))
         });
+
         let known = KnownMethods {
             by_path: by_path.collect(),
             sent: counter!("etcd_network_client_grpc_sent_bytes_total"),
@@ -61,10 +62,12 @@ impl Service<Request<Body>> for GrpcMetrics {
         let Some(method) = self.known.by_path.get(request.uri().path()) else {
             return self.services.call(request).boxed();
         };
+
         let call = Call::begin(method, request.headers());
         let request = request.map(|body| Body::new(CountedBody::new(body, self.known.received.clone())));
         let sent = self.known.sent.clone();
         let response = self.services.call(request);
+
         async move {
             let mut call = call;
             let response = response.await?;
@@ -117,6 +120,7 @@ mod tests {
         let kind = |service: &str, name: &str| {
             METHODS.iter().find(|method| method.service == service && method.name == name).unwrap().kind
         };
+
         assert_eq!(kind("etcdserverpb.KV", "Range"), "unary");
         assert_eq!(kind("etcdserverpb.Watch", "Watch"), "bidi_stream");
         assert_eq!(kind("etcdserverpb.Maintenance", "Snapshot"), "server_stream");

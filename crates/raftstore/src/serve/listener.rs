@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
 const BACKLOG: u32 = i32::MAX as u32;
 
 /// A bound socket. It listens only when it is served: until then, connections are refused immediately instead of
-/// waiting for a node that is still starting.
+/// waiting for a member that is still starting.
 #[derive(Debug)]
 pub struct Listener {
     pub(super) socket: Socket,
@@ -60,12 +60,14 @@ impl Listener {
     /// # Errors
     /// [`ListenError`].
     pub async fn bind(url: &str) -> Result<Listener, ListenError> {
-        let io = |source| ListenError::Io { url: url.to_owned(), source };
+        let io_error = |source| ListenError::Io { url: url.to_owned(), source };
         let hosts = HostWhitelist::default();
+
         if let Some((scheme @ ("unix" | "unixs"), path)) = url.split_once("://") {
-            let socket = bind_unix(Path::new(path)).await.map_err(io)?;
+            let socket = bind_unix(Path::new(path)).await.map_err(io_error)?;
             return Ok(Listener { socket, tls: scheme == "unixs", hosts, memory: None, url: url.to_owned() });
         }
+
         let invalid = |reason| ListenError::Url { url: url.to_owned(), reason };
         let (scheme, rest) = url.split_once("://").ok_or_else(|| invalid("it has no scheme"))?;
         let tls = match scheme {
@@ -73,18 +75,21 @@ impl Listener {
             "https" => true,
             _ => return Err(invalid("it must begin with http://, https://, unix:// or unixs://")),
         };
+
         let authority = rest.trim_end_matches('/');
         if authority.contains('/') || authority.is_empty() {
             return Err(invalid("it must be only scheme, host and port"));
         }
+
         // As in etcd, only localhost or an IP address of this machine is allowed.
         let address: SocketAddr = match authority.strip_prefix("localhost:") {
             Some(port) => format!("127.0.0.1:{port}").parse(),
             None => authority.parse(),
         }
         .map_err(|_| invalid("its host must be an IP address or localhost, and it must have a port"))?;
-        let socket = bind_tcp(address).map_err(io)?;
-        let address = socket.local_addr().map_err(io)?;
+
+        let socket = bind_tcp(address).map_err(io_error)?;
+        let address = socket.local_addr().map_err(io_error)?;
         Ok(Listener {
             socket: Socket::Tcp(socket),
             tls,
@@ -123,6 +128,7 @@ fn bind_tcp(address: SocketAddr) -> io::Result<TcpSocket> {
     if error.kind() != io::ErrorKind::AddrInUse {
         return Err(error);
     }
+
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     Ok(socket)
@@ -156,7 +162,7 @@ pub(super) enum Listening {
 /// but not one that is in use.
 async fn bind_unix(path: &Path) -> io::Result<Socket> {
     match std::fs::symlink_metadata(path) {
-        Ok(found) if found.file_type().is_socket() => remove_stale(path).await?,
+        Ok(metadata) if metadata.file_type().is_socket() => remove_stale(path).await?,
         Ok(_) => {
             return Err(io::Error::new(
                 io::ErrorKind::AlreadyExists,
@@ -166,6 +172,7 @@ async fn bind_unix(path: &Path) -> io::Result<Socket> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
+
     let listener = UnixListener::bind(path)?;
     let file = SocketFile { path: path.to_owned(), inode: inode(path)? };
     std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
@@ -196,13 +203,13 @@ pub(super) struct SocketFile {
 type Inode = (u64, u64);
 
 fn inode(path: &Path) -> io::Result<Inode> {
-    std::fs::symlink_metadata(path).map(|found| (found.dev(), found.ino()))
+    std::fs::symlink_metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
         // The file may have been removed and replaced by that of another process.
-        if inode(&self.path).is_ok_and(|found| found == self.inode)
+        if inode(&self.path).is_ok_and(|current| current == self.inode)
             && let Err(error) = std::fs::remove_file(&self.path)
         {
             tracing::warn!(%error, path = %self.path.display(), "can't remove the socket file");
@@ -220,13 +227,16 @@ mod tests {
         let address = bound.url.trim_start_matches("http://").to_owned();
         let error = std::net::TcpListener::bind(&address).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
+
         let Listening::Tcp(listening) = bound.socket.listen().unwrap() else {
             panic!("expected a TCP socket")
         };
         let client = std::net::TcpStream::connect(&address).unwrap();
+
         // The server closes the connection first, so the port stays in TIME_WAIT.
         drop((listening.accept().await.unwrap(), listening));
         drop(client);
+
         let url = format!("http://{address}");
         Listener::bind(&url).await.expect("a new process can bind it immediately");
     }
@@ -237,17 +247,21 @@ mod tests {
         std::fs::create_dir_all(&directory).unwrap();
         let path = directory.join("etcd.sock");
         let url = format!("unix://{}", path.display());
+
         // Left by a killed process.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         let running = Listener::bind(&url).await.unwrap();
+
         let error = Listener::bind(&url).await.unwrap_err().to_string();
         assert!(error.contains("another process listens on this socket"), "{error}");
         UnixStream::connect(&path).await.expect("the first socket is still reachable");
+
         // The file is removed, and another process creates its own with the same name. That one must stay.
         std::fs::remove_file(&path).unwrap();
         let other = Listener::bind(&url).await.unwrap();
         drop(running);
         UnixStream::connect(&path).await.expect("the other socket is still reachable");
+
         drop(other);
         assert!(!path.exists());
         std::fs::remove_dir_all(&directory).unwrap();

@@ -26,21 +26,22 @@ pub(super) const BATCH_SERVICE: &str = "/pintle.batch.Batch/";
 /// `etcdserver: too many requests`.
 pub(super) fn begin_call(request: &mut Request<Body>) -> Result<Option<Arc<RequestMemory>>, Status> {
     let Some(Some(client)) = request.extensions_mut().remove::<Option<Client>>() else { return Ok(None) };
-    let head = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+    let header_bytes = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
 
     if request.uri().path().starts_with(KV_SERVICE) {
-        let call = client.begin_call(head).map_err(too_many_requests)?;
+        let call = client.begin_call(header_bytes).map_err(too_many_requests)?;
         let memory = Arc::clone(&call.memory);
         request.extensions_mut().insert(call.clone());
         let body = std::mem::take(request.body_mut());
         *request.body_mut() = Body::new(Message { body, call, announced: 0, read: 0 });
         return Ok(Some(memory));
     }
+
     if request.uri().path().starts_with(BATCH_SERVICE) {
         request.extensions_mut().insert(client.clone());
     }
 
-    let Ok(memory) = client.connection.begin_request(head, 0) else { return Ok(None) };
+    let Ok(memory) = client.connection.begin_request(header_bytes, 0) else { return Ok(None) };
     client.connection.used_by(&client.flows.small);
     Ok(Some(memory))
 }
@@ -55,7 +56,7 @@ fn too_many_requests(error: NoMemory) -> Status {
     NodeError::from(error).into()
 }
 
-/// Body of a unary call, which fails if there is no room for it.
+/// Body of a unary call, which fails if the memory budget is exceeded.
 struct Message {
     body: Body,
     call: CallMemory,
@@ -76,7 +77,7 @@ impl http_body::Body for Message {
         if let Some(Ok(frame)) = &frame
             && let Some(data) = frame.data_ref()
         {
-            // All at once, so that large messages don't each get a part of the room, and then all fail.
+            // All at once, so that large messages don't each get a part of the budget, and then all fail.
             if self.read == 0
                 && let Some([_is_compressed, length @ ..]) = data.first_chunk::<5>()
             {

@@ -1,4 +1,4 @@
-//! Servers: sockets, TLS with reloaded certificates, and serving until the node stops.
+//! Servers: sockets, TLS with reloaded certificates, and serving until the member stops.
 
 mod accept;
 mod authority;
@@ -33,7 +33,7 @@ const CONNECTION_WINDOW: u32 = 16 << 20;
 /// Interval of keep-alive pings on an idle connection, and timeout of their responses.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time for pending requests when the node stops. Remaining streams are closed then.
+/// Time for pending requests when the member stops. Remaining streams are closed then.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves gRPC and plain HTTP pages on a listener until `stop` is cancelled. Then completes pending requests.
@@ -60,6 +60,7 @@ async fn serve_until_stopped(
     let hosts = if listener.uses_tls() { HostWhitelist::default() } else { listener.hosts.clone() };
     let services = RequestFilter::new(routes, hosts, Draining(stop.clone()));
     let (connections, accepting) = incoming(listener, tls, stop.clone())?;
+
     let serving = Server::builder()
         .max_concurrent_streams(STREAMS_MAX)
         // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
@@ -73,6 +74,7 @@ async fn serve_until_stopped(
         // As in etcd, `/health` and similar paths are served on the client URLs.
         .accept_http1(true)
         .serve_with_incoming_shutdown(services, connections, stop.clone().cancelled_owned());
+
     let drain_timeout = async {
         stop.cancelled().await;
         tokio::time::sleep(DRAIN_TIMEOUT).await;
@@ -82,6 +84,7 @@ async fn serve_until_stopped(
         () = drain_timeout => {}
     }
 
+    // That task owns the socket, so the port is free only when it has ended.
     accepting.join_all().await;
     Ok(())
 }

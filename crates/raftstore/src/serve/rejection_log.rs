@@ -20,9 +20,10 @@ pub(super) struct Rejections(Mutex<HashMap<IpAddr, Instant>>);
 impl Rejections {
     /// Logs that the listener at `url` rejected a client.
     pub(super) fn log(&self, client: IpAddr, url: &str, error: &io::Error) {
-        // Load balancers check ports by connecting and disconnecting.
         let reason = pintle_tls::tls_error_text(error).unwrap_or_else(|| error.to_string());
+        // Load balancers check ports by connecting and disconnecting.
         let is_probe = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
+
         if !is_probe && self.is_due(client, Instant::now()) {
             tracing::warn!(%client, url, reason, "connection rejected: TLS handshake failed");
         } else {
@@ -35,14 +36,16 @@ impl Rejections {
         if logged.get(&client).is_some_and(|at| now < *at + SILENCE) {
             return false;
         }
+
         if logged.len() >= ADDRESSES_MAX {
             logged.retain(|_, at| now < *at + SILENCE);
         }
-        let has_capacity = logged.len() < ADDRESSES_MAX;
-        if has_capacity {
-            logged.insert(client, now);
+        if logged.len() >= ADDRESSES_MAX {
+            return false;
         }
-        has_capacity
+
+        logged.insert(client, now);
+        true
     }
 }
 
@@ -55,9 +58,11 @@ mod tests {
         let rejections = Rejections::default();
         let now = Instant::now();
         let address = |number: usize| IpAddr::from([10, 0, (number / 256) as u8, (number % 256) as u8]);
+
         assert!(rejections.is_due(address(0), now));
         assert!(!rejections.is_due(address(0), now + SILENCE / 2));
         assert!(rejections.is_due(address(0), now + SILENCE));
+
         let logged = (1..1000).filter(|number| rejections.is_due(address(*number), now + SILENCE));
         assert_eq!(logged.count(), ADDRESSES_MAX - 1);
         assert!(rejections.is_due(address(999), now + 2 * SILENCE), "the other addresses have expired");

@@ -29,8 +29,10 @@ impl HostWhitelist {
     /// Allows these host names without ports. An empty list or `*` allows all.
     pub fn new(hosts: impl IntoIterator<Item = String>) -> HostWhitelist {
         let hosts: BTreeSet<String> = hosts.into_iter().collect();
-        let allows_all = hosts.is_empty() || hosts.contains("*");
-        HostWhitelist((!allows_all).then(|| Arc::new(hosts)))
+        if hosts.is_empty() || hosts.contains("*") {
+            return HostWhitelist(None);
+        }
+        HostWhitelist(Some(Arc::new(hosts)))
     }
 
     /// Whether requests with this authority (`host` or `host:port`) are allowed.
@@ -49,8 +51,7 @@ pub(super) struct RequestFilter {
 }
 
 impl RequestFilter {
-    pub(super) fn new(services: Routes, hosts: HostWhitelist, draining: Draining) -> RequestFilter {
-        let mut services = services;
+    pub(super) fn new(mut services: Routes, hosts: HostWhitelist, draining: Draining) -> RequestFilter {
         let router = std::mem::take(services.axum_router_mut());
         // tonic's own fallback responds to every path with status 200, which health checks would accept.
         *services.axum_router_mut() = router.fallback(not_found);
@@ -66,6 +67,7 @@ impl RequestFilter {
             let text = "gRPC is served over HTTP/2 with the content type application/grpc only\n";
             return Some(page(StatusCode::UNSUPPORTED_MEDIA_TYPE, text.to_owned()));
         }
+
         // In HTTP/2 the host is part of the URI.
         let header = || request.headers().get(HOST).and_then(|host| host.to_str().ok());
         let authority = request.uri().authority().map(|authority| authority.as_str()).or_else(header);
@@ -73,6 +75,7 @@ impl RequestFilter {
         if self.hosts.allows(authority) {
             return None;
         }
+
         let host: String = host_of(authority).chars().take(LOGGED_MAX).collect();
         tracing::warn!(host, "HTTP request rejected to prevent DNS rebinding: its host is not allowed");
         let text = format!(
@@ -95,6 +98,7 @@ impl Service<Request<Body>> for RequestFilter {
         if let Some(response) = self.reject(&request) {
             return ready(Ok(response)).boxed();
         }
+
         let memory = match memory::begin_call(&mut request) {
             Ok(memory) => memory,
             Err(status) => return ready(Ok(status.into_http())).boxed(),
@@ -107,7 +111,12 @@ impl Service<Request<Body>> for RequestFilter {
         let span = request_span(request.uri().path(), request.headers());
         let response = self.services.call(request).instrument(span);
         let Some(memory) = memory else { return response.boxed() };
-        async move { Ok(response.await?.map(|body| memory::charged(body, memory))) }.boxed()
+
+        async move {
+            let response = response.await?;
+            Ok(response.map(|body| memory::charged(body, memory)))
+        }
+        .boxed()
     }
 }
 
@@ -137,6 +146,7 @@ async fn not_found(uri: http::Uri, version: Version, headers: http::HeaderMap) -
     if !is_grpc(version, headers.get(CONTENT_TYPE)) {
         return page(StatusCode::NOT_FOUND, "404 page not found\n".to_owned());
     }
+
     let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();
     tonic::Status::unimplemented(format!("unknown service {service}")).into_http()
 }

@@ -22,7 +22,7 @@ pub(super) fn rewrite_authority(mut fields: &[u8]) -> Result<Vec<u8>, Malformed>
         if Authority::try_from(&*value).is_ok() {
             written.extend_from_slice(sent);
         } else {
-            let value: Vec<u8> = value.iter().copied().map(legal).collect();
+            let value: Vec<u8> = value.iter().copied().map(to_unreserved).collect();
             Field::Literal(name, Text::plain(&value), indexing).write(&mut written);
         }
     }
@@ -30,7 +30,7 @@ pub(super) fn rewrite_authority(mut fields: &[u8]) -> Result<Vec<u8>, Malformed>
 }
 
 /// Replaces a byte that is not allowed in a host (RFC 3986, unreserved).
-fn legal(byte: u8) -> u8 {
+fn to_unreserved(byte: u8) -> u8 {
     if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) { byte } else { b'-' }
 }
 
@@ -49,8 +49,8 @@ mod tests {
     fn finds_every_form_of_a_literal() {
         let named = raw(&[0x40], b":authority");
         for head in [&[0x41][..], &[0x01], &[0x11], &named] {
-            let legal = raw(head, b"127.0.0.1:2379");
-            assert_eq!(rewrite_authority(&legal), Ok(legal));
+            let valid = raw(head, b"127.0.0.1:2379");
+            assert_eq!(rewrite_authority(&valid), Ok(valid));
             let rewritten = raw(head, b"http---127.0.0.1-2379");
             assert_eq!(rewrite_authority(&raw(head, b"http://127.0.0.1:2379")), Ok(rewritten));
         }
@@ -59,22 +59,23 @@ mod tests {
     #[test]
     fn decodes_huffman_values() {
         // The request in RFC 7541, C.4.1, and the same with `http://a` instead of `www.example.com`.
-        let legal = [
+        let valid = [
             0x82, 0x86, 0x84, 0x41, 0x8c, 0xf1, 0xe3, 0xc2, 0xe5, 0xf2, 0x3a, 0x6b, 0xa0, 0xab, 0x90, 0xf4,
             0xff,
         ];
-        assert_eq!(rewrite_authority(&legal), Ok(legal.to_vec()));
-        let illegal = [&legal[..4], &[0x86, 0x9d, 0x29, 0xae, 0xe3, 0x0c, 0x0f], &[0x90]].concat();
-        let rewritten = [&legal[..3], &raw(&[0x41], b"http---a"), &[0x90]].concat();
-        assert_eq!(rewrite_authority(&illegal), Ok(rewritten));
+        assert_eq!(rewrite_authority(&valid), Ok(valid.to_vec()));
+
+        let invalid = [&valid[..4], &[0x86, 0x9d, 0x29, 0xae, 0xe3, 0x0c, 0x0f], &[0x90]].concat();
+        let rewritten = [&valid[..3], &raw(&[0x41], b"http---a"), &[0x90]].concat();
+        assert_eq!(rewrite_authority(&invalid), Ok(rewritten));
     }
 
     #[test]
     fn keeps_other_fields() {
         let others = [vec![0x3f, 0xe1, 0x1f, 0x82, 0xbe], raw(&[0x00, 1, b'a'], &[b'/'; 300])].concat();
-        let given = [&others[..], &raw(&[0x41], &[b'/'; 300]), &others].concat();
+        let block = [&others[..], &raw(&[0x41], &[b'/'; 300]), &others].concat();
         let expected = [&others[..], &raw(&[0x41], &[b'-'; 300]), &others].concat();
-        assert_eq!(rewrite_authority(&given), Ok(expected));
+        assert_eq!(rewrite_authority(&block), Ok(expected));
         assert_eq!(rewrite_authority(&others), Ok(others));
     }
 

@@ -87,8 +87,8 @@ mod tests {
     }
 
     /// Returns the result, which must not depend on how the input is split.
-    fn through(bytes: &[u8]) -> (Vec<u8>, bool) {
-        let cut = |size: usize| {
+    fn filter(bytes: &[u8]) -> (Vec<u8>, bool) {
+        let filter_in_parts = |size: usize| {
             let mut frames = FrameFilter::default();
             let mut out = Vec::new();
             bytes.chunks(size).for_each(|piece| frames.take(piece, &mut out));
@@ -96,9 +96,10 @@ mod tests {
             frames.end(&mut out);
             (out, is_over)
         };
-        let whole = cut(bytes.len());
+
+        let whole = filter_in_parts(bytes.len());
         for size in [1, 2, 3, 7, 64] {
-            assert!(cut(size) == whole, "split into parts of {size}");
+            assert!(filter_in_parts(size) == whole, "split into parts of {size}");
         }
         whole
     }
@@ -109,20 +110,21 @@ mod tests {
 
     #[test]
     fn keeps_valid_connections_and_other_protocols() {
-        let legal =
+        let valid =
             connection(&[frame(HEADERS, END_HEADERS, &authority("127.0.0.1:2379")), frame(0, 1, b"data")]);
-        for bytes in [&legal[..], b"GET /health HTTP/1.1\r\n\r\n", b"PRI * HTTP/1.0\r\n\r\n"] {
-            assert_eq!(through(bytes), (bytes.to_vec(), true));
+        for bytes in [&valid[..], b"GET /health HTTP/1.1\r\n\r\n", b"PRI * HTTP/1.0\r\n\r\n"] {
+            assert_eq!(filter(bytes), (bytes.to_vec(), true));
         }
     }
 
     #[test]
     fn replaces_invalid_values_by_valid_ones_of_the_same_length() {
-        let given = authority("http://[::1]:2379");
+        let input = authority("http://[::1]:2379");
         let request = |fields: &[u8]| [frame(HEADERS, END_HEADERS, fields), frame(0, 1, &[7; 100])].concat();
-        let (out, is_over) = through(&connection(&[request(&given), request(&given)]));
+        let (out, is_over) = filter(&connection(&[request(&input), request(&input)]));
+
         let rewritten = authority("http------1--2379");
-        assert_eq!(rewritten.len(), given.len());
+        assert_eq!(rewritten.len(), input.len());
         assert_eq!((out, is_over), (connection(&[request(&rewritten), request(&rewritten)]), false));
     }
 
@@ -130,16 +132,17 @@ mod tests {
     fn removes_padding_and_keeps_priority() {
         let fields = authority("http://a");
         let padded = [&[3][..], &[1, 2, 3, 4, 5], &fields, &[0; 3]].concat();
-        let given = frame(HEADERS, END_HEADERS | PADDED | PRIORITY | 1, &padded);
+        let input = frame(HEADERS, END_HEADERS | PADDED | PRIORITY | 1, &padded);
         let payload = [&[1, 2, 3, 4, 5][..], &authority("http---a")].concat();
         let expected = frame(HEADERS, END_HEADERS | PRIORITY | 1, &payload);
-        assert_eq!(through(&connection(&[given])).0, connection(&[expected]));
+
+        assert_eq!(filter(&connection(&[input])).0, connection(&[expected]));
     }
 
     #[test]
     fn joins_blocks_in_several_frames() {
         let fields = [authority("http://a"), vec![0x82; 20_000]].concat();
-        let given = [
+        let input = [
             frame(HEADERS, 1, &fields[..5]),
             frame(CONTINUATION, 0, &fields[5..9_000]),
             frame(CONTINUATION, END_HEADERS, &fields[9_000..]),
@@ -149,7 +152,8 @@ mod tests {
             frame(HEADERS, 1, &fields[..PAYLOAD_MAX]),
             frame(CONTINUATION, END_HEADERS, &fields[PAYLOAD_MAX..]),
         ];
-        assert_eq!(through(&connection(&given)).0, connection(&expected));
+
+        assert_eq!(filter(&connection(&input)).0, connection(&expected));
     }
 
     #[test]
@@ -161,7 +165,7 @@ mod tests {
             connection(&[frame(HEADERS, 0, &authority("http://a")), frame(0, 1, b"data")]),
             connection(&[vec![0xff, 0xff, 0xff, HEADERS, 0, 0, 0, 0, 1], vec![0; 100]]),
         ] {
-            assert_eq!(through(&bytes).0, bytes);
+            assert_eq!(filter(&bytes).0, bytes);
         }
     }
 }

@@ -10,9 +10,9 @@ mod block;
 mod frames;
 
 use frames::FrameFilter;
+use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::{io, mem};
 use tokio::io::{AsyncRead, ReadBuf};
 
 /// Bytes read at once while filtering.
@@ -44,6 +44,7 @@ impl AuthorityFilter {
             let mut bytes = [0; READ_BYTES];
             let mut read = ReadBuf::new(&mut bytes);
             ready!(inner.as_mut().poll_read(cx, &mut read))?;
+
             if read.filled().is_empty() {
                 // End of the connection: the HTTP/2 server handles incomplete data.
                 self.frames.end(&mut self.ready);
@@ -54,13 +55,16 @@ impl AuthorityFilter {
                 self.frames.take(read.filled(), &mut self.ready);
             }
         }
-        let left = &self.ready[self.read..];
-        let count = left.len().min(buffer.remaining());
-        buffer.put_slice(&left[..count]);
+
+        let unread = &self.ready[self.read..];
+        let count = unread.len().min(buffer.remaining());
+        buffer.put_slice(&unread[..count]);
         self.read += count;
+
         if self.read == self.ready.len() {
             self.read = 0;
-            drop(mem::take(&mut self.ready));
+            // Not `clear`, so that an idle connection keeps no buffer.
+            self.ready = Vec::new();
         }
         Poll::Ready(Ok(()))
     }
