@@ -20,12 +20,12 @@ thread_local! {
     static RANDOM_STATE: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Nodes started on this thread are simulated until this is dropped.
+/// Members started on this thread are simulated until this is dropped.
 #[derive(Debug)]
 pub struct SimulationGuard(());
 
-/// Simulates the nodes that are started on this thread: they start no threads. Blocking work runs between tasks of the
-/// thread's tokio runtime and takes virtual time. Random numbers, as for election timeouts, follow from `seed`.
+/// Simulates the members that are started on this thread: they start no threads. Blocking work runs between tasks of
+/// the thread's tokio runtime and takes virtual time. Random numbers, as for election timeouts, follow from `seed`.
 ///
 /// # Panics
 /// When the thread has a simulation already.
@@ -57,6 +57,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     if !is_simulated() {
         return Ok(tokio::task::spawn_blocking(work).await?);
     }
+
     tokio::time::sleep(latency()).await;
     Ok(work())
 }
@@ -69,9 +70,10 @@ pub(crate) enum BlockingTask<T> {
 
 impl<T: Send + 'static> BlockingTask<T> {
     pub(crate) fn begin(work: impl FnOnce() -> T + Send + 'static) -> BlockingTask<T> {
-        match is_simulated() {
-            true => BlockingTask::Deferred(Box::new(work)),
-            false => BlockingTask::Thread(std::thread::spawn(work)),
+        if is_simulated() {
+            BlockingTask::Deferred(Box::new(work))
+        } else {
+            BlockingTask::Thread(std::thread::spawn(work))
         }
     }
 
@@ -93,7 +95,7 @@ pub(crate) fn is_simulated() -> bool {
 
 /// Latency of the next simulated disk operation.
 pub(crate) fn latency() -> Duration {
-    Duration::from_micros(random().map_or(0, |drawn| drawn % LATENCY_MAX))
+    Duration::from_micros(random().map_or(0, |number| number % LATENCY_MAX))
 }
 
 /// Next random number of the simulation; `None` without one.
@@ -101,6 +103,7 @@ pub(crate) fn random() -> Option<u64> {
     // SplitMix64.
     let state = RANDOM_STATE.get()?.wrapping_add(0x9E37_79B9_7F4A_7C15);
     RANDOM_STATE.set(Some(state));
+
     let value = (state ^ (state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let mixed = (value ^ (value >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     Some(mixed ^ (mixed >> 31))
@@ -116,6 +119,7 @@ mod tests {
             let _simulated = simulate(seed);
             (0..10).map(|_| random().unwrap()).collect::<Vec<_>>()
         };
+
         assert_eq!(draw(1), draw(1));
         assert_ne!(draw(1), draw(2));
         assert_eq!(random(), None);

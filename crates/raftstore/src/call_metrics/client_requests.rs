@@ -26,11 +26,12 @@ impl ClientRequests {
 
     /// Counts a call with these headers.
     pub(super) fn count(&self, headers: &HeaderMap) {
-        let sent = headers.get(VERSION_HEADER).map(|version| version.as_bytes());
-        let at = VERSIONS.iter().position(|version| Some(version.as_bytes()) == sent).unwrap_or(0);
+        let client_version = headers.get(VERSION_HEADER).map(|version| version.as_bytes());
+        let index =
+            VERSIONS.iter().position(|version| Some(version.as_bytes()) == client_version).unwrap_or(0);
 
-        let labels = [("type", self.call_type), ("client_api_version", VERSIONS[at])];
-        self.by_version[at]
+        let labels = [("type", self.call_type), ("client_api_version", VERSIONS[index])];
+        self.by_version[index]
             .get_or_init(|| counter!("etcd_server_client_requests_total", &labels))
             .increment(1);
     }

@@ -50,6 +50,7 @@ impl MethodMetrics {
             let [kind, service, name] = labels;
             counter!("grpc_server_handled_total", &[kind, service, name, ("grpc_code", code)])
         };
+
         MethodMetrics {
             started: counter!("grpc_server_started_total", &labels),
             client_requests: ClientRequests::new(method),
@@ -71,7 +72,8 @@ impl Call {
     pub(crate) fn begin(method: &Arc<MethodMetrics>, headers: &HeaderMap) -> Call {
         method.started.increment(1);
         method.client_requests.count(headers);
-        let timeout = headers.get("grpc-timeout").and_then(|value| timeout(value.to_str().ok()?));
+
+        let timeout = headers.get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
         Call { method: Arc::clone(method), started: Instant::now(), timeout, status: None }
     }
 
@@ -95,13 +97,14 @@ impl Drop for Call {
             Some(timeout) if elapsed >= timeout => Code::DeadlineExceeded,
             _ => Code::Cancelled,
         });
+
         self.method.handled[status as usize].increment(1);
         self.method.seconds.record(elapsed.as_secs_f64());
     }
 }
 
 /// Parses the header `grpc-timeout`: up to eight digits and a unit.
-fn timeout(value: &str) -> Option<Duration> {
+fn parse_timeout(value: &str) -> Option<Duration> {
     let (number, unit) = value.split_at_checked(value.len().checked_sub(1)?)?;
     let number: u32 = number.parse().ok()?;
     let unit = match unit {
@@ -127,10 +130,10 @@ mod tests {
 
     #[test]
     fn parses_the_timeout_of_a_call() {
-        assert_eq!(timeout("7S"), Some(Duration::from_secs(7)));
-        assert_eq!(timeout("250m"), Some(Duration::from_millis(250)));
+        assert_eq!(parse_timeout("7S"), Some(Duration::from_secs(7)));
+        assert_eq!(parse_timeout("250m"), Some(Duration::from_millis(250)));
         for invalid in ["", "S", "7", "-1S", "7x", "99999999999S", "7\u{e9}"] {
-            assert_eq!(timeout(invalid), None, "{invalid:?}");
+            assert_eq!(parse_timeout(invalid), None, "{invalid:?}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! A node used as [`Storage`] in the same process, for `pintle dev` and `pintle apiserver --embedded-storage`. It
-//! behaves like a node behind etcd's API, without the network.
+//! A member used as [`Storage`] in the same process, for `pintle dev` and `pintle apiserver --embedded-storage`. It
+//! behaves like a member behind etcd's API, without the network.
 
 mod watch;
 
@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use watch::ProgressRequests;
 
-/// A node that implements [`Storage`].
+/// A member that implements [`Storage`].
 #[derive(Clone, Debug)]
 pub struct Embedded {
     node: Node,
@@ -45,15 +45,21 @@ impl Embedded {
     }
 
     async fn time_to_live(&self, id: LeaseId, keys: bool) -> Result<LeaseTimeToLive> {
-        let left = self.node.lease_time_to_live(id.get()).await.map_err(storage_error)?;
+        let remaining = self.node.lease_time_to_live(id.get()).await.map_err(storage_error)?;
         let keys = if keys { self.node.lease_keys(id.get()) } else { Vec::new() };
-        Ok(LeaseTimeToLive { id, granted: seconds(left.granted), remaining: seconds(left.ttl), keys })
+        Ok(LeaseTimeToLive {
+            id,
+            granted: seconds(remaining.granted),
+            remaining: seconds(remaining.ttl),
+            keys,
+        })
     }
 
     async fn grant(&self, ttl: Duration, id: Option<LeaseId>) -> Result<Lease> {
         if ttl > Lease::MAX_TTL {
             return Err(Error::LeaseTtlTooLarge);
         }
+
         let rounded_up = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
         let requested = i64::try_from(rounded_up).unwrap_or(i64::MAX);
         let (id, ttl, _) =
@@ -69,6 +75,7 @@ impl Embedded {
             Ok(Ok(size)) => size,
             Ok(Err(_)) | Err(_) => store.size_in_use(),
         };
+
         Status {
             version: Cow::Borrowed(ETCD_VERSION),
             revision: Revision::new(self.node.revision()),
@@ -93,7 +100,8 @@ impl Storage for Embedded {
     fn scan(&self, range: KeyRange, revision: Revision) -> StorageFuture<'_, Option<ScanStream>> {
         Box::pin(async move {
             let parts = self.node.scan(scan_request(&range, revision)).await.map_err(storage_error)?;
-            Ok(Some(parts.map(|part| part.map(scan_response).map_err(storage_error)).boxed() as ScanStream))
+            let parts = parts.map(|part| part.map(scan_response).map_err(storage_error));
+            Ok(Some(parts.boxed() as ScanStream))
         })
     }
 
@@ -110,10 +118,12 @@ impl Storage for Embedded {
             if request.range.start().is_empty() {
                 return Err(Error::EmptyKey);
             }
+
             // Changes acknowledged by any member after this request must be delivered.
             if request.from.is_none() {
                 self.node.linearize().await.map_err(storage_error)?;
             }
+
             let (key, end) = request.range.to_etcd();
             let watcher = self.node.watch(WatchOptions {
                 span: Span::of(&key, &end),
@@ -128,6 +138,7 @@ impl Storage for Embedded {
 
     fn request_progress(&self) -> StorageFuture<'_, ()> {
         Box::pin(async move {
+            // First, so that the reported progress includes every write that was acknowledged before this request.
             self.node.linearize().await.map_err(storage_error)?;
             self.progress.send();
             Ok(())
@@ -142,7 +153,10 @@ impl Storage for Embedded {
     }
 
     fn revision_now(&self) -> Option<Revision> {
-        self.node.is_current().then(|| Revision::new(self.node.revision()))
+        if !self.node.is_current() {
+            return None;
+        }
+        Some(Revision::new(self.node.revision()))
     }
 
     fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {
@@ -159,9 +173,10 @@ impl Storage for Embedded {
     }
 
     fn lease_revoke(&self, id: LeaseId) -> StorageFuture<'_, Revision> {
-        Box::pin(
-            async move { self.node.lease_revoke(id.get()).await.map(Revision::new).map_err(storage_error) },
-        )
+        Box::pin(async move {
+            let revision = self.node.lease_revoke(id.get()).await.map_err(storage_error)?;
+            Ok(Revision::new(revision))
+        })
     }
 
     fn lease_keep_alive(&self, id: LeaseId) -> StorageFuture<'_, Lease> {
@@ -177,7 +192,7 @@ impl Storage for Embedded {
     }
 }
 
-/// Converts the errors of a node. Those that only requests of etcd's API can cause do not occur here.
+/// Converts the errors of a member. Those that only requests of etcd's API can cause do not occur here.
 fn storage_error(error: NodeError) -> Error {
     match error {
         NodeError::Storage(error) => error,

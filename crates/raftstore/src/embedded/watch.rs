@@ -62,10 +62,11 @@ impl Watching {
                 self.owes_progress = false;
                 return Ok(WatchUpdate::Progress(Revision::new(revision)));
             }
+
             tokio::select! {
                 biased;
                 batch = self.watcher.next(UPDATE_BYTES) => {
-                    let batch = batch.map_err(ended)?;
+                    let batch = batch.map_err(watch_error)?;
                     // An empty batch only means that the watch has caught up, so it may have to report progress.
                     if !batch.events.is_empty() {
                         return Ok(update(batch));
@@ -88,6 +89,7 @@ fn update(batch: EventBatch) -> WatchUpdate {
 fn event(event: &StoreEvent) -> Event {
     let record = event.record();
     let prev = event.prev.as_ref().map(key_value);
+
     if record.version.is_deletion() {
         return Event::Delete {
             key: record.key.clone(),
@@ -110,8 +112,8 @@ fn key_value(record: &Record) -> KeyValue {
     }
 }
 
-fn ended(ended: WatchError) -> Error {
-    match ended {
+fn watch_error(error: WatchError) -> Error {
+    match error {
         WatchError::Compacted { revision } => Error::Compacted { revision: Revision::new(revision) },
         WatchError::Damaged(damaged) => Error::NotApplied(Reason::Unavailable(damaged.to_string().into())),
         WatchError::Stopped => Error::LeaderLost,

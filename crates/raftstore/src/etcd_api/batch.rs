@@ -100,12 +100,13 @@ impl Method {
 impl CallStream {
     /// Runs calls until the client has no more or the member stops, and then completes those that were started.
     async fn serve(self, requests: Streaming<CallRequest>, replies: mpsc::Sender<Result<Reply, Status>>) {
-        let with_room = requests.take_until(self.closing()).and_then(|request| async {
-            let room = replies.reserve().await.map_err(|_| Status::cancelled("the client has gone"))?;
-            Ok((request, room))
+        // The place of a reply is reserved before its call starts. That limits the calls in flight to `CALLS_MAX`.
+        let admitted = requests.take_until(self.closing()).and_then(|request| async {
+            let permit = replies.reserve().await.map_err(|_| Status::cancelled("the client has gone"))?;
+            Ok((request, permit))
         });
-        let served = with_room.try_for_each_concurrent(None, |(request, room)| async {
-            room.send(Ok(self.call(request).await));
+        let served = admitted.try_for_each_concurrent(None, |(request, permit)| async {
+            permit.send(Ok(self.call(request).await));
             Ok(())
         });
 
@@ -138,6 +139,7 @@ impl CallStream {
     ) -> Result<call_response::Response, Status> {
         let bytes = request.encoded_len();
         let request = request.request.ok_or_else(|| Status::unimplemented("unknown type of call"))?;
+
         let method = match request {
             call_request::Request::Txn(_) => &self.txn,
             call_request::Request::Range(_) => &self.range,

@@ -19,6 +19,7 @@ impl Cluster for Service {
     ) -> Result<Response<MemberAddResponse>, Status> {
         let request = self.admit(request)?;
         let id = self.node.add_member(request.peer_ur_ls, request.is_learner).await?;
+
         let members = self.members_after_change(true).await?;
         let member = members.iter().find(|member| member.id == id).cloned();
         Ok(Response::new(MemberAddResponse { header: self.header_without_revision(), member, members }))
@@ -30,11 +31,13 @@ impl Cluster for Service {
     ) -> Result<Response<MemberRemoveResponse>, Status> {
         let request = self.admit(request)?;
         self.node.remove_member(request.id).await?;
+
         // A member that has removed itself can't ask the leader any more. It knows the remaining members from its own
         // change.
-        let mut left = self.members_after_change(request.id != self.node.identity().member).await?;
-        left.retain(|member| member.id != request.id);
-        Ok(Response::new(MemberRemoveResponse { header: self.header_without_revision(), members: left }))
+        let linearizable = request.id != self.node.identity().member;
+        let mut members = self.members_after_change(linearizable).await?;
+        members.retain(|member| member.id != request.id);
+        Ok(Response::new(MemberRemoveResponse { header: self.header_without_revision(), members }))
     }
 
     async fn member_update(
@@ -43,8 +46,10 @@ impl Cluster for Service {
     ) -> Result<Response<MemberUpdateResponse>, Status> {
         let request = self.admit(request)?;
         self.node.update_member(request.id, request.peer_ur_ls).await?;
+
         let header = self.header_without_revision();
-        Ok(Response::new(MemberUpdateResponse { header, members: self.members_after_change(true).await? }))
+        let members = self.members_after_change(true).await?;
+        Ok(Response::new(MemberUpdateResponse { header, members }))
     }
 
     async fn member_list(
@@ -63,8 +68,10 @@ impl Cluster for Service {
     ) -> Result<Response<MemberPromoteResponse>, Status> {
         let request = self.admit(request)?;
         self.node.promote_member(request.id).await?;
+
         let header = self.header_without_revision();
-        Ok(Response::new(MemberPromoteResponse { header, members: self.members_after_change(true).await? }))
+        let members = self.members_after_change(true).await?;
+        Ok(Response::new(MemberPromoteResponse { header, members }))
     }
 }
 

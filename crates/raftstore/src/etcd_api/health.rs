@@ -28,11 +28,13 @@ impl Health for Service {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let status = status(request.get_ref());
+
         let node = self.node.clone();
         let end = stream::once(async move {
             node.stopping().await;
             Err(Status::unavailable("etcdserver: server stopped"))
         });
+
         let first = stream::iter([Ok(HealthCheckResponse { status: status.into() })]);
         Ok(Response::new(first.chain(end).boxed()))
     }

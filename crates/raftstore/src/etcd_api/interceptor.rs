@@ -43,15 +43,16 @@ impl Service {
         Ok(())
     }
 
-    /// Waits until a stream has to end because the node stops or because there is no leader and the client requires
+    /// Waits until a stream has to end because the member stops or because there is no leader and the client requires
     /// one.
     pub(super) async fn leader_lost(&self, wants_leader: bool) -> Status {
         let leaderless = async {
-            match wants_leader {
-                true => self.node.leaderless().await,
-                false => std::future::pending().await,
+            if !wants_leader {
+                std::future::pending::<()>().await;
             }
+            self.node.leaderless().await;
         };
+
         tokio::select! {
             biased;
             () = self.node.stopping() => Status::unavailable("etcdserver: server stopped"),

@@ -22,25 +22,29 @@ impl Kv for Service {
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
-        Ok(Response::new(self.node.put(self.admit(request)?).await?))
+        let request = self.admit(request)?;
+        Ok(Response::new(self.node.put(request).await?))
     }
 
     async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Result<Response<DeleteRangeResponse>, Status> {
-        Ok(Response::new(self.node.delete_range(self.admit(request)?).await?))
+        let request = self.admit(request)?;
+        Ok(Response::new(self.node.delete_range(request).await?))
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
-        Ok(Response::new(self.node.txn(self.admit(request)?).await?))
+        let request = self.admit(request)?;
+        Ok(Response::new(self.node.txn(request).await?))
     }
 
     async fn compact(
         &self,
         request: Request<CompactionRequest>,
     ) -> Result<Response<CompactionResponse>, Status> {
-        Ok(Response::new(self.node.compact(self.admit(request)?).await?))
+        let request = self.admit(request)?;
+        Ok(Response::new(self.node.compact(request).await?))
     }
 }
 
@@ -52,11 +56,13 @@ impl Service {
         wants_leader: bool,
         memory: Option<&CallMemory>,
     ) -> Result<RangeResponse, Status> {
+        // A serializable read may be stale, so a learner or a member that lags can serve it.
         if request.serializable {
             self.check_leader(wants_leader)?;
         } else {
             self.check_admission(wants_leader)?;
         }
+
         let response = self.node.range(request).await?;
 
         // Only now is its size known. A read has no effect, so it can still be rejected.

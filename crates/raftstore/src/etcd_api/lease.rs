@@ -47,23 +47,27 @@ impl Lease for Service {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
         let requests = self.admit(request)?;
+
         let service = Arc::new(self.clone());
         let responder = Arc::clone(&service);
         let responses = requests.map(move |request| {
             let service = Arc::clone(&responder);
             async move { service.keep_alive(request?).await }
         });
+
         let leader_lost = stream::once(async move { Err(service.leader_lost(is_leader_required).await) });
+        // `None` marks the end of the client's stream: `select` alone would go on until both streams have ended.
         let responses = responses.buffered(CONCURRENT_MAX).map(Some).chain(stream::iter([None])).boxed();
-        let both = stream::select(responses, leader_lost.map(Some).boxed());
+        let merged = stream::select(responses, leader_lost.map(Some).boxed());
+
         // The stream ends with the client's stream or the first error.
         let mut is_finished = false;
-        let until = both.scan((), move |(), response| {
+        let responses = merged.scan((), move |(), response| {
             let response = if is_finished { None } else { response };
             is_finished = is_finished || !matches!(response, Some(Ok(_)));
             std::future::ready(response)
         });
-        Ok(Response::new(until.boxed()))
+        Ok(Response::new(responses.boxed()))
     }
 
     async fn lease_time_to_live(
@@ -76,12 +80,14 @@ impl Lease for Service {
             // The leader knows the remaining TTL. The keys are read on this member.
             self.node.linearize().await?;
         }
+
         let (ttl, granted_ttl) = match self.node.lease_time_to_live(id).await {
-            Ok(left) => (left.ttl, left.granted),
+            Ok(remaining) => (remaining.ttl, remaining.granted),
             // As in etcd, a missing lease has a TTL of -1 seconds.
             Err(NodeError::Storage(Error::LeaseNotFound)) => (-1, 0),
             Err(error) => return Err(error.into()),
         };
+
         let keys = if request.keys && ttl >= 0 { self.node.lease_keys(id) } else { Vec::new() };
         let header = Some(self.node.header());
         Ok(Response::new(LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys }))

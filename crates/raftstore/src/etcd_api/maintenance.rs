@@ -28,19 +28,22 @@ impl Maintenance for Service {
 
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
         let request = self.admit(request)?;
+
         let kind = match AlarmType::try_from(request.alarm) {
             Ok(AlarmType::Nospace) => Some(AlarmKind::NoSpace),
             Ok(AlarmType::Corrupt) => Some(AlarmKind::Corrupt),
             Ok(AlarmType::None) | Err(_) => None,
         };
         let alarm = kind.map(|kind| Alarm { member: request.member_id, kind });
+
         let alarms = match (AlarmAction::try_from(request.action), alarm) {
             (Ok(AlarmAction::Activate), Some(alarm)) => {
                 self.node.raise_alarm(alarm).await?;
                 vec![alarm]
             }
             (Ok(AlarmAction::Deactivate), Some(alarm)) => {
-                Vec::from_iter(self.node.disarm(alarm).await?.then_some(alarm))
+                let is_disarmed = self.node.disarm(alarm).await?;
+                if is_disarmed { vec![alarm] } else { Vec::new() }
             }
             (Ok(AlarmAction::Get), _) => {
                 let is_requested = |alarm: &Alarm| kind.is_none_or(|kind| kind == alarm.kind);
@@ -49,6 +52,7 @@ impl Maintenance for Service {
             // As in etcd, an alarm without a type is ignored, and an unknown action does nothing.
             _ => Vec::new(),
         };
+
         let alarms = alarms.into_iter().map(alarm_member).collect();
         Ok(Response::new(AlarmResponse { header: Some(self.node.header()), alarms }))
     }
@@ -64,22 +68,25 @@ impl Maintenance for Service {
         if leader.is_none() {
             errors.push("etcdserver: no leader".to_owned());
         }
-        errors.extend(self.node.disk_stall().map(|stall| stall.to_string()));
-        // Same format as etcd.
-        errors.extend(
-            self.node
-                .alarms()
-                .into_iter()
-                .map(alarm_member)
-                .map(|alarm| format!("memberID:{} alarm:{} ", alarm.member_id, alarm.alarm().as_str_name())),
-        );
+        if let Some(stall) = self.node.disk_stall() {
+            errors.push(stall.to_string());
+        }
+        for alarm in self.node.alarms().into_iter().map(alarm_member) {
+            // Same format as etcd.
+            errors.push(format!("memberID:{} alarm:{} ", alarm.member_id, alarm.alarm().as_str_name()));
+        }
+
         let in_use = store.size_in_use();
-        let size = self.node.run_blocking(|store| store.size()).await?.unwrap_or_else(|error| {
-            errors.push(error.to_string());
-            in_use
-        });
+        let size = match self.node.run_blocking(|store| store.size()).await? {
+            Ok(size) => size,
+            Err(error) => {
+                errors.push(error.to_string());
+                in_use
+            }
+        };
         let node = self.node.clone();
         let quota = self.node.run_blocking(move |_| node.quota_bytes()).await?;
+
         let mut response = Response::new(StatusResponse {
             header: Some(self.node.header()),
             version: ETCD_VERSION.to_owned(),
@@ -141,6 +148,7 @@ impl Maintenance for Service {
         let revision = self.admit(request)?.revision;
         let node = self.node.clone();
         let hash = blocking(move || node.hash_kv(revision)).await??;
+
         Ok(Response::new(HashKvResponse {
             header: Some(self.node.header()),
             hash: hash.hash,
@@ -163,10 +171,12 @@ impl Maintenance for Service {
         request: Request<MoveLeaderRequest>,
     ) -> Result<Response<MoveLeaderResponse>, Status> {
         let request = self.admit(request)?;
+
         // As in etcd, only the leader can transfer leadership.
         if !self.node.leadership().is_leader {
             return Err(Status::failed_precondition("etcdserver: not leader"));
         }
+
         self.node.move_leader(request.target_id).await?;
         Ok(Response::new(MoveLeaderResponse { header: Some(self.node.header()) }))
     }
@@ -179,10 +189,12 @@ impl Maintenance for Service {
         if request.action() == DowngradeAction::Cancel {
             return Err(Status::failed_precondition("etcdserver: no inflight downgrade job"));
         }
+
         let numbers: Vec<_> = request.version.split('.').collect();
         if !(2..=3).contains(&numbers.len()) || numbers.iter().any(|number| number.parse::<u64>().is_err()) {
             return Err(Status::invalid_argument("etcdserver: wrong downgrade target version format"));
         }
+
         // The data was never written by an older etcd.
         Err(Status::invalid_argument("etcdserver: invalid downgrade target version"))
     }

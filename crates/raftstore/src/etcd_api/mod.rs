@@ -1,4 +1,4 @@
-//! etcd's v3 API for a node: converts gRPC messages and errors; the node implements the semantics.
+//! etcd's v3 API of a member: converts gRPC messages and errors. [`Node`] implements the semantics.
 //!
 //! ```text
 //! interceptor                                     which requests a learner or a member without leader serves
@@ -62,7 +62,7 @@ impl Default for Options {
     }
 }
 
-/// gRPC services of one node.
+/// gRPC services of one member.
 #[derive(Clone, Debug)]
 struct Service {
     node: Node,
@@ -73,6 +73,7 @@ struct Service {
 pub fn routes(node: Node, options: Options) -> Routes {
     let message_max = node.limits().request_bytes + OVERHEAD;
     let service = Arc::new(Service { node, options });
+
     Routes::new(
         KvServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(message_max)

@@ -11,7 +11,8 @@ impl Scan for Service {
     type ScanStream = BoxStream<'static, Result<ScanResponse, Status>>;
 
     async fn scan(&self, request: Request<ScanRequest>) -> Result<Response<Self::ScanStream>, Status> {
-        let parts = self.node.scan(self.admit(request)?).await?;
+        let request = self.admit(request)?;
+        let parts = self.node.scan(request).await?;
         Ok(Response::new(parts.map(|part| part.map_err(Status::from)).boxed()))
     }
 }

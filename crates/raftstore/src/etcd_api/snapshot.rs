@@ -61,11 +61,12 @@ fn stream_to(
     let (sender, receiver) = mpsc::channel(WAITING_MAX);
     let (end, ended) = oneshot::channel();
     let runtime = Handle::current();
+
     tokio::task::spawn_blocking(move || {
         // An estimate: the exact size is known only after the last record.
         let expected = store.stored_size();
         let client = Client { sender, runtime, timeouts, started: Instant::now() };
-        let mut sending = SnapshotStream {
+        let mut snapshot_stream = SnapshotStream {
             client,
             header,
             blob: BytesMut::new(),
@@ -73,14 +74,17 @@ fn stream_to(
             expected,
             hash: Context::new(&SHA256),
         };
-        let written = store.stream_snapshot(&mut |bytes, _| sending.write(bytes));
-        let written = written.and_then(|()| sending.finish());
+
+        let written = store.stream_snapshot(&mut |bytes, _| snapshot_stream.write(bytes));
+        let written = written.and_then(|()| snapshot_stream.finish());
         if let Err(error) = &written {
             tracing::warn!(%error, "backup aborted; the client received an incomplete file");
         }
+
         // Nobody receives this if the client has disconnected.
         let _ = end.send(written);
     });
+
     let blobs = stream::unfold(receiver, async |mut receiver| Some((receiver.recv().await?, receiver)));
     // An incomplete backup must end with an error, even if the client reads the earlier messages much later.
     let failure = stream::once(ended).filter_map(async |ended| match ended {
@@ -113,6 +117,7 @@ impl Client {
         let mebibytes = u32::try_from(sent >> 20).unwrap_or(u32::MAX);
         let ClientTimeouts { stalled, whole, per_mebibyte } = self.timeouts;
         let deadline = (self.started + whole + per_mebibyte * mebibytes).min(Instant::now() + stalled);
+
         match self.runtime.block_on(timeout_at(deadline, self.sender.send(response))) {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(SnapshotError::Aborted("the client disconnected")),
@@ -148,10 +153,11 @@ impl SnapshotStream {
 
     /// Sends the last bytes, the padding and the hash.
     fn finish(&mut self) -> Result<(), SnapshotError> {
-        let whole = self.sent + self.blob.len() as u64;
-        let padding = usize::try_from(whole.next_multiple_of(BLOCK) - whole).unwrap_or_default();
+        let length = self.sent + self.blob.len() as u64;
+        let padding = usize::try_from(length.next_multiple_of(BLOCK) - length).unwrap_or_default();
         self.write(&[0; BLOCK as usize][..padding])?;
         self.send_blob()?;
+
         let hash = Bytes::copy_from_slice(self.hash.clone().finish().as_ref());
         self.send(hash, 0)
     }
@@ -161,6 +167,7 @@ impl SnapshotStream {
         if blob.is_empty() {
             return Ok(());
         }
+
         self.hash.update(&blob);
         self.sent += blob.len() as u64;
         // Only the last message may say that nothing remains.
@@ -220,36 +227,42 @@ mod tests {
         let short = Duration::from_millis(50);
         let timeouts =
             ClientTimeouts { stalled: short, whole: Duration::from_secs(600), per_mebibyte: short };
+
         let mut stream = stream_to(Arc::clone(&store), ResponseHeader::default(), timeouts);
         assert!(!stream.next().await.unwrap().unwrap().blob.is_empty());
+
         let revision = store.revision().cast_signed();
         apply(&store, PUTS, Body::Compact(CompactionRequest { revision, physical: true }));
-        let cleared = Arc::clone(&store);
-        tokio::task::spawn_blocking(move || cleared.wait_for_compaction_gc()).await.unwrap();
-        let ended = loop {
+        let compacting = Arc::clone(&store);
+        tokio::task::spawn_blocking(move || compacting.wait_for_compaction_gc()).await.unwrap();
+
+        let status = loop {
             if let Err(status) = stream.next().await.expect("an incomplete backup ends with an error") {
                 break status;
             }
         };
-        assert_eq!(ended.code(), tonic::Code::DeadlineExceeded, "{ended}");
+        assert_eq!(status.code(), tonic::Code::DeadlineExceeded, "{status}");
         assert!(stream.next().await.is_none());
     }
 
     #[tokio::test]
     async fn a_backup_is_the_snapshot_and_its_hash() {
         let store = store();
-        let mut whole = Vec::new();
+        let mut backup = Vec::new();
         let mut stream = stream(Arc::clone(&store), ResponseHeader::default());
+
         let mut remaining = 1;
         while let Some(response) = stream.next().await {
             assert!(remaining > 0, "only the last message says that nothing remains");
             let SnapshotResponse { blob, remaining_bytes, .. } = response.unwrap();
-            whole.extend_from_slice(&blob);
+            backup.extend_from_slice(&blob);
             remaining = remaining_bytes;
         }
         assert_eq!(remaining, 0);
-        let (padded, hash) = whole.split_at(whole.len() - 32);
+
+        let (padded, hash) = backup.split_at(backup.len() - 32);
         assert_eq!(aws_lc_rs::digest::digest(&SHA256, padded).as_ref(), hash);
+
         let file = store.snapshot().unwrap().read(0, usize::MAX).unwrap();
         assert_eq!(padded.len(), file.len().next_multiple_of(512));
         assert!(padded[..file.len()] == file && padded[file.len()..].iter().all(|byte| *byte == 0));

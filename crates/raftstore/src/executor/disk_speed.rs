@@ -33,7 +33,7 @@ pub enum Speed {
     Hung,
 }
 
-/// Speed of each [`Device`] of a node.
+/// Speed of each [`Device`] of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpeeds([Speed; 3]);
 
@@ -52,7 +52,7 @@ impl DiskSpeeds {
     }
 }
 
-/// Sets the speeds for all tasks on this thread. A simulation calls it each time before it runs a node.
+/// Sets the speeds for all tasks on this thread. A simulation calls it each time before it runs a member.
 pub fn set_disk_speeds(speeds: DiskSpeeds) {
     SPEEDS.set(speeds);
 }

@@ -26,6 +26,7 @@ impl Watch for Service {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let is_leader_required = wants_leader(request.metadata());
         let requests = self.admit(request)?;
+
         let service = Arc::new(self.clone());
         let stream = ServerWatchStream::new(Arc::clone(&service), requests.boxed());
         let responses = stream::unfold(Some(stream), |stream| async move {
@@ -35,22 +36,23 @@ impl Watch for Service {
                 Err(status) => Some((Err(status), None)),
             }
         });
+
         let leader_lost = stream::once(async move { service.leader_lost(is_leader_required).await });
         Ok(Response::new(until(responses.boxed(), leader_lost.boxed())))
     }
 }
 
-/// Forwards `responses` until they end or `over` returns the status with which the stream has to end.
+/// Forwards `responses` until they end or `end` returns the status with which the stream has to end.
 fn until(
     responses: BoxStream<'static, Result<WatchResponse, Status>>,
     end: BoxStream<'static, Status>,
 ) -> BoxStream<'static, Result<WatchResponse, Status>> {
     stream::unfold(Some((responses, end)), |streams| async move {
-        let (mut responses, mut over) = streams?;
+        let (mut responses, mut end) = streams?;
         tokio::select! {
             biased;
-            response = responses.next() => response.map(|response| (response, Some((responses, over)))),
-            Some(status) = over.next() => Some((Err(status), None)),
+            response = responses.next() => response.map(|response| (response, Some((responses, end)))),
+            Some(status) = end.next() => Some((Err(status), None)),
         }
     })
     .boxed()

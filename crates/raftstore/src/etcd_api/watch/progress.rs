@@ -37,6 +37,7 @@ impl ProgressRequest {
         if waits_for.is_some_and(|watch| watch.sent.coverage(revision) == Coverage::Behind) {
             return Decision::Wait;
         }
+
         for (id, watch) in watches {
             match watch.sent.coverage(revision) {
                 Coverage::Complete => {}
@@ -47,6 +48,7 @@ impl ProgressRequest {
                 }
             }
         }
+
         if watches.is_empty() { Decision::Drop } else { Decision::Respond(revision) }
     }
 }

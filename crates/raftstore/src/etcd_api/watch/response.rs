@@ -8,20 +8,20 @@ use pintle_wire::mvccpb;
 use pintle_wire::mvccpb::event::EventType;
 use prost::Message;
 
-/// Converts events to a response. With fragments enabled, splits it into parts of about `piece_max` bytes.
+/// Converts events to a response. With fragments enabled, splits it into parts of about `fragment_bytes`.
 pub(super) fn events(
     header: ResponseHeader,
     watch_id: i64,
     events: &[Event],
-    piece_max: Option<usize>,
+    fragment_bytes: Option<usize>,
 ) -> Vec<WatchResponse> {
     let events: Vec<mvccpb::Event> = events.iter().map(event).collect();
-    let whole = WatchResponse { header: Some(header), watch_id, events, ..WatchResponse::default() };
-    match piece_max {
-        Some(piece_max) if whole.encoded_len() >= piece_max && whole.events.len() > 1 => {
-            fragments(header, watch_id, whole.events, piece_max)
+    let response = WatchResponse { header: Some(header), watch_id, events, ..WatchResponse::default() };
+    match fragment_bytes {
+        Some(fragment_bytes) if response.encoded_len() >= fragment_bytes && response.events.len() > 1 => {
+            fragments(header, watch_id, response.events, fragment_bytes)
         }
-        _ => vec![whole],
+        _ => vec![response],
     }
 }
 
@@ -30,31 +30,36 @@ fn fragments(
     header: ResponseHeader,
     watch_id: i64,
     events: Vec<mvccpb::Event>,
-    piece_max: usize,
+    fragment_bytes: usize,
 ) -> Vec<WatchResponse> {
-    let mut pieces: Vec<WatchResponse> = Vec::new();
-    let mut size = piece_max;
+    let mut responses: Vec<WatchResponse> = Vec::new();
+    // As if a fragment were full, so that the first event begins a new one.
+    let mut size = fragment_bytes;
+
     for event in events {
         let length = event.encoded_len();
-        if size + length > piece_max {
+        if size + length > fragment_bytes {
             let header = Some(header);
-            pieces.push(WatchResponse { header, watch_id, fragment: true, ..WatchResponse::default() });
+            responses.push(WatchResponse { header, watch_id, fragment: true, ..WatchResponse::default() });
             size = 0;
         }
+
         size += length;
-        if let Some(piece) = pieces.last_mut() {
-            piece.events.push(event);
+        if let Some(response) = responses.last_mut() {
+            response.events.push(event);
         }
     }
-    if let Some(last) = pieces.last_mut() {
+
+    if let Some(last) = responses.last_mut() {
         last.fragment = false;
     }
-    pieces
+    responses
 }
 
 fn event(event: &Event) -> mvccpb::Event {
     let record = event.record();
     let prev_kv = event.prev.as_ref().map(key_value);
+
     if record.version.is_deletion() {
         let kv = mvccpb::KeyValue {
             key: record.key.clone(),

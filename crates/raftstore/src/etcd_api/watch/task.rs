@@ -51,9 +51,11 @@ impl WatchTask {
             batch = self.watcher.next(BATCH_BYTES) => batch.map_or_else(WatchOutcome::Ended, WatchOutcome::Batch),
             () = idle(self.notify.as_ref()) => WatchOutcome::Idle,
         };
+
+        // Only a watch that has sent no event for a whole interval gets a notification.
         let has_events = matches!(&outcome, WatchOutcome::Batch(batch) if !batch.events.is_empty());
-        if let Some(notify) =
-            self.notify.as_mut().filter(|_| has_events || matches!(outcome, WatchOutcome::Idle))
+        if let Some(notify) = &mut self.notify
+            && (has_events || matches!(outcome, WatchOutcome::Idle))
         {
             notify.next = Instant::now() + notify.interval;
         }

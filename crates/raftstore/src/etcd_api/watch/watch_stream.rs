@@ -72,7 +72,7 @@ impl ServerWatchStream {
             }
             tokio::select! {
                 biased;
-                Some(request) = self.requests.next() => self.take(request?),
+                Some(request) = self.requests.next() => self.handle_request(request?),
                 Some((task, outcome)) = self.tasks.next(), if !self.tasks.is_empty() => {
                     self.handle_outcome(task, outcome)?;
                 }
@@ -80,7 +80,7 @@ impl ServerWatchStream {
         }
     }
 
-    fn take(&mut self, request: WatchRequest) {
+    fn handle_request(&mut self, request: WatchRequest) {
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => self.create(request),
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id),
@@ -104,9 +104,11 @@ impl ServerWatchStream {
                 return;
             }
         };
-        let options = watched(&request);
+
+        let options = watch_options(&request);
         let from_now = options.from.is_none();
         let watcher = self.service.node.watch(options);
+
         // A client that requested no revision resumes after the one in this header.
         let revision = if from_now { watcher.position() - 1 } else { self.service.node.revision() };
         // The response to the creation must come before the events.
@@ -116,12 +118,14 @@ impl ServerWatchStream {
             created: true,
             ..WatchResponse::default()
         });
+
         let cancel = CancellationToken::new();
         self.watches.insert(id, OpenWatch { cancel: cancel.clone(), sent: watcher.sent() });
         let interval = self.service.options.progress_every;
         let notify = request.progress_notify.then(|| ProgressNotify::every(interval));
         let task = WatchTask { id, watcher, fragment: request.fragment, notify, cancel };
         self.tasks.push(task.next().boxed());
+
         self.respond_to_progress_request();
     }
 
@@ -130,21 +134,24 @@ impl ServerWatchStream {
         if request.start_revision < 0 {
             return Err("etcdserver: mvcc: required revision has been compacted");
         }
+
         let end = request.range_end.as_ref();
         if !end.is_empty() && end != [0] && end <= request.key.as_ref() {
             return Err("mvcc: watcher range is empty");
         }
+
         if self.watches.len() >= WATCHES_MAX {
             return Err("etcdserver: too many requests");
         }
+
         if request.watch_id != 0 {
-            let is_in_use = self.watches.contains_key(&request.watch_id);
-            return if is_in_use {
-                Err("mvcc: duplicate watch ID provided on the WatchStream")
-            } else {
-                Ok(request.watch_id)
-            };
+            if self.watches.contains_key(&request.watch_id) {
+                return Err("mvcc: duplicate watch ID provided on the WatchStream");
+            }
+            return Ok(request.watch_id);
         }
+
+        // As in etcd, 0 requests an ID, and those that clients have chosen are skipped.
         while self.watches.contains_key(&self.next_id) {
             self.next_id += 1;
         }
@@ -194,6 +201,7 @@ impl ServerWatchStream {
             return Ok(());
         }
         let Some(watch) = self.watches.get_mut(&id) else { return Ok(()) };
+
         match outcome {
             WatchOutcome::Batch(batch) => {
                 watch.sent.advance(batch.through);
@@ -205,12 +213,13 @@ impl ServerWatchStream {
                 }
             }
             WatchOutcome::Ended(WatchError::Compacted { revision }) => {
-                self.end(id, revision);
+                self.cancel_compacted(id, revision);
                 return Ok(());
             }
-            WatchOutcome::Ended(ended) => return Err(failed(&ended)),
+            WatchOutcome::Ended(error) => return Err(stream_error(&error)),
             WatchOutcome::Cancelled => return Ok(()),
         }
+
         self.tasks.push(task.next().boxed());
         self.respond_to_progress_request();
         Ok(())
@@ -219,13 +228,14 @@ impl ServerWatchStream {
     fn send(&mut self, task: &WatchTask, batch: &EventBatch) {
         let Some(last) = batch.events.last() else { return };
         self.last_event = self.last_event.max(last.revision());
+
         let node = &self.service.node;
-        let piece_max = task.fragment.then_some(node.limits().request_bytes + OVERHEAD);
-        self.responses.extend(events(node.header_at(batch.through), task.id, &batch.events, piece_max));
+        let fragment_bytes = task.fragment.then_some(node.limits().request_bytes + OVERHEAD);
+        self.responses.extend(events(node.header_at(batch.through), task.id, &batch.events, fragment_bytes));
     }
 
     /// Ends a watch that needs compacted revisions.
-    fn end(&mut self, id: i64, compacted: u64) {
+    fn cancel_compacted(&mut self, id: i64, compacted: u64) {
         self.watches.remove(&id);
         self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header()),
@@ -240,24 +250,24 @@ impl ServerWatchStream {
 
 /// Status for a member that can't read the history or has stopped. It ends the whole stream, so that clients resume
 /// their watches on another member. If only the watch were cancelled, they would regard that as a normal end.
-fn failed(ended: &WatchError) -> Status {
-    if matches!(ended, WatchError::Damaged(_)) {
-        tracing::error!(error = %ended, "can't read the history; watch stream closed");
+fn stream_error(error: &WatchError) -> Status {
+    if matches!(error, WatchError::Damaged(_)) {
+        tracing::error!(%error, "can't read the history; watch stream closed");
     }
-    Status::unavailable(ended.to_string())
+    Status::unavailable(error.to_string())
 }
 
 /// Converts the request of a client to watch options.
-fn watched(request: &WatchCreateRequest) -> WatchOptions {
+fn watch_options(request: &WatchCreateRequest) -> WatchOptions {
     // As in etcd, an empty key means the first possible key.
     let first = bytes::Bytes::from_static(&[0]);
     let key = if request.key.is_empty() { &first } else { &request.key };
-    let filters = |filter: FilterType| request.filters.contains(&i32::from(filter));
+    let has_filter = |filter: FilterType| request.filters.contains(&i32::from(filter));
     WatchOptions {
         span: Span::of(key, &request.range_end),
         from: u64::try_from(request.start_revision).ok().filter(|from| *from > 0),
-        puts: !filters(FilterType::Noput),
-        deletions: !filters(FilterType::Nodelete),
+        puts: !has_filter(FilterType::Noput),
+        deletions: !has_filter(FilterType::Nodelete),
         prev: request.prev_kv,
     }
 }
