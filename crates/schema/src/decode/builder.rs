@@ -19,7 +19,7 @@ pub(crate) struct StructBuilder {
 }
 
 /// Result of [`StructBuilder::begin`].
-pub(crate) struct Begun {
+pub(crate) struct StructStart {
     /// Position of the struct's first field in the builder.
     first: usize,
     /// Mark of the struct around it.
@@ -31,9 +31,9 @@ impl StructBuilder {
         StructBuilder { fields: Vec::with_capacity(FIELDS_MIN), mark: MarkBuilder::new(Checks::CANONICAL) }
     }
 
-    pub(crate) fn begin(&mut self) -> Begun {
+    pub(crate) fn begin(&mut self) -> StructStart {
         let outer_mark = replace(&mut self.mark, MarkBuilder::new(Checks::CANONICAL));
-        Begun { first: self.fields.len(), outer_mark }
+        StructStart { first: self.fields.len(), outer_mark }
     }
 
     /// Sets the field at `index` of the innermost struct to a canonical value. `None` if a later pass would
@@ -59,17 +59,19 @@ impl StructBuilder {
 
     /// The innermost struct with only the fields that were set. It is not marked, and the structs around it must be
     /// parts, too.
-    pub(crate) fn finish_part(&mut self, ty: &Struct, begun: Begun) -> Value {
-        assemble_set(ty, self.fields.drain(begun.first..).collect())
+    pub(crate) fn finish_part(&mut self, ty: &Struct, start: StructStart) -> Value {
+        assemble_set(ty, self.fields.drain(start.first..).collect())
     }
 
     /// The innermost struct in canonical form. No field may have been set twice.
-    pub(crate) fn finish(&mut self, ty: &Struct, begun: Begun) -> Value {
-        self.fields[begun.first..].sort_unstable_by_key(|(index, _)| *index);
-        let map = assemble_sorted(ty, self.fields.drain(begun.first..));
+    pub(crate) fn finish(&mut self, ty: &Struct, start: StructStart) -> Value {
+        self.fields[start.first..].sort_unstable_by_key(|(index, _)| *index);
+        let map = assemble_sorted(ty, self.fields.drain(start.first..));
 
-        let checks = replace(&mut self.mark, begun.outer_mark).finish(ty);
+        let checks = replace(&mut self.mark, start.outer_mark).finish(ty);
         ty.note_passed(&map, checks);
+
+        // The mark is now that of the enclosing struct, which passes only the checks that this one passes.
         self.mark.limit_to(checks);
         Value::Map(map)
     }

@@ -42,7 +42,7 @@ pub(super) struct DecodeErrors<'a> {
     /// Bytes of all strict errors, including duplicates.
     strict_bytes: usize,
     /// First type error. Decoding continues after it.
-    first: Option<String>,
+    saved: Option<String>,
     /// Error that ended decoding.
     fatal: Option<String>,
 }
@@ -73,21 +73,21 @@ impl<'a> DecodeErrors<'a> {
     }
 
     pub(super) fn unknown(&mut self, key: &str) {
-        self.strict("unknown", key);
+        self.save_strict_error("unknown", key);
     }
 
     pub(super) fn duplicate(&mut self, key: &str) {
-        self.strict("duplicate", key);
+        self.save_strict_error("duplicate", key);
     }
 
     /// Whether there is a type error. Only the first one is reported.
-    pub(super) fn has_first(&self) -> bool {
-        self.first.is_some()
+    pub(super) fn has_saved_error(&self) -> bool {
+        self.saved.is_some()
     }
 
     /// Records a type error, after which Go's decoder continues.
-    pub(super) fn remember(&mut self, text: String) {
-        self.first.get_or_insert(text);
+    pub(super) fn save_error(&mut self, text: String) {
+        self.saved.get_or_insert(text);
     }
 
     /// Records an error that ends decoding.
@@ -101,6 +101,7 @@ impl<'a> DecodeErrors<'a> {
             Step::Field(owner, field) => Some((owner, field)),
             _ => None,
         });
+
         let mut path = String::new();
         let mut innermost = None;
         for (owner, field) in fields {
@@ -115,6 +116,7 @@ impl<'a> DecodeErrors<'a> {
             path.push_str(&field.name);
             innermost = Some(owner);
         }
+
         match innermost {
             Some(owner) => {
                 format!(
@@ -131,50 +133,54 @@ impl<'a> DecodeErrors<'a> {
     }
 
     pub(super) fn finish(self, value: Value) -> Result<Decoded, DecodeError> {
-        match self.fatal.as_ref().or(self.first.as_ref()) {
+        match self.fatal.as_ref().or(self.saved.as_ref()) {
             Some(text) => Err(DecodeError::Type(text.clone())),
-            None => Ok(Decoded { value, strict: self.in_order() }),
+            None => Ok(Decoded { value, strict: self.into_strict_errors() }),
         }
     }
 
-    /// Sorted errors: apimachinery's converter of unstructured objects visits map keys in random order and sorts its
-    /// errors.
-    fn in_order(mut self) -> Vec<String> {
+    /// Strict errors in upstream's order: apimachinery's converter of unstructured objects visits map keys in random
+    /// order and sorts its errors.
+    fn into_strict_errors(mut self) -> Vec<String> {
         if self.style == ErrorStyle::Unstructured {
             self.strict.sort();
         }
         self.strict
     }
 
-    fn strict(&mut self, what: &str, key: &str) {
+    fn save_strict_error(&mut self, error_type: &str, key: &str) {
         if self.strict.len() >= STRICT_MAX || self.strict_bytes > STRICT_BYTES_MAX {
             return;
         }
-        let finding = format!("{what} field {}", pintle_meta::field::go_quote(&self.place(key)));
-        self.strict_bytes += finding.len();
-        if self.seen.insert(finding.clone()) {
-            self.strict.push(finding);
+
+        let error = format!("{error_type} field {}", pintle_meta::field::go_quote(&self.field_path(key)));
+        self.strict_bytes += error.len();
+        if self.seen.insert(error.clone()) {
+            self.strict.push(error);
         }
     }
 
-    fn place(&self, key: &str) -> String {
-        let mut place = String::new();
-        let names = self.path.iter().map(|step| match step {
-            Step::Field(_, field) => Ok(field.name.as_str()),
-            Step::Key(key) => Ok(key.as_str()),
-            Step::Index(index) => Err(*index),
-        });
-        for name in names.chain([Ok(key)]) {
-            match name {
-                Ok(name) => {
-                    let dot = if place.is_empty() { "" } else { "." };
-                    let _ = write!(place, "{dot}{name}");
-                }
-                Err(index) => {
-                    let _ = write!(place, "[{index}]");
+    /// Path of `key` in the value that is being decoded: `spec.containers[0].key`.
+    fn field_path(&self, key: &str) -> String {
+        let mut path = String::new();
+        for step in &self.path {
+            match step {
+                Step::Field(_, field) => push_name(&mut path, &field.name),
+                Step::Key(name) => push_name(&mut path, name),
+                Step::Index(index) => {
+                    let _ = write!(path, "[{index}]");
                 }
             }
         }
-        place
+
+        push_name(&mut path, key);
+        path
     }
+}
+
+fn push_name(path: &mut String, name: &str) {
+    if !path.is_empty() {
+        path.push('.');
+    }
+    path.push_str(name);
 }

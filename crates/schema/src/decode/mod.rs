@@ -85,21 +85,23 @@ pub fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
     }
 
     // Invalid UTF-8 is rare, so it is only searched for after an error.
-    text(bytes, ty).or_else(|error| match replace_invalid_text(bytes) {
-        Some(readable) => text(&readable, ty),
+    decode_text(bytes, ty).or_else(|error| match replace_invalid_text(bytes) {
+        Some(readable) => decode_text(&readable, ty),
         None => Err(error),
     })
 }
 
-fn text(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
+fn decode_text(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
     let mut errors = DecodeErrors::of_text();
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
     deserializer.disable_recursion_limit();
+
     let seed = StructSeed::root(ty, None, &mut errors);
     let outcome = seed.deserialize(&mut deserializer).and_then(|value| deserializer.end().map(|()| value));
+
     match outcome {
         Ok(value) => errors.finish(value.unwrap_or_else(|| zero(ty))),
-        Err(error) => Err(explain(bytes, errors, &error)),
+        Err(error) => Err(syntax_or_fatal_error(bytes, errors, &error)),
     }
 }
 
@@ -135,9 +137,11 @@ fn walk_value(document: Value, ty: &Struct, style: ErrorStyle, nulls: Nulls) -> 
     if ty.is_open() {
         return open::object(document, ty, nulls);
     }
+
     if let Some(value) = conform::conform(ty, &document, nulls) {
         return Ok(Decoded { value, strict: Vec::new() });
     }
+
     let mut errors = DecodeErrors::of_document(style, nulls);
     let outcome =
         StructSeed::root(ty, Some(&document), &mut errors).deserialize(ValueSource(document.clone()));
@@ -162,12 +166,16 @@ pub struct TypeMeta {
 /// [`DecodeError`] with Go's text.
 pub fn type_meta(bytes: &[u8]) -> Result<TypeMeta, DecodeError> {
     check_depth(bytes).map_err(|error: ParseError| DecodeError::Syntax(error.to_string()))?;
+
     if let Some(text) = syntax_error(bytes) {
         return Err(DecodeError::Syntax(text));
     }
+
     // The type decides about numbers that are too large.
-    let document = parse(bytes).or_else(|error| raw::parse(bytes).map_err(|_| error));
-    type_meta_of(&document.map_err(|error| DecodeError::Syntax(error.to_string()))?)
+    let document = parse(bytes)
+        .or_else(|error| raw::parse(bytes).map_err(|_| error))
+        .map_err(|error| DecodeError::Syntax(error.to_string()))?;
+    type_meta_of(&document)
 }
 
 /// Reads `apiVersion` and `kind` of a parsed document.
@@ -176,9 +184,11 @@ pub fn type_meta(bytes: &[u8]) -> Result<TypeMeta, DecodeError> {
 /// [`DecodeError::Type`] with Go's text if they are not strings or the document is not an object.
 pub fn type_meta_of(document: &Value) -> Result<TypeMeta, DecodeError> {
     const GO_TYPE: &str = r#"struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }"#;
-    let mut found = TypeMeta::default();
+
+    let mut type_meta = TypeMeta::default();
+
     let map = match document {
-        Value::Null => return Ok(found),
+        Value::Null => return Ok(type_meta),
         Value::Map(map) => map,
         other => {
             let text =
@@ -186,15 +196,17 @@ pub fn type_meta_of(document: &Value) -> Result<TypeMeta, DecodeError> {
             return Err(DecodeError::Type(text));
         }
     };
+
     for (key, value) in map.iter() {
-        let (name, place) = match key.as_str() {
-            key if key.eq_ignore_ascii_case("apiVersion") => ("apiVersion", &mut found.api_version),
-            key if key.eq_ignore_ascii_case("kind") => ("kind", &mut found.kind),
+        let (name, field) = match key.as_str() {
+            key if key.eq_ignore_ascii_case("apiVersion") => ("apiVersion", &mut type_meta.api_version),
+            key if key.eq_ignore_ascii_case("kind") => ("kind", &mut type_meta.kind),
             _ => continue,
         };
+
         match value {
             Value::Null => {}
-            Value::String(text) => *place = text.clone(),
+            Value::String(text) => *field = text.clone(),
             other => {
                 let kind = other.json_kind();
                 let text =
@@ -203,11 +215,11 @@ pub fn type_meta_of(document: &Value) -> Result<TypeMeta, DecodeError> {
             }
         }
     }
-    Ok(found)
+    Ok(type_meta)
 }
 
 /// Go checks the syntax of the whole document before the types, so a syntax error has priority.
-fn explain(bytes: &[u8], errors: DecodeErrors<'_>, error: &serde_json::Error) -> DecodeError {
+fn syntax_or_fatal_error(bytes: &[u8], errors: DecodeErrors<'_>, error: &serde_json::Error) -> DecodeError {
     if let Some(text) = syntax_error(bytes) {
         return DecodeError::Syntax(text);
     }

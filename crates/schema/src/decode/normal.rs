@@ -15,36 +15,38 @@ pub fn zero(ty: &Struct) -> Value {
     ty.zero_with(|| assemble(ty, Slots::new()))
 }
 
-/// Sets a field at its position in Go's JSON. Fields that `ty` does not have are appended; members of custom objects are
-/// sorted by name.
+/// Sets a field at its position in Go's JSON. Fields that `ty` does not have are appended; members of custom objects
+/// are sorted by name.
 pub fn set_field(ty: &Struct, map: &mut Map, name: &str, value: Value) {
     if let Some(current) = map.get(name) {
         // An unchanged map stays shared.
         if !current.is_identical(&value)
-            && let Some(place) = map.get_mut(name)
+            && let Some(slot) = map.get_mut(name)
         {
-            *place = value;
+            *slot = value;
         }
         return;
     }
 
     if ty.is_open() {
         let index = map.keys().position(|key| key.as_str() > name).unwrap_or(map.len());
-        return map.insert_at(index, name.into(), value);
+        map.insert_at(index, name.into(), value);
+        return;
     }
-    let Some((rank, field)) = ty.field(name) else {
+
+    let Some((field_index, field)) = ty.field(name) else {
         map.insert(name, value);
         return;
     };
 
-    let is_later = |key: &str| ty.field(key).is_some_and(|(other, _)| other > rank);
+    let is_later = |key: &str| ty.field(key).is_some_and(|(other, _)| other > field_index);
     let index = map.keys().position(|key| is_later(key)).unwrap_or(map.len());
     map.insert_at(index, field.name.clone(), value);
 }
 
 /// Canonical struct of `slots`, which can be in any order.
 pub(crate) fn assemble(ty: &Struct, mut slots: Slots) -> Value {
-    slots.sort_by_key(|(at, _)| *at);
+    slots.sort_by_key(|(index, _)| *index);
     Value::Map(assemble_sorted(ty, slots.into_iter()))
 }
 
@@ -90,10 +92,10 @@ pub(super) fn always_printed(ty: &Struct) -> &[(u16, Value)] {
 
 /// [`assemble`] without fields that are not set.
 pub(crate) fn assemble_set(ty: &Struct, mut slots: Slots) -> Value {
-    slots.sort_by_key(|(at, _)| *at);
+    slots.sort_by_key(|(index, _)| *index);
     let mut map = Map::with_capacity(slots.len());
-    for (at, value) in slots {
-        let field = &ty.fields()[usize::from(at)];
+    for (index, value) in slots {
+        let field = &ty.fields()[usize::from(index)];
         if let Some(value) = printed(field, Some(value)) {
             map.push(field.name.clone(), value);
         }

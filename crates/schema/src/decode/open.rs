@@ -17,23 +17,25 @@ pub(super) fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
         return value(document, ty);
     }
 
-    let decoded = value(document(bytes)?, ty)?;
+    let decoded = value(parse_document(bytes)?, ty)?;
     let mut strict = findings(bytes, Shape::Members);
     strict.extend(decoded.strict);
     Ok(Decoded { value: decoded.value, strict })
 }
 
-fn document(bytes: &[u8]) -> Result<Value, DecodeError> {
+fn parse_document(bytes: &[u8]) -> Result<Value, DecodeError> {
     let error = match parse(bytes) {
         Ok(document) => return Ok(document),
         Err(error) => error,
     };
+
     if let Some(text) = syntax_error(bytes) {
         return Err(DecodeError::Syntax(text));
     }
     if let Some(text) = raw::overflow_error(bytes) {
         return Err(DecodeError::Type(text));
     }
+
     let readable = replace_invalid_text(bytes).and_then(|readable| parse(&readable).ok());
     readable.ok_or_else(|| DecodeError::Syntax(error.to_string()))
 }
@@ -43,6 +45,7 @@ fn document(bytes: &[u8]) -> Result<Value, DecodeError> {
 /// Upstream: apiserver.unstructuredSchemaCoercer
 pub(super) fn value(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
     let Decoded { mut value, mut strict } = object(document, ty, Nulls::Nil)?;
+
     let mut unknown = Vec::new();
     apply_schema(&mut value, ty, MalformedMetadata::Reject, Some(&mut unknown))?;
     strict.extend(unknown.into_iter().map(|path| format!("unknown field \"{path}\"")));
@@ -59,9 +62,11 @@ fn apply_schema(
     let Some((open, schema)) = ty.open().and_then(|open| Some((open, open.structural()?))) else {
         return Ok(());
     };
+
     if !open.keeps_unknown() {
         prune(schema, value, unknown.as_deref_mut());
     }
+
     let Some(metadata) = metadata_type(ty) else { return Ok(()) };
     coerce_embedded_metadata(schema, value, metadata, malformed, unknown)
         .map_err(|error| DecodeError::Type(error.to_string()))
@@ -74,10 +79,12 @@ fn apply_schema(
 pub fn stored(document: Value, ty: &Struct) -> Result<Value, DecodeError> {
     let mut value = match object(document.clone(), ty, Nulls::Nil) {
         Ok(decoded) => decoded.value,
-        Err(_) => readable(document, ty)?,
+        Err(_) => without_malformed_metadata(document, ty)?,
     };
+
     apply_schema(&mut value, ty, MalformedMetadata::Drop, None)?;
-    // Very old objects have none.
+
+    // Very old objects have no generation.
     if value.generation() == 0 {
         set_meta(ty, &mut value, "generation", 1);
     }
@@ -85,7 +92,7 @@ pub fn stored(document: Value, ty: &Struct) -> Result<Value, DecodeError> {
 }
 
 /// Object without its malformed metadata fields.
-fn readable(mut document: Value, ty: &Struct) -> Result<Value, DecodeError> {
+fn without_malformed_metadata(mut document: Value, ty: &Struct) -> Result<Value, DecodeError> {
     let fields = document.as_map_mut().and_then(|map| map.get_mut("metadata")?.as_map_mut());
     if let (Some(fields), Some(metadata)) = (fields, metadata_type(ty)) {
         remove_malformed(fields, metadata);
@@ -110,20 +117,24 @@ pub(super) fn object(document: Value, ty: &Struct, nulls: Nulls) -> Result<Decod
         let text = format!("json: cannot unmarshal {found} into Go value of type map[string]interface {{}}");
         return Err(DecodeError::Type(text));
     }
+
     type_meta_of(&document)?;
     let mut members = document.as_map().cloned().unwrap_or_default();
     let mut strict = Vec::new();
+
     if let Some(metadata) = metadata_type(ty) {
         let decoded = match members.get("metadata").cloned() {
-            Some(given) => walk_value(given, metadata, ErrorStyle::Json, nulls)?,
+            Some(original) => walk_value(original, metadata, ErrorStyle::Json, nulls)?,
             None => Decoded { value: zero(metadata), strict: Vec::new() },
         };
-        // `unknown field "x"`
+
+        // The paths in errors such as `unknown field "x"` are relative to the metadata.
         strict.extend(decoded.strict.into_iter().map(|text| text.replacen('"', "\"metadata.", 1)));
         if members.get("metadata") != Some(&decoded.value) {
             members.insert("metadata", decoded.value);
         }
     }
+
     let value = Value::Map(members);
     Ok(Decoded { value: sorted(&value).unwrap_or(value), strict })
 }
@@ -138,26 +149,28 @@ pub(crate) fn sorted(value: &Value) -> Option<Value> {
 }
 
 fn sorted_map(map: &Map) -> Option<Map> {
-    let mut made = map.replaced(|_, value| sorted(value));
+    let mut copy = map.replaced(|_, value| sorted(value));
     if !map.keys().is_sorted() {
-        made.get_or_insert_with(|| map.clone()).sort();
+        copy.get_or_insert_with(|| map.clone()).sort();
     }
 
-    note_sorted(made.as_ref().unwrap_or(map));
-    made
+    note_sorted(copy.as_ref().unwrap_or(map));
+    copy
 }
 
-/// Type with the fields of `ty` in the order of their names, also in the types below it. Go prints typed metadata in its
-/// own order, but sorts that of custom objects.
+/// Type with the fields of `ty` in the order of their names, also in the types below it. Go prints typed metadata in
+/// its own order, but sorts that of custom objects.
 pub fn in_name_order(ty: &Struct) -> Arc<Struct> {
     let mut fields = ty.fields().to_vec();
     for field in &mut fields {
         field.ty = type_in_name_order(&field.ty);
     }
+
     fields.sort_by(|a, b| a.name.cmp(&b.name));
-    let made = Struct::new(ty.go_name.clone(), ty.go_type.clone(), ty.openapi_name.clone(), ty.atomic);
-    made.lay_out(fields, Vec::new());
-    Arc::new(made)
+
+    let sorted_type = Struct::new(ty.go_name.clone(), ty.go_type.clone(), ty.openapi_name.clone(), ty.atomic);
+    sorted_type.lay_out(fields, Vec::new());
+    Arc::new(sorted_type)
 }
 
 fn type_in_name_order(ty: &Type) -> Type {
@@ -177,10 +190,11 @@ mod tests {
 
     #[test]
     fn number_that_no_float_can_hold_is_a_type_error() {
-        let error = |json: &str| document(json.as_bytes()).unwrap_err();
+        let error = |json: &str| parse_document(json.as_bytes()).unwrap_err();
         let text = "json: cannot unmarshal number 1e999 into Go value of type float64";
+
         assert_eq!(error(r#"{"a":[{"b":1e999}]}"#), DecodeError::Type(text.to_owned()));
         assert!(matches!(error(r#"{"a":1e999"#), DecodeError::Syntax(_)));
-        assert_eq!(document(br#"{"a":1e300}"#).unwrap()["a"], Value::Float(1e300));
+        assert_eq!(parse_document(br#"{"a":1e300}"#).unwrap()["a"], Value::Float(1e300));
     }
 }

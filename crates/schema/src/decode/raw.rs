@@ -61,18 +61,18 @@ pub fn unstorable_error(value: &Value) -> Option<String> {
 /// key, but Go decodes each.
 pub fn hides_change(value: &Value, old: &Value) -> bool {
     match (value, old) {
-        (Value::Map(map), Value::Map(before)) if map.shares(before) => false,
+        (Value::Map(map), Value::Map(old_map)) if map.shares(old_map) => false,
         (Value::Map(map), _) if map.raw_json().is_some() => {
             let json = to_json(value);
             let readable = replace_invalid_text(&json);
             json != to_json(old)
                 && !findings(readable.as_deref().unwrap_or(&json[..]), Shape::Members).is_empty()
         }
-        (Value::Map(map), Value::Map(before)) => {
-            map.iter().any(|(key, member)| before.get(key).is_some_and(|old| hides_change(member, old)))
+        (Value::Map(map), Value::Map(old_map)) => {
+            map.iter().any(|(key, member)| old_map.get(key).is_some_and(|old| hides_change(member, old)))
         }
-        (Value::List(items), Value::List(before)) => {
-            items.iter().zip(before.iter()).any(|(item, old)| hides_change(item, old))
+        (Value::List(items), Value::List(old_items)) => {
+            items.iter().zip(old_items.iter()).any(|(item, old)| hides_change(item, old))
         }
         _ => false,
     }
@@ -102,12 +102,12 @@ struct Reader<'t> {
 
 impl<'t> Reader<'t> {
     fn value(&mut self) -> serde_json::Result<Value> {
-        match self.next() {
+        match self.peek() {
             Some(b'{') => {
                 let mut members: Vec<(Str, Value)> = Vec::new();
                 while self.has_item(b'}') {
                     let key = self.text()?;
-                    self.pass(b':');
+                    self.skip(b':');
                     members.push((key, self.value()?));
                 }
                 Ok(Value::Map(Map::from_entries(members, |_| {})))
@@ -121,33 +121,36 @@ impl<'t> Reader<'t> {
             }
             Some(b'"') => self.text().map(Value::String),
             _ => {
-                let text = self.take(self.rest.find(|letter| " \t\r\n,:]}".contains(letter)));
+                let text = self.take(self.rest.find(|character| " \t\r\n,:]}".contains(character)));
                 if self.overflow.is_none() && text.parse().is_ok_and(f64::is_infinite) {
                     self.overflow = Some(text.into());
                 }
-                Ok(word(text))
+                Ok(parse_literal(text))
             }
         }
     }
 
-    /// Next byte that is not white space.
-    fn next(&mut self) -> Option<u8> {
+    /// Skips white space, and returns the next byte.
+    fn peek(&mut self) -> Option<u8> {
         self.rest = self.rest.trim_start_matches([' ', '\t', '\r', '\n']);
         self.rest.as_bytes().first().copied()
     }
 
     /// Skips the bracket or comma before an item. If no item follows, skips the closing bracket and returns false.
     fn has_item(&mut self, end: u8) -> bool {
-        if self.pass(end) || self.next().is_none() {
+        if self.skip(end) || self.peek().is_none() {
             return false;
         }
         self.rest = &self.rest[1..];
-        !self.pass(end)
+        !self.skip(end)
     }
 
-    fn pass(&mut self, byte: u8) -> bool {
-        let is_next = self.next() == Some(byte);
-        self.rest = &self.rest[usize::from(is_next)..];
+    /// Skips `byte` if it is next.
+    fn skip(&mut self, byte: u8) -> bool {
+        let is_next = self.peek() == Some(byte);
+        if is_next {
+            self.rest = &self.rest[1..];
+        }
         is_next
     }
 
@@ -158,20 +161,23 @@ impl<'t> Reader<'t> {
     }
 
     fn text(&mut self) -> serde_json::Result<Str> {
-        self.next();
+        self.peek();
+
+        // Starts as true, so that the opening quote does not end the string.
         let mut escaped = true;
         let end = self.rest.bytes().position(|byte| {
-            let ends = !escaped && byte == b'"';
+            let is_closing_quote = !escaped && byte == b'"';
             escaped = !escaped && byte == b'\\';
-            ends
+            is_closing_quote
         });
+
         let quoted = self.take(end.map(|end| end + 1));
         serde_json::from_str::<String>(quoted).map(Str::from)
     }
 }
 
 /// Literal or number. A number whose canonical text differs keeps its spelling.
-fn word(text: &str) -> Value {
+fn parse_literal(text: &str) -> Value {
     match text {
         "null" => Value::Null,
         "true" => Value::Bool(true),

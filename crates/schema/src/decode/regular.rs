@@ -25,11 +25,12 @@ struct Decoder {
 
 impl Decoder {
     fn structure(&mut self, reader: &mut JsonReader<'_>, ty: &Struct) -> Option<Value> {
-        let begun = self.builder.begin();
+        let start = self.builder.begin();
         let mut seen = 0u64;
 
         reader.object(|reader, name| {
             let (index, field) = ty.field(name)?;
+            // The mask has 64 bits, so a field with a higher index is left to the general decoder.
             let bit = 1u64.checked_shl(u32::try_from(index).ok()?)?;
             if seen & bit != 0 {
                 return None;
@@ -42,7 +43,8 @@ impl Decoder {
             let value = self.value(reader, &field.ty)?;
             self.builder.set(index, field, value)
         })?;
-        Some(self.builder.finish(ty, begun))
+
+        Some(self.builder.finish(ty, start))
     }
 
     /// Reads a value that is not null.
@@ -84,7 +86,7 @@ impl Decoder {
 }
 
 fn special_value(reader: &mut JsonReader<'_>, ty: Special) -> Option<Value> {
-    let given = match ty {
+    let original = match ty {
         Special::FieldsV1 => reader.key_tree()?,
         // Go reads a quantity without resolving escapes.
         Special::Quantity if reader.peek()? == b'"' => match reader.string()? {
@@ -101,11 +103,11 @@ fn special_value(reader: &mut JsonReader<'_>, ty: Special) -> Option<Value> {
         | Special::SchemaOrBool
         | Special::SchemaOrStrings => return None,
     };
-    if special::is_canonical(ty, &given) {
-        return Some(given);
+    if special::is_canonical(ty, &original) {
+        return Some(original);
     }
 
     // A zero time becomes null, and a few quantities change again when they are read a second time.
-    let made = special::unmarshal(ty, given).ok()??;
-    if special::is_canonical(ty, &made) { Some(made) } else { None }
+    let canonical = special::unmarshal(ty, original).ok()??;
+    if special::is_canonical(ty, &canonical) { Some(canonical) } else { None }
 }

@@ -20,17 +20,18 @@ pub(super) fn unmarshal(special: Special, value: Value) -> Result<Option<Value>,
     if value.is_null() {
         return Ok(None);
     }
+
     match special {
         Special::Time | Special::MicroTime if matches!(value.original(), Some(Original::Time { .. })) => {
             Ok(Some(value))
         }
-        Special::Time => text(value, |text| Time::parse(text).map(Time::to_value)),
-        Special::MicroTime => text(value, |text| MicroTime::parse(text).map(MicroTime::to_value)),
+        Special::Time => unmarshal_string(value, |text| Time::parse(text).map(Time::to_value)),
+        Special::MicroTime => unmarshal_string(value, |text| MicroTime::parse(text).map(MicroTime::to_value)),
         Special::Duration => {
-            text(value, |text| Duration::parse(text).map(|duration| duration.to_string().into()))
+            unmarshal_string(value, |text| Duration::parse(text).map(|duration| duration.to_string().into()))
         }
-        Special::Quantity => quantity(value),
-        Special::IntOrString => int_or_string(value),
+        Special::Quantity => unmarshal_quantity(value),
+        Special::IntOrString => unmarshal_int_or_string(value),
         Special::RawExtension | Special::FieldsV1 | Special::Json => Ok(Some(value)),
         Special::SchemaOrArray | Special::SchemaOrBool | Special::SchemaOrStrings => Ok(Some(value)),
     }
@@ -54,7 +55,9 @@ pub(crate) fn is_canonical(special: Special, value: &Value) -> bool {
                 && MicroTime::parse(text).is_ok_and(|time| !time.is_zero())
         }
         (Special::Quantity, Value::String(text)) if is_plain_quantity(text.as_bytes()) => true,
-        _ => matches!(unmarshal(special, value.clone()), Ok(Some(made)) if made.is_identical(value)),
+        _ => {
+            matches!(unmarshal(special, value.clone()), Ok(Some(canonical)) if canonical.is_identical(value))
+        }
     }
 }
 
@@ -66,8 +69,8 @@ pub(crate) fn is_plain_quantity(text: &[u8]) -> bool {
     (1..=3).contains(&digits) && text[0] != b'0' && has_common_suffix
 }
 
-/// Whether `value` spells Go's zero time in a MicroTime that is no pointer. It keeps its text until the object is stored:
-/// the parsed time has a zone, so the validation of events, which compares it with `time.Time{}`, finds it set.
+/// Whether `value` spells Go's zero time in a MicroTime that is no pointer. It keeps its text until the object is
+/// stored: the parsed time has a zone, so the validation of events, which compares it with `time.Time{}`, finds it set.
 #[inline]
 pub(crate) fn is_given_zero_time(field: &Field, value: &Value) -> bool {
     matches!(field.ty, Type::Special(Special::MicroTime))
@@ -85,7 +88,7 @@ pub(super) fn encoded(bytes: &[u8]) -> Value {
     Value::from(base64::encode(bytes))
 }
 
-fn text<E: ToString>(
+fn unmarshal_string<E: ToString>(
     value: Value,
     canonical: impl FnOnce(&str) -> Result<Value, E>,
 ) -> Result<Option<Value>, UnmarshalError> {
@@ -98,26 +101,30 @@ fn text<E: ToString>(
     }
 }
 
-fn quantity(value: Value) -> Result<Option<Value>, UnmarshalError> {
+fn unmarshal_quantity(value: Value) -> Result<Option<Value>, UnmarshalError> {
     let printed = match &value {
-        Value::String(text) => quantity_of(text)?,
-        other => quantity_of(&String::from_utf8_lossy(&pintle_meta::value::to_json(other)))?,
+        Value::String(text) => canonical_quantity(text)?,
+        other => canonical_quantity(&String::from_utf8_lossy(&pintle_meta::value::to_json(other)))?,
     };
     Ok(Some(if printed == value { value } else { printed }))
 }
 
 /// Quantity in JSON text; `None` for null. The spelling of a number matters: `1e3` is not `1k`.
 pub(super) fn quantity_in(json: &str) -> Result<Option<Value>, UnmarshalError> {
-    let quoted = json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    if json == "null" { Ok(None) } else { quantity_of(quoted.unwrap_or(json)).map(Some) }
+    if json == "null" {
+        return Ok(None);
+    }
+
+    let unquoted = json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    canonical_quantity(unquoted.unwrap_or(json)).map(Some)
 }
 
-fn quantity_of(text: &str) -> Result<Value, UnmarshalError> {
+fn canonical_quantity(text: &str) -> Result<Value, UnmarshalError> {
     let quantity = Quantity::parse(text.trim()).map_err(|error| UnmarshalError::Text(error.to_string()))?;
     Ok(quantity.to_value())
 }
 
-fn int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
+fn unmarshal_int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
     let found = match value.plain() {
         Value::String(_) => return Ok(Some(value)),
         Value::Int(number) if i32::try_from(*number).is_ok() => return Ok(Some(value)),
@@ -144,15 +151,18 @@ mod tests {
         let ends = ["Z", "+01:00", ".5Z", ".000000Z", ".123456Z", ",123456Z", ".+23456Z", ".1234567Z"];
         let mut texts: Vec<String> =
             times.iter().flat_map(|time| ends.map(|end| format!("{time}{end}"))).collect();
+
         for number in 0..1100 {
             let suffixes = ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti", "mi", "K"];
             texts.extend(suffixes.map(|suffix| format!("{number}{suffix}")));
         }
+
         texts.extend(["", "m", "01", "1.5", " 1"].map(String::from));
 
         for special in [Special::Time, Special::MicroTime, Special::Quantity] {
             for value in texts.iter().map(|text| Value::from(text.as_str())) {
-                let is_kept = matches!(unmarshal(special, value.clone()), Ok(Some(made)) if made == value);
+                let is_kept =
+                    matches!(unmarshal(special, value.clone()), Ok(Some(canonical)) if canonical == value);
                 assert_eq!(is_canonical(special, &value), is_kept, "{special:?} {value:?}");
             }
         }

@@ -21,13 +21,17 @@ const I64_END: f64 = 9_223_372_036_854_775_808.0;
 /// Decoder of the root struct.
 pub(super) struct StructSeed<'a, 'c> {
     ty: &'a Struct,
-    given: Option<&'c Value>,
+    original: Option<&'c Value>,
     errors: &'c mut DecodeErrors<'a>,
 }
 
 impl<'a, 'c> StructSeed<'a, 'c> {
-    pub(super) fn root(ty: &'a Struct, given: Option<&'c Value>, errors: &'c mut DecodeErrors<'a>) -> Self {
-        StructSeed { ty, given, errors }
+    pub(super) fn root(
+        ty: &'a Struct,
+        original: Option<&'c Value>,
+        errors: &'c mut DecodeErrors<'a>,
+    ) -> Self {
+        StructSeed { ty, original, errors }
     }
 }
 
@@ -37,10 +41,10 @@ impl<'de> DeserializeSeed<'de> for StructSeed<'_, '_> {
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Option<Value>, D::Error> {
         let go_type = self.ty.go_type.as_str();
         deserializer.deserialize_any(Walk {
-            want: Want::Struct(self.ty),
+            expected: Expected::Struct(self.ty),
             go_type,
-            former: None,
-            given: self.given,
+            previous: None,
+            original: self.original,
             errors: self.errors,
         })
     }
@@ -59,7 +63,7 @@ enum Found {
 
 impl Found {
     /// Name of the type in errors of Go's JSON decoder. If an integer is expected, numbers are shown.
-    fn json_words(self, is_integer: bool) -> String {
+    fn json_kind(self, is_integer: bool) -> String {
         match self {
             Found::Int(value) if is_integer => format!("number {value}"),
             Found::Float(value) if is_integer => format!("number {}", float_text(value)),
@@ -85,41 +89,43 @@ impl Found {
 }
 
 /// Text of apimachinery's runtime.UnstructuredConverter.
-fn unstructured_words(want: Want<'_>, go_type: &str, found: Found) -> String {
+fn unstructured_type_error(expected: Expected<'_>, go_type: &str, found: Found) -> String {
     let kind = found.go_kind();
-    match want {
-        Want::Struct(_) | Want::Type(Type::Struct(_)) => format!("cannot restore struct from: {kind}"),
-        Want::Type(Type::Map(_)) => format!("cannot restore map from {kind}"),
-        Want::Type(Type::List(_) | Type::Bytes) => format!("cannot restore slice from {kind}"),
+    match expected {
+        Expected::Struct(_) | Expected::Type(Type::Struct(_)) => {
+            format!("cannot restore struct from: {kind}")
+        }
+        Expected::Type(Type::Map(_)) => format!("cannot restore map from {kind}"),
+        Expected::Type(Type::List(_) | Type::Bytes) => format!("cannot restore slice from {kind}"),
         // Go's reflection converts an integer to a string, and a float to an integer.
-        Want::Type(Type::String) if matches!(found, Found::Int(_)) => {
+        Expected::Type(Type::String) if matches!(found, Found::Int(_)) => {
             format!("cannot convert {kind} to {go_type}")
         }
-        Want::Type(Type::Int(_)) if matches!(found, Found::Float(_)) => {
+        Expected::Type(Type::Int(_)) if matches!(found, Found::Float(_)) => {
             format!("cannot convert {kind} to {go_type}")
         }
-        Want::Type(Type::Bool) => "unrecognized type: bool".to_owned(),
-        Want::Type(Type::String) => "unrecognized type: string".to_owned(),
-        Want::Type(Type::Int(int)) => format!("unrecognized type: {}", int.go_kind()),
-        Want::Type(_) => format!("unrecognized type: {go_type}"),
+        Expected::Type(Type::Bool) => "unrecognized type: bool".to_owned(),
+        Expected::Type(Type::String) => "unrecognized type: string".to_owned(),
+        Expected::Type(Type::Int(int)) => format!("unrecognized type: {}", int.go_kind()),
+        Expected::Type(_) => format!("unrecognized type: {go_type}"),
     }
 }
 
 /// Expected type.
 #[derive(Clone, Copy)]
-enum Want<'a> {
+enum Expected<'a> {
     Type(&'a Type),
     Struct(&'a Struct),
 }
 
 /// Decoder of a value.
 struct Walk<'a, 'c> {
-    want: Want<'a>,
+    expected: Expected<'a>,
     go_type: &'a str,
     /// Value of an earlier duplicate of the field, into which Go decodes.
-    former: Option<Value>,
+    previous: Option<Value>,
     /// The value itself, unless the document is text. Serde can't pass on the bytes that it keeps.
-    given: Option<&'c Value>,
+    original: Option<&'c Value>,
     errors: &'c mut DecodeErrors<'a>,
 }
 
@@ -127,18 +133,24 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
     type Value = Option<Value>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Option<Value>, D::Error> {
-        if let Some(given) = self.given
-            && self.takes_unchanged(given)
+        if let Some(original) = self.original
+            && self.takes_unchanged(original)
         {
-            return Ok(Some(given.clone()));
+            return Ok(Some(original.clone()));
         }
-        if let Want::Type(Type::Int(int)) = self.want
+
+        if let Expected::Type(Type::Int(int)) = self.expected
             && self.errors.is_text
         {
             let json = <&RawValue>::deserialize(deserializer)?;
             return Ok(self.integer(*int, json.get()));
         }
-        match self.special().filter(|_| self.errors.is_text) {
+        if !self.errors.is_text {
+            return deserializer.deserialize_any(self);
+        }
+
+        // These types need the JSON text of the value, which a visitor does not get.
+        match self.special() {
             Some(Special::IntOrString) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
                 let value = raw::parse(json.get().as_bytes()).map_err(D::Error::custom)?;
@@ -146,12 +158,12 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
             }
             Some(Special::Quantity) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
-                self.taken(special::quantity_in(json.get()))
+                self.abort_on_error(special::quantity_in(json.get()))
             }
             Some(Special::RawExtension) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
                 let value = raw::parse(json.get().as_bytes()).map_err(D::Error::custom)?;
-                Ok(Some(value).filter(|value| !value.is_null()))
+                if value.is_null() { Ok(None) } else { Ok(Some(value)) }
             }
             _ => deserializer.deserialize_any(self),
         }
@@ -160,17 +172,17 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
 
 impl<'a> Walk<'a, '_> {
     fn special(&self) -> Option<Special> {
-        match self.want {
-            Want::Type(Type::Special(special)) => Some(*special),
+        match self.expected {
+            Expected::Type(Type::Special(special)) => Some(*special),
             _ => None,
         }
     }
 
-    /// Whether `given` is a canonical value of a type without fields.
-    fn takes_unchanged(&self, given: &Value) -> bool {
-        match self.want {
-            Want::Type(Type::String) => given.as_str().is_some(),
-            Want::Type(Type::Special(special)) => special::is_canonical(*special, given),
+    /// Whether `original` is a canonical value of a type without fields.
+    fn takes_unchanged(&self, original: &Value) -> bool {
+        match self.expected {
+            Expected::Type(Type::String) => original.as_str().is_some(),
+            Expected::Type(Type::Special(special)) => special::is_canonical(*special, original),
             _ => false,
         }
     }
@@ -182,6 +194,7 @@ impl<'a> Walk<'a, '_> {
         {
             return Some(Value::Int(number));
         }
+
         match json.as_bytes().first() {
             Some(b'n') => None,
             Some(b't' | b'f') => self.mismatch(Found::Bool),
@@ -189,9 +202,9 @@ impl<'a> Walk<'a, '_> {
             Some(b'[') => self.mismatch(Found::Array),
             Some(b'{') => self.mismatch(Found::Object),
             _ => {
-                if !self.errors.has_first() {
+                if !self.errors.has_saved_error() {
                     let text = self.errors.type_error(&format!("number {json}"), self.go_type);
-                    self.errors.remember(text);
+                    self.errors.save_error(text);
                 }
                 None
             }
@@ -200,17 +213,18 @@ impl<'a> Walk<'a, '_> {
 
     /// Records a type error; the value is skipped.
     fn mismatch(self, found: Found) -> Option<Value> {
-        if self.errors.has_first() {
+        if self.errors.has_saved_error() {
             return None;
         }
+
         let text = match self.errors.style {
             ErrorStyle::Json => {
-                let is_integer = matches!(self.want, Want::Type(Type::Int(_)));
-                self.errors.type_error(&found.json_words(is_integer), self.go_type)
+                let is_integer = matches!(self.expected, Expected::Type(Type::Int(_)));
+                self.errors.type_error(&found.json_kind(is_integer), self.go_type)
             }
-            ErrorStyle::Unstructured => unstructured_words(self.want, self.go_type, found),
+            ErrorStyle::Unstructured => unstructured_type_error(self.expected, self.go_type, found),
         };
-        self.errors.remember(text);
+        self.errors.save_error(text);
         None
     }
 
@@ -219,9 +233,10 @@ impl<'a> Walk<'a, '_> {
         if self.errors.field().is_some_and(|field| special::is_given_zero_time(field, &value)) {
             return Ok(Some(value));
         }
+
         let value = match value {
-            // Go's converter of unstructured objects prints the value and decodes it again, and floats without fraction
-            // print as integers.
+            // Go's converter of unstructured objects prints the value and decodes it again, and floats without
+            // fraction print as integers.
             Value::Float(number)
                 if self.errors.style == ErrorStyle::Unstructured && number.fract() == 0.0 =>
             {
@@ -229,54 +244,53 @@ impl<'a> Walk<'a, '_> {
             }
             value => value,
         };
-        self.taken(special::unmarshal(special, value))
+        self.abort_on_error(special::unmarshal(special, value))
     }
 
-    /// Result of such a type. An error ends decoding.
-    fn taken<E: Error>(
+    /// Result of a type that unmarshals itself. An error ends decoding.
+    fn abort_on_error<E: Error>(
         self,
-        made: Result<Option<Value>, special::UnmarshalError>,
+        result: Result<Option<Value>, special::UnmarshalError>,
     ) -> Result<Option<Value>, E> {
-        match made {
-            Ok(value) => Ok(value),
-            Err(special::UnmarshalError::Type { found, wanted }) => {
-                let text = match self.errors.style {
-                    ErrorStyle::Json => self.errors.type_error(&found, wanted),
-                    // The converter passes only the value to the type.
-                    ErrorStyle::Unstructured => {
-                        format!("json: cannot unmarshal {found} into Go value of type {wanted}")
-                    }
-                };
-                self.errors.abort(text);
-                Err(E::custom("rejected by its type"))
-            }
-            Err(special::UnmarshalError::Text(text)) => {
-                self.errors.abort(text);
-                Err(E::custom("rejected by its type"))
-            }
-        }
+        let text = match result {
+            Ok(value) => return Ok(value),
+            Err(special::UnmarshalError::Type { found, wanted }) => match self.errors.style {
+                ErrorStyle::Json => self.errors.type_error(&found, wanted),
+                // The converter passes only the value to the type.
+                ErrorStyle::Unstructured => {
+                    format!("json: cannot unmarshal {found} into Go value of type {wanted}")
+                }
+            },
+            Err(special::UnmarshalError::Text(text)) => text,
+        };
+
+        self.errors.abort(text);
+        Err(E::custom("rejected by its type"))
     }
 
     fn number<E: Error>(self, number: Value) -> Result<Option<Value>, E> {
         if let Some(special) = self.special() {
             return self.unmarshal(special, number);
         }
+
         let wraps = self.errors.style == ErrorStyle::Unstructured;
-        match (self.want, &number) {
-            (Want::Type(Type::Int(int)), Value::Int(value)) if int.fits(*value) => Ok(Some(number)),
-            (Want::Type(Type::Int(int)), Value::Int(value)) if wraps => {
+        match (self.expected, &number) {
+            (Expected::Type(Type::Int(int)), Value::Int(value)) if int.fits(*value) => Ok(Some(number)),
+            (Expected::Type(Type::Int(int)), Value::Int(value)) if wraps => {
                 Ok(Some(Value::Int(int.wrap(*value))))
             }
-            (Want::Type(Type::Int(int)), Value::Float(value)) if wraps && value.fract() == 0.0 => {
+            (Expected::Type(Type::Int(int)), Value::Float(value)) if wraps && value.fract() == 0.0 => {
                 // Go converts floats outside the range of int64 to the lowest integer.
                 let whole = if value.abs() < I64_END { *value as i64 } else { i64::MIN };
                 Ok(Some(Value::Int(int.wrap(whole))))
             }
-            (Want::Type(Type::Int(_)), Value::Float(value)) if *value == 0.0 && value.is_sign_negative() => {
+            (Expected::Type(Type::Int(_)), Value::Float(value))
+                if *value == 0.0 && value.is_sign_negative() =>
+            {
                 Ok(Some(Value::Int(0)))
             }
-            (Want::Type(Type::Float), Value::Int(value)) => Ok(Some(Value::Float(*value as f64))),
-            (Want::Type(Type::Float), _) => Ok(Some(number)),
+            (Expected::Type(Type::Float), Value::Int(value)) => Ok(Some(Value::Float(*value as f64))),
+            (Expected::Type(Type::Float), _) => Ok(Some(number)),
             (_, Value::Int(value)) => Ok(self.mismatch(Found::Int(*value))),
             (_, Value::Float(value)) => Ok(self.mismatch(Found::Float(*value))),
             _ => Ok(self.mismatch(Found::Int(0))),
@@ -300,9 +314,9 @@ impl<'de, 'a> Visitor<'de> for Walk<'a, '_> {
     }
 
     fn visit_bool<E: Error>(self, flag: bool) -> Result<Option<Value>, E> {
-        match self.want {
-            Want::Type(Type::Bool) => Ok(Some(Value::Bool(flag))),
-            Want::Type(Type::Special(special)) => self.unmarshal(*special, Value::Bool(flag)),
+        match self.expected {
+            Expected::Type(Type::Bool) => Ok(Some(Value::Bool(flag))),
+            Expected::Type(Type::Special(special)) => self.unmarshal(*special, Value::Bool(flag)),
             _ => Ok(self.mismatch(Found::Bool)),
         }
     }
@@ -320,34 +334,34 @@ impl<'de, 'a> Visitor<'de> for Walk<'a, '_> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Option<Value>, E> {
-        match self.want {
-            Want::Type(Type::String) => Ok(Some(Value::from(text))),
-            Want::Type(Type::Bytes) => match special::bytes(text) {
+        match self.expected {
+            Expected::Type(Type::String) => Ok(Some(Value::from(text))),
+            Expected::Type(Type::Bytes) => match special::bytes(text) {
                 Ok(value) => Ok(Some(value)),
                 Err(error) => {
                     let prefix = match self.errors.style {
                         ErrorStyle::Json => "",
                         ErrorStyle::Unstructured => "error decoding from json: ",
                     };
-                    self.errors.remember(format!("{prefix}{error}"));
+                    self.errors.save_error(format!("{prefix}{error}"));
                     Ok(None)
                 }
             },
-            Want::Type(Type::Special(special)) => self.unmarshal(*special, Value::from(text)),
+            Expected::Type(Type::Special(special)) => self.unmarshal(*special, Value::from(text)),
             _ => Ok(self.mismatch(Found::String)),
         }
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Option<Value>, A::Error> {
-        match self.want {
-            Want::Type(Type::List(list)) => self.list(list, seq),
-            Want::Type(Type::Bytes) => {
+        match self.expected {
+            Expected::Type(Type::List(list)) => self.list(list, seq),
+            Expected::Type(Type::Bytes) => {
                 let numbers = self.list(&BYTE_LIST, seq)?.unwrap_or_default();
                 let numbers = numbers.items_at(&[]).iter().filter_map(Value::as_int);
                 let bytes: Vec<u8> = numbers.filter_map(|number| u8::try_from(number).ok()).collect();
                 Ok(Some(special::encoded(&bytes)))
             }
-            Want::Type(Type::Special(special)) => {
+            Expected::Type(Type::Special(special)) => {
                 let mut list = List::new();
                 while let Some(item) = seq.next_element::<Value>()? {
                     list.push(item);
@@ -362,11 +376,11 @@ impl<'de, 'a> Visitor<'de> for Walk<'a, '_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Option<Value>, A::Error> {
-        match self.want {
-            Want::Struct(ty) => self.structure(ty, access),
-            Want::Type(Type::Struct(ty)) => self.structure(ty, access),
-            Want::Type(Type::Map(map)) => self.map(map, access),
-            Want::Type(Type::Special(special)) => {
+        match self.expected {
+            Expected::Struct(ty) => self.structure(ty, access),
+            Expected::Type(Type::Struct(ty)) => self.structure(ty, access),
+            Expected::Type(Type::Map(map)) => self.map(map, access),
+            Expected::Type(Type::Special(special)) => {
                 let mut entries: Vec<(Str, Value)> = Vec::new();
                 while let Some(entry) = access.next_entry()? {
                     entries.push(entry);
@@ -387,51 +401,60 @@ impl<'a> Walk<'a, '_> {
         ty: &'a Struct,
         mut access: A,
     ) -> Result<Option<Value>, A::Error> {
-        let mut slots = former_slots(ty, self.former.as_ref());
+        let mut slots = previous_slots(ty, self.previous.as_ref());
         let mut seen: SmallVec<[u64; 2]> = SmallVec::from_elem(0, ty.fields().len() / 64 + 1);
+
         while let Some(key) = access.next_key_seed(FieldKey(ty))? {
-            let (at, field) = match key {
-                Key::Field(at, field) => (at, field),
+            let (index, field) = match key {
+                Key::Field(index, field) => (index, field),
                 Key::Unknown(name) => {
                     self.errors.unknown(&name);
                     access.next_value::<IgnoredAny>()?;
                     continue;
                 }
             };
-            let again = seen[at / 64] & (1 << (at % 64)) != 0;
-            seen[at / 64] |= 1 << (at % 64);
-            if again {
+
+            let is_duplicate = seen[index / 64] & (1 << (index % 64)) != 0;
+            seen[index / 64] |= 1 << (index % 64);
+            if is_duplicate {
                 self.errors.duplicate(&field.name);
             }
-            let former = if again || self.former.is_some() { take(&mut slots, at) } else { None };
+
+            let previous =
+                if is_duplicate || self.previous.is_some() { take_slot(&mut slots, index) } else { None };
             self.errors.enter(Step::Field(ty, field));
             let walk = Walk {
-                want: Want::Type(&field.ty),
+                expected: Expected::Type(&field.ty),
                 go_type: &field.go_type,
-                former: former.clone(),
-                given: self.given.and_then(|given| given.get(&field.name)),
+                previous: previous.clone(),
+                original: self.original.and_then(|original| original.get(&field.name)),
                 errors: &mut *self.errors,
             };
             let value = access.next_value_seed(walk)?;
             self.errors.leave();
+
             // Null clears values that can be nil, and leaves others unchanged.
-            if let Some(value) = value.or(former.filter(|_| !is_nillable(field))) {
-                slots.push((u16::try_from(at).unwrap_or(u16::MAX), value));
+            let value = if is_nillable(field) { value } else { value.or(previous) };
+            if let Some(value) = value {
+                slots.push((u16::try_from(index).unwrap_or(u16::MAX), value));
             }
         }
+
         Ok(Some(assemble(ty, slots)))
     }
 
     fn list<'de, A: SeqAccess<'de>>(self, ty: &'a ListType, mut seq: A) -> Result<Option<Value>, A::Error> {
         let go_type = item_go_type(self.go_type, &ty.item);
         let mut list = List::with_capacity(seq.size_hint().unwrap_or(0).min(DEPTH_MAX));
+
         loop {
             self.errors.enter(Step::Index(list.len()));
-            let want = Want::Type(&ty.item);
-            let given = self.given.and_then(|given| given.items_at(&[]).get(list.len()));
-            let walk = Walk { want, go_type, former: None, given, errors: &mut *self.errors };
+            let expected = Expected::Type(&ty.item);
+            let original = self.original.and_then(|original| original.items_at(&[]).get(list.len()));
+            let walk = Walk { expected, go_type, previous: None, original, errors: &mut *self.errors };
             let item = seq.next_element_seed(walk)?;
             self.errors.leave();
+
             match item {
                 Some(item) => list.push(item.unwrap_or_else(|| nil_item(ty.pointer_items, &ty.item))),
                 None => return Ok(Some(Value::List(list))),
@@ -441,44 +464,47 @@ impl<'a> Walk<'a, '_> {
 
     fn map<'de, A: MapAccess<'de>>(self, ty: &'a MapType, mut access: A) -> Result<Option<Value>, A::Error> {
         let go_type = item_go_type(self.go_type, &ty.value);
-        let former = self.former.as_ref().and_then(Value::as_map).into_iter().flat_map(Map::iter);
+        let previous = self.previous.as_ref().and_then(Value::as_map).into_iter().flat_map(Map::iter);
         let mut entries: Vec<(Str, Value)> =
-            former.map(|(key, value)| (key.clone(), value.clone())).collect();
-        let mut keys = std::collections::HashSet::new();
+            previous.map(|(key, value)| (key.clone(), value.clone())).collect();
+
+        let mut seen = std::collections::HashSet::new();
         while let Some(key) = access.next_key::<Str>()? {
-            if !keys.insert(key.clone()) {
+            if !seen.insert(key.clone()) {
                 self.errors.duplicate(&key);
             }
+
             self.errors.enter(Step::Key(key.clone()));
-            let want = Want::Type(&ty.value);
-            let given = self.given.and_then(|given| given.get(&key));
-            let walk = Walk { want, go_type, former: None, given, errors: &mut *self.errors };
+            let expected = Expected::Type(&ty.value);
+            let original = self.original.and_then(|original| original.get(&key));
+            let walk = Walk { expected, go_type, previous: None, original, errors: &mut *self.errors };
             let value = access.next_value_seed(walk)?;
             self.errors.leave();
             entries.push((key, value.unwrap_or_else(|| nil_item(false, &ty.value))));
         }
+
         let mut map = Map::from_entries(entries, |_| {});
         map.sort();
-        if let Some(Value::Map(given)) = self.given {
-            map = map.with_key_bytes_of(given);
+        if let Some(Value::Map(original)) = self.original {
+            map = map.with_key_bytes_of(original);
         }
         Ok(Some(Value::Map(map)))
     }
 }
 
 /// Fields of an earlier duplicate, which stay unless the later one has them too.
-fn former_slots(ty: &Struct, former: Option<&Value>) -> Slots {
-    let members = former.and_then(Value::as_map).into_iter().flat_map(Map::iter);
+fn previous_slots(ty: &Struct, previous: Option<&Value>) -> Slots {
+    let members = previous.and_then(Value::as_map).into_iter().flat_map(Map::iter);
     let slots = members.filter_map(|(name, value)| {
-        let (at, _) = ty.field(name)?;
-        Some((u16::try_from(at).ok()?, value.clone()))
+        let (index, _) = ty.field(name)?;
+        Some((u16::try_from(index).ok()?, value.clone()))
     });
     slots.collect()
 }
 
-fn take(slots: &mut Slots, at: usize) -> Option<Value> {
-    let found = slots.iter().position(|(slot, _)| usize::from(*slot) == at)?;
-    Some(slots.swap_remove(found).1)
+fn take_slot(slots: &mut Slots, index: usize) -> Option<Value> {
+    let position = slots.iter().position(|(slot, _)| usize::from(*slot) == index)?;
+    Some(slots.swap_remove(position).1)
 }
 
 fn is_nillable(field: &Field) -> bool {
@@ -538,7 +564,7 @@ impl<'a> Visitor<'_> for FieldKey<'a> {
 
     fn visit_str<E: Error>(self, name: &str) -> Result<Key<'a>, E> {
         Ok(match self.0.field(name) {
-            Some((at, field)) => Key::Field(at, field),
+            Some((index, field)) => Key::Field(index, field),
             None => Key::Unknown(name.to_owned()),
         })
     }
