@@ -18,7 +18,7 @@ impl JsonPath {
     ///
     /// Upstream: jsonpath.JSONPath.FindResults
     pub fn first<'a>(&'a self, document: &'a Value, steps: &mut usize) -> Option<&'a Value> {
-        evaluate(&self.0, vec![document], steps).ok()?.first().copied()
+        eval_list(&self.0, vec![document], steps).ok()?.first().copied()
     }
 }
 
@@ -27,55 +27,55 @@ fn spend(steps: &mut usize, count: usize) -> Result<(), SearchError> {
     if *steps == 0 { Err(SearchError) } else { Ok(()) }
 }
 
-fn evaluate<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Matches<'a> {
-    spend(steps, from.len())?;
-    nodes.iter().try_fold(from, |values, node| step(node, &values, steps))
+fn eval_list<'a>(nodes: &'a [Node], input: Vec<&'a Value>, steps: &mut usize) -> Matches<'a> {
+    spend(steps, input.len())?;
+    nodes.iter().try_fold(input, |values, node| walk(node, &values, steps))
 }
 
-fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Matches<'a> {
-    spend(steps, 1 + values.len())?;
+fn walk<'a>(node: &'a Node, input: &[&'a Value], steps: &mut usize) -> Matches<'a> {
+    spend(steps, 1 + input.len())?;
 
-    let present = values.iter().copied().filter(|value| !value.is_null());
-    let mut found = Vec::new();
+    let non_null = input.iter().copied().filter(|value| !value.is_null());
+    let mut results = Vec::new();
     match node {
-        Node::Field(name) => found.extend(present.filter_map(|value| value.get(name))),
+        Node::Field(name) => results.extend(non_null.filter_map(|value| value.get(name))),
         Node::Wildcard => {
-            for value in present {
-                found.extend(children(value, steps)?);
+            for value in non_null {
+                results.extend(children(value, steps)?);
             }
         }
-        Node::Descend => {
-            for value in present {
-                descend(value, &mut found, steps)?;
+        Node::Recursive => {
+            for value in non_null {
+                eval_recursive(value, &mut results, steps)?;
             }
         }
         Node::Slice(slice) => {
-            for value in present {
-                let before = found.len();
-                items(slice, value, &mut found)?;
-                spend(steps, found.len() - before)?;
+            for value in non_null {
+                let previous_len = results.len();
+                eval_array(slice, value, &mut results)?;
+                spend(steps, results.len() - previous_len)?;
             }
         }
         Node::Filter(filter) => {
-            for value in values {
+            for value in input {
                 let Value::List(list) = value else { return Err(SearchError) };
                 for item in list.iter() {
-                    if passes(filter, item, steps)? {
-                        found.push(item);
+                    if matches_filter(filter, item, steps)? {
+                        results.push(item);
                     }
                 }
             }
         }
         Node::Union(paths) => {
             for path in paths {
-                found.extend(evaluate(path, values.to_vec(), steps)?);
+                results.extend(eval_list(path, input.to_vec(), steps)?);
             }
         }
-        Node::Text(text) => found.push(text),
-        Node::Literal(value) => found.resize(values.len(), value),
-        Node::Word => return Err(SearchError),
+        Node::Text(text) => results.push(text),
+        Node::Literal(value) => results.resize(input.len(), value),
+        Node::Identifier => return Err(SearchError),
     }
-    Ok(found)
+    Ok(results)
 }
 
 fn children<'a>(value: &'a Value, steps: &mut usize) -> Matches<'a> {
@@ -89,52 +89,64 @@ fn children<'a>(value: &'a Value, steps: &mut usize) -> Matches<'a> {
 }
 
 /// Adds the value and those below it that have members or items.
-fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>, steps: &mut usize) -> Result<(), SearchError> {
+fn eval_recursive<'a>(
+    value: &'a Value,
+    results: &mut Vec<&'a Value>,
+    steps: &mut usize,
+) -> Result<(), SearchError> {
     let children = children(value, steps)?;
     if !children.is_empty() {
-        found.push(value);
+        results.push(value);
     }
-    children.into_iter().try_for_each(|child| descend(child, found, steps))
+    children.into_iter().try_for_each(|child| eval_recursive(child, results, steps))
 }
 
 /// Adds the items of a slice. Negative positions count from the end.
-fn items<'a>(slice: &Slice, value: &'a Value, found: &mut Vec<&'a Value>) -> Result<(), SearchError> {
+fn eval_array<'a>(slice: &Slice, value: &'a Value, results: &mut Vec<&'a Value>) -> Result<(), SearchError> {
     let Value::List(list) = value else { return Err(SearchError) };
+
     let length = i64::try_from(list.len()).unwrap_or(i64::MAX);
-    let from_end = |at: i64| if at < 0 { at + length } else { at };
-    let start = from_end(slice.start);
+    let resolve = |index: i64| if index < 0 { index + length } else { index };
+    let start = resolve(slice.start);
     let end = match slice.end {
         // The last item is at -1, and the slice ends at 0 then.
         End::One if slice.start == -1 => length,
-        End::One => from_end(slice.start + 1),
+        End::One => resolve(slice.start + 1),
         End::Last => length,
-        End::At(end) => from_end(end),
+        End::At(end) => resolve(end),
     };
+
     if start == end {
         return Ok(());
     }
-    let is_position = |at: i64| (0..=length).contains(&at);
-    if start >= length || !is_position(start) || !is_position(end) || start > end || slice.step <= 0 {
+
+    let is_in_bounds = |index: i64| (0..=length).contains(&index);
+    if start >= length || !is_in_bounds(start) || !is_in_bounds(end) || start > end || slice.step <= 0 {
         return Err(SearchError);
     }
-    let bound = |at: i64| usize::try_from(at).map_err(|_| SearchError);
-    found.extend(list[bound(start)?..bound(end)?].iter().step_by(bound(slice.step)?));
+
+    let to_usize = |index: i64| usize::try_from(index).map_err(|_| SearchError);
+    results.extend(list[to_usize(start)?..to_usize(end)?].iter().step_by(to_usize(slice.step)?));
     Ok(())
 }
 
-fn passes(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, SearchError> {
+fn matches_filter(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, SearchError> {
     spend(steps, 1)?;
-    let left = evaluate(&filter.left, vec![item], steps);
+
+    let left = eval_list(&filter.left, vec![item], steps);
     let Some((operator, right)) = &filter.compared else {
         return Ok(left.is_ok_and(|left| !left.is_empty()));
     };
-    let right = evaluate(right, vec![item], steps);
+
+    let right = eval_list(right, vec![item], steps);
     let (left, right) = match (&left?[..], &right?[..]) {
         ([], _) | (_, []) => return Ok(false),
         ([left], [right]) => (*left, *right),
         _ => return Err(SearchError),
     };
+
     let ordering = compare(left, right).ok_or(SearchError)?;
+    // Booleans can only be tested for equality.
     let has_order = !matches!(left, Value::Bool(_));
     match operator.as_str() {
         "==" => Ok(ordering.is_eq()),
@@ -170,7 +182,8 @@ mod tests {
                 "e":[],"x":[10,11,12,13]}"#,
         )
         .unwrap();
-        for (path, found) in [
+
+        for (path, expected) in [
             (".a.b", Some("1")),
             ("$.a['c\\.d']", Some("2")),
             (".a.c\\.d", Some("2")),
@@ -201,7 +214,8 @@ mod tests {
             let parsed = JsonPath::parse(path).unwrap();
             let value =
                 parsed.first(&document, &mut 1_000).map(|value| String::from_utf8(to_json(value)).unwrap());
-            assert_eq!(value.as_deref(), found, "{path}");
+
+            assert_eq!(value.as_deref(), expected, "{path}");
         }
     }
 }

@@ -17,7 +17,7 @@ enum Node {
     /// All members or items.
     Wildcard,
     /// The value and all containers below it.
-    Descend,
+    Recursive,
     /// Items of a list.
     Slice(Slice),
     /// Items of a list for which a condition is true.
@@ -28,8 +28,8 @@ enum Node {
     Text(Value),
     /// Number or boolean, once for each value found before.
     Literal(Value),
-    /// Word that only templates of kubectl can have, such as `range`.
-    Word,
+    /// Identifier that only templates of kubectl can have, such as `range`.
+    Identifier,
 }
 
 /// `[start:end:step]`

@@ -55,30 +55,32 @@ impl Draft {
     pub(super) fn find(&mut self, path: &str) -> Result<Location, ErrorMessage> {
         let (parents, key) = path.rsplit_once('/').ok_or(MISSING)?;
         let mut container = self.enter(None)?;
-        for part in parents.split('/').skip(1) {
-            container = self.enter(Some(&Location { container, key: unescape(part) }))?;
+        for token in parents.split('/').skip(1) {
+            container = self.enter(Some(&Location { container, key: unescape(token) }))?;
         }
         Ok(Location { container, key: unescape(key) })
     }
 
     /// Opens the container at `location`, or the whole document; returns its index.
     fn enter(&mut self, location: Option<&Location>) -> Result<usize, ErrorMessage> {
-        let next = self.open.len();
+        let new_position = self.open.len();
         let node = match location {
             None => &mut self.root,
             Some(location) => self.open[location.container].get_mut(&location.key)?,
         };
+
         let container = match node {
-            Node::Open(at) => return Ok(*at),
+            Node::Open(position) => return Ok(*position),
             Node::Closed(Value::Map(map)) => {
                 Container::Map(map.take().map(|(key, value)| (key, Node::Closed(value))).collect())
             }
             Node::Closed(Value::List(list)) => Container::List(list.take().map(Node::Closed).collect()),
             Node::Closed(_) => return Err(MISSING),
         };
-        *node = Node::Open(next);
+
+        *node = Node::Open(new_position);
         self.open.push(container);
-        Ok(next)
+        Ok(new_position)
     }
 
     /// Value at `location`; null for a missing member of a map.
@@ -92,8 +94,8 @@ impl Draft {
                 format!("Unable to remove nonexistent key: {}: {MISSING}", location.key).into()
             }),
             Container::List(items) => {
-                let at = index(&location.key, items.len())?;
-                Ok(items.remove(at))
+                let position = parse_index(&location.key, items.len())?;
+                Ok(items.remove(position))
             }
         }
     }
@@ -101,10 +103,12 @@ impl Draft {
     /// Replaces an item of a list; sets a member of a map.
     pub(super) fn set(&mut self, location: Location, node: Node) -> Result<(), ErrorMessage> {
         match &mut self.open[location.container] {
-            Container::Map(members) => drop(members.insert(location.key.into(), node)),
+            Container::Map(members) => {
+                members.insert(location.key.into(), node);
+            }
             Container::List(items) => {
-                let at = index(&location.key, items.len())?;
-                items.set(at, node);
+                let position = parse_index(&location.key, items.len())?;
+                items.set(position, node);
             }
         }
         Ok(())
@@ -113,11 +117,13 @@ impl Draft {
     /// Inserts an item into a list; sets a member of a map.
     pub(super) fn add(&mut self, location: Location, node: Node) -> Result<(), ErrorMessage> {
         match &mut self.open[location.container] {
-            Container::Map(members) => drop(members.insert(location.key.into(), node)),
+            Container::Map(members) => {
+                members.insert(location.key.into(), node);
+            }
             Container::List(items) if location.key == "-" => items.push_back(node),
             Container::List(items) => {
-                let at = index(&location.key, items.len() + 1)?;
-                items.insert(at, node);
+                let position = parse_index(&location.key, items.len() + 1)?;
+                items.insert(position, node);
             }
         }
         Ok(())
@@ -125,11 +131,12 @@ impl Draft {
 
     /// Whether `node` equals `value`, in time proportional to `value`.
     pub(super) fn equals(&self, node: &Node, value: &Value) -> bool {
-        let at = match node {
+        let position = match node {
             Node::Closed(found) => return found == value,
-            Node::Open(at) => *at,
+            Node::Open(position) => *position,
         };
-        match (&self.open[at], value) {
+
+        match (&self.open[position], value) {
             (Container::Map(members), Value::Map(map)) => {
                 members.len() == map.len()
                     && map
@@ -157,13 +164,14 @@ impl Draft {
     }
 
     fn value_within(&self, node: &Node, levels: usize) -> Result<Value, ErrorMessage> {
-        let at = match node {
+        let position = match node {
             Node::Closed(value) if value.nests_within(levels) => return Ok(value.clone()),
             Node::Closed(_) => return Err(TOO_DEEP),
-            Node::Open(at) => *at,
+            Node::Open(position) => *position,
         };
+
         let levels = levels.checked_sub(1).ok_or(TOO_DEEP)?;
-        match &self.open[at] {
+        match &self.open[position] {
             Container::Map(members) => {
                 let mut map = Map::with_capacity(members.len());
                 for (key, node) in members {
@@ -186,7 +194,7 @@ impl Container {
     fn get(&self, key: &str) -> Result<Node, ErrorMessage> {
         match self {
             Container::Map(members) => Ok(members.get(key).cloned().unwrap_or(Node::Closed(Value::Null))),
-            Container::List(items) => Ok(items[index(key, items.len())?].clone()),
+            Container::List(items) => Ok(items[parse_index(key, items.len())?].clone()),
         }
     }
 
@@ -194,33 +202,35 @@ impl Container {
         match self {
             Container::Map(members) => members.get_mut(key).ok_or(MISSING),
             Container::List(items) => {
-                let at = index(key, items.len())?;
-                items.get_mut(at).ok_or(MISSING)
+                let position = parse_index(key, items.len())?;
+                items.get_mut(position).ok_or(MISSING)
             }
         }
     }
 }
 
 /// Index in a list of `length` items; negative ones count from the end.
-fn index(text: &str, length: usize) -> Result<usize, ErrorMessage> {
+fn parse_index(text: &str, length: usize) -> Result<usize, ErrorMessage> {
     let number: i64 =
         text.parse().map_err(|_| format!("strconv.Atoi: parsing {}: invalid syntax", go_quote(text)))?;
-    let at = if number < 0 { number + i64::try_from(length).unwrap_or(i64::MAX) } else { number };
-    let at = usize::try_from(at).ok().filter(|at| *at < length);
-    at.ok_or_else(|| format!("Unable to access invalid index: {number}: invalid index referenced").into())
+
+    let position = if number < 0 { number + i64::try_from(length).unwrap_or(i64::MAX) } else { number };
+    let position = usize::try_from(position).ok().filter(|position| *position < length);
+    position
+        .ok_or_else(|| format!("Unable to access invalid index: {number}: invalid index referenced").into())
 }
 
 /// Decodes an element of a JSON pointer (RFC 6901): `~1` is a slash, `~0` a tilde.
-fn unescape(part: &str) -> String {
-    let mut pieces = part.split('~');
+fn unescape(token: &str) -> String {
+    let mut pieces = token.split('~');
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let (letter, rest) = match piece.as_bytes().first() {
+        let (character, rest) = match piece.as_bytes().first() {
             Some(b'0') => ('~', &piece[1..]),
             Some(b'1') => ('/', &piece[1..]),
             _ => ('~', piece),
         };
-        text.push(letter);
+        text.push(character);
         text.push_str(rest);
     }
     text

@@ -51,12 +51,14 @@ impl JsonPatch {
                 return Err(malformed(text));
             }
         };
+
         if list.len() > OPERATIONS_MAX {
-            let given = list.len();
+            let count = list.len();
             let text =
-                format!("The allowed maximum operations in a JSON patch is {OPERATIONS_MAX}, got {given}");
+                format!("The allowed maximum operations in a JSON patch is {OPERATIONS_MAX}, got {count}");
             return Err(PatchError::TooLarge(text));
         }
+
         let operations: Result<Vec<Operation>, String> = list.iter().map(Operation::read).collect();
         operations.map(JsonPatch).map_err(malformed)
     }
@@ -71,7 +73,7 @@ impl JsonPatch {
         for operation in &self.0 {
             operation.apply(&mut draft, &mut copied)?;
         }
-        draft.value(draft.root()).map_err(|why| PatchError::DoesNotApply(why.into_owned()))
+        draft.value(draft.root()).map_err(|error| PatchError::DoesNotApply(error.into_owned()))
     }
 }
 
@@ -85,7 +87,7 @@ impl Operation {
             let kind = item.json_kind();
             return Err(format!("json: cannot unmarshal {kind} into Go value of type handlers.jsonPatchOp"));
         };
-        let text = |key: &str| match map.get(key) {
+        let string_field = |key: &str| match map.get(key) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::String(text)) => Ok(Some(text.to_string())),
             Some(other) => Err(format!(
@@ -93,10 +95,11 @@ impl Operation {
                 other.json_kind()
             )),
         };
+
         Ok(Operation {
-            op: text("op")?.unwrap_or_default(),
-            path: text("path")?,
-            from: text("from")?,
+            op: string_field("op")?.unwrap_or_default(),
+            path: string_field("path")?,
+            from: string_field("from")?,
             value: map.get("value").cloned().unwrap_or_default(),
         })
     }
@@ -104,42 +107,52 @@ impl Operation {
     /// Webhooks and policies report these errors, so they have the words of kube-apiserver's library.
     fn apply(&self, draft: &mut Draft, copied: &mut usize) -> Result<(), PatchError> {
         let op = self.op.as_str();
-        let fail = PatchError::DoesNotApply;
+        let does_not_apply = PatchError::DoesNotApply;
         if !matches!(op, "add" | "remove" | "replace" | "test" | "move" | "copy") {
-            return Err(fail(format!("Unexpected kind: {}", if op.is_empty() { "unknown" } else { op })));
+            let kind = if op.is_empty() { "unknown" } else { op };
+            return Err(does_not_apply(format!("Unexpected kind: {kind}")));
         }
-        let undecoded = |field: &str| fail(format!("{op} operation failed to decode {field}: {MISSING}"));
-        let path = self.path.as_deref().ok_or_else(|| undecoded("path"))?;
-        let missing =
-            |what: &str, at: &str| fail(format!("{op} operation does not apply: {what}: {at}: {MISSING}"));
-        let failed = |at: &str, why: ErrorMessage| fail(format!("error in {op} for path: '{at}': {why}"));
+
+        let undecodable =
+            |field: &str| does_not_apply(format!("{op} operation failed to decode {field}: {MISSING}"));
+        let path = self.path.as_deref().ok_or_else(|| undecodable("path"))?;
+        let missing = |what: &str, path: &str| {
+            does_not_apply(format!("{op} operation does not apply: {what}: {path}: {MISSING}"))
+        };
+        let failed = |path: &str, error: ErrorMessage| {
+            does_not_apply(format!("error in {op} for path: '{path}': {error}"))
+        };
         let value = || Node::Closed(self.value.clone());
+
         match op {
             "add" | "remove" => {
-                let place =
+                let location =
                     draft.find(path).map_err(|_| missing("doc is missing path", &format!("\"{path}\"")))?;
-                let done =
-                    if op == "add" { draft.add(place, value()) } else { draft.remove(&place).map(drop) };
-                done.map_err(|why| failed(path, why))
+                let result = if op == "add" {
+                    draft.add(location, value())
+                } else {
+                    draft.remove(&location).map(drop)
+                };
+                result.map_err(|error| failed(path, error))
             }
             "replace" if path.is_empty() => {
                 if !matches!(self.value, Value::Map(_) | Value::List(_)) {
-                    return Err(fail("replace operation value must be object or array".to_owned()));
+                    return Err(does_not_apply("replace operation value must be object or array".to_owned()));
                 }
                 *draft = Draft::new(self.value.clone());
                 Ok(())
             }
             "replace" => {
-                let place = draft.find(path).map_err(|_| missing("doc is missing path", path))?;
-                draft.get(&place).map_err(|_| missing("doc is missing key", path))?;
-                draft.set(place, value()).map_err(|why| failed(path, why))
+                let location = draft.find(path).map_err(|_| missing("doc is missing path", path))?;
+                draft.get(&location).map_err(|_| missing("doc is missing key", path))?;
+                draft.set(location, value()).map_err(|error| failed(path, error))
             }
             "test" => {
                 let node = match path {
                     "" => draft.root().clone(),
                     path => {
-                        let place = draft.find(path).map_err(|_| missing("is missing path", path))?;
-                        draft.get(&place).map_err(|why| failed(path, why))?
+                        let location = draft.find(path).map_err(|_| missing("is missing path", path))?;
+                        draft.get(&location).map_err(|error| failed(path, error))?
                     }
                 };
                 if draft.equals(&node, &self.value) {
@@ -149,12 +162,15 @@ impl Operation {
                 }
             }
             _ => {
-                let from = self.from.as_deref().ok_or_else(|| undecoded("from"))?;
+                let from = self.from.as_deref().ok_or_else(|| undecodable("from"))?;
                 let source = draft.find(from).map_err(|_| missing("doc is missing from path", from))?;
                 let node = if op == "move" { draft.remove(&source) } else { copy(draft, &source, copied) };
-                let node = node.map_err(|why| failed(if op == "move" { &source.key } else { from }, why))?;
-                let place = draft.find(path).map_err(|_| missing("doc is missing destination path", path))?;
-                draft.add(place, node).map_err(|why| failed(path, why))
+                let node =
+                    node.map_err(|error| failed(if op == "move" { &source.key } else { from }, error))?;
+
+                let location =
+                    draft.find(path).map_err(|_| missing("doc is missing destination path", path))?;
+                draft.add(location, node).map_err(|error| failed(path, error))
             }
         }
     }
@@ -177,8 +193,8 @@ mod tests {
 
     fn patched(target: &str, patch: &str) -> Result<String, PatchError> {
         let document = JsonPatch::parse(patch.as_bytes())?;
-        let made = document.apply(&parse(target.as_bytes()).unwrap())?;
-        Ok(String::from_utf8(to_json(&made)).unwrap())
+        let result = document.apply(&parse(target.as_bytes()).unwrap())?;
+        Ok(String::from_utf8(to_json(&result)).unwrap())
     }
 
     #[test]
@@ -230,10 +246,12 @@ mod tests {
                 "{patch}: {error}"
             );
         }
+
         assert_eq!(
             patched("{}", "{}").unwrap_err().to_string(),
             "error decoding patch: json: cannot unmarshal object into Go value of type []handlers.jsonPatchOp"
         );
+
         let many = format!("[{}]", vec![r#"{"op":"test","path":"/a"}"#; OPERATIONS_MAX + 1].join(","));
         assert!(matches!(patched("{}", &many), Err(PatchError::TooLarge(_))));
     }
@@ -241,8 +259,8 @@ mod tests {
     /// Each copy doubles the depth. Without a limit, the last one would overflow the stack.
     #[test]
     fn rejects_copies_that_nest_too_deeply() {
-        let copies = (0..18).map(|turn| {
-            let innermost = "/0".repeat((1 << turn) - 1);
+        let copies = (0..18).map(|round| {
+            let innermost = "/0".repeat((1 << round) - 1);
             format!(r#"{{"op":"copy","from":"/a","path":"/a{innermost}/-"}}"#)
         });
         let patch = format!("[{}]", copies.collect::<Vec<_>>().join(","));

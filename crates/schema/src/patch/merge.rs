@@ -20,26 +20,28 @@ pub fn parse(bytes: &[u8]) -> Result<Value, PatchError> {
 /// # Errors
 /// None for a patch from [`parse`].
 pub fn apply(target: &Value, patch: &Value) -> Result<Value, PatchError> {
-    Ok(merged(target, patch))
+    Ok(merge_value(target, patch))
 }
 
-fn merged(target: &Value, patch: &Value) -> Value {
+fn merge_value(target: &Value, patch: &Value) -> Value {
     let (map, patch) = match (target, patch) {
         (Value::Map(map), Value::Map(patch)) => (map, patch),
         // Only a patch that replaces an object keeps nulls in lists.
         (Value::Map(_), patch) => return patch.clone(),
         (_, patch) => return without_nulls(patch),
     };
+
     let mut map = map.clone();
     let mut removed: Vec<&str> = Vec::new();
     let mut added: Vec<(Str, Value)> = Vec::new();
     for (key, change) in patch.iter() {
         match (change, map.get_mut(key)) {
             (Value::Null, _) => removed.push(key),
-            (change, Some(place)) => *place = merged(place, change),
+            (change, Some(current)) => *current = merge_value(current, change),
             (change, None) => added.push((key.clone(), without_nulls(change))),
         }
     }
+
     map.remove_all(removed);
     map.extend(added);
     // Upstream uses maps for patched objects, which errors print sorted by key.
@@ -89,9 +91,10 @@ mod tests {
             (r#"{"a":{}}"#, r#"{"a":[{"c":null}]}"#, r#"{"a":[{"c":null}]}"#),
         ] {
             let target = pintle_meta::value::parse(target.as_bytes()).unwrap();
-            let made = apply(&target, &parse(patch.as_bytes()).unwrap()).unwrap();
-            assert_eq!(to_json(&made), want.as_bytes(), "{patch}");
+            let patched = apply(&target, &parse(patch.as_bytes()).unwrap()).unwrap();
+            assert_eq!(to_json(&patched), want.as_bytes(), "{patch}");
         }
+
         assert_eq!(parse(b"null").unwrap_err().to_string(), "Invalid JSON Patch");
     }
 

@@ -13,7 +13,7 @@ use std::hash::{BuildHasher, RandomState};
 /// Errors that are reported for a patch, as in kube-apiserver.
 const FINDINGS_MAX: usize = 100;
 /// Members of an operation.
-const OPERATION: [&[u8]; 4] = [b"op", b"path", b"from", b"value"];
+const OPERATION_FIELDS: [&[u8]; 4] = [b"op", b"path", b"from", b"value"];
 /// Keys of a map that are compared one by one; more are hashed.
 const FEW_KEYS: usize = 24;
 /// Open containers for which a scan has room at its start.
@@ -22,8 +22,8 @@ const USUAL_DEPTH: usize = 12;
 /// Structure of a patch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Shape {
-    #[default]
     /// Members of the document: merge patches.
+    #[default]
     Members,
     /// A list of operations: JSON patches.
     Operations,
@@ -38,18 +38,18 @@ pub fn findings(bytes: &[u8], shape: Shape) -> Vec<String> {
         ..Scan::default()
     };
 
-    let mut at = 0;
-    while let Some(byte) = bytes.get(at) {
+    let mut offset = 0;
+    while let Some(byte) = bytes.get(offset) {
         if *byte == b'"' {
-            let string = Quoted::at_start(&bytes[at..]);
-            at += string.bytes.len();
+            let string = Quoted::at_start(&bytes[offset..]);
+            offset += string.bytes.len();
             scan.string(string);
         } else {
-            at += 1;
+            offset += 1;
             scan.punctuation(*byte);
         }
     }
-    scan.found
+    scan.errors
 }
 
 /// Decoded key, in UTF-8.
@@ -66,14 +66,14 @@ impl<'a> Quoted<'a> {
     /// The string with which `bytes` start.
     fn at_start(bytes: &'a [u8]) -> Quoted<'a> {
         let mut has_escapes = false;
-        let mut at = 1;
-        while let Some(distance) = bytes.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
-            at += distance;
-            if bytes[at] == b'"' {
-                return Quoted { bytes: &bytes[..=at], has_escapes };
+        let mut offset = 1;
+        while let Some(distance) = bytes.get(offset..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
+            offset += distance;
+            if bytes[offset] == b'"' {
+                return Quoted { bytes: &bytes[..=offset], has_escapes };
             }
             has_escapes = true;
-            at += 2;
+            offset += 2;
         }
         Quoted { bytes, has_escapes }
     }
@@ -95,7 +95,7 @@ impl<'a> Quoted<'a> {
 struct Frame<'a> {
     /// Hash of the path of the container, once an error in it has needed that.
     path_hash: Option<u64>,
-    at: Position<'a>,
+    position: Position<'a>,
 }
 
 enum Position<'a> {
@@ -118,8 +118,8 @@ struct Scan<'a> {
     /// The first [`FEW_KEYS`] keys of each open map.
     keys: Vec<Key<'a>>,
     /// Depth of the unknown field that contains the current position; nothing in it is reported.
-    unknown_at: Option<usize>,
-    found: Vec<String>,
+    unknown_depth: Option<usize>,
+    errors: Vec<String>,
     /// Hashes of reported errors with their paths.
     reported: HashSet<u64>,
     hashes: RandomState,
@@ -131,49 +131,51 @@ impl<'a> Scan<'a> {
             b'{' => self.enter(Position::Map { key: None, start: self.keys.len(), more: None }),
             b'[' => self.enter(Position::List { index: 0 }),
             b'}' | b']' => {
-                if let Some(Frame { at: Position::Map { start, .. }, .. }) = self.open.pop() {
+                if let Some(Frame { position: Position::Map { start, .. }, .. }) = self.open.pop() {
                     self.keys.truncate(start);
                 }
-                self.known_again();
+                self.leave_unknown_field();
             }
             b',' => {
-                match self.open.last_mut().map(|frame| &mut frame.at) {
+                match self.open.last_mut().map(|frame| &mut frame.position) {
                     Some(Position::Map { key, .. }) => *key = None,
                     Some(Position::List { index }) => *index += 1,
                     None => {}
                 }
-                self.known_again();
+                self.leave_unknown_field();
             }
             _ => {}
         }
     }
 
-    fn enter(&mut self, at: Position<'a>) {
-        self.open.push(Frame { path_hash: None, at });
+    fn enter(&mut self, position: Position<'a>) {
+        self.open.push(Frame { path_hash: None, position });
     }
 
-    fn known_again(&mut self) {
-        if self.unknown_at.is_some_and(|depth| self.open.len() <= depth) {
-            self.unknown_at = None;
+    /// Resumes the reports once the scan is past the value of an unknown field.
+    fn leave_unknown_field(&mut self) {
+        if self.unknown_depth.is_some_and(|depth| self.open.len() <= depth) {
+            self.unknown_depth = None;
         }
     }
 
     /// Handles a string, which can be a key.
     fn string(&mut self, string: Quoted<'a>) {
         let depth = self.open.len();
-        let Some(Frame { at: Position::Map { key: key @ None, start, more }, .. }) = self.open.last_mut()
+        let Some(Frame { position: Position::Map { key: key @ None, start, more }, .. }) =
+            self.open.last_mut()
         else {
             return;
         };
 
         let name = string.decode();
         let is_operation = self.shape == Shape::Operations && depth == 2;
-        let is_unknown = is_operation && !OPERATION.contains(&&*name);
+        let is_unknown = is_operation && !OPERATION_FIELDS.contains(&&*name);
 
-        let few = &self.keys[*start..];
-        let is_duplicate = if few.contains(&name) {
+        let first_keys = &self.keys[*start..];
+        let is_duplicate = if first_keys.contains(&name) {
             true
-        } else if few.len() < FEW_KEYS {
+        } else if first_keys.len() < FEW_KEYS {
             self.keys.push(name.clone());
             false
         } else {
@@ -181,27 +183,27 @@ impl<'a> Scan<'a> {
         };
         *key = Some(name);
 
-        if self.unknown_at.is_some() {
+        if self.unknown_depth.is_some() {
             return;
         }
         if is_unknown {
             self.report("unknown");
-            self.unknown_at = Some(depth);
+            self.unknown_depth = Some(depth);
         } else if is_duplicate {
             self.report("duplicate");
         }
     }
 
-    fn report(&mut self, what: &str) {
-        if self.found.len() >= FINDINGS_MAX {
+    fn report(&mut self, error_type: &str) {
+        if self.errors.len() >= FINDINGS_MAX {
             return;
         }
 
         let path_hash = self.path_hash();
-        let is_new = self.reported.insert(self.hashes.hash_one((what, path_hash)));
+        let is_new = self.reported.insert(self.hashes.hash_one((error_type, path_hash)));
         if is_new {
-            let before = if self.shape == Shape::Operations { "json patch " } else { "" };
-            self.found.push(format!("{before}{what} field {}", go_quote(&self.path())));
+            let prefix = if self.shape == Shape::Operations { "json patch " } else { "" };
+            self.errors.push(format!("{prefix}{error_type} field {}", go_quote(&self.path())));
         }
     }
 
@@ -211,7 +213,7 @@ impl<'a> Scan<'a> {
         let mut hash = 0;
         for frame in &mut self.open[deepest_known..] {
             let container = *frame.path_hash.get_or_insert(hash);
-            hash = match &frame.at {
+            hash = match &frame.position {
                 Position::Map { key, .. } => self.hashes.hash_one((container, key)),
                 Position::List { index } => self.hashes.hash_one((container, index)),
             };
@@ -222,7 +224,7 @@ impl<'a> Scan<'a> {
     fn path(&self) -> String {
         let mut path = String::new();
         for frame in &self.open {
-            match &frame.at {
+            match &frame.position {
                 Position::List { index } => {
                     // Writing to a String cannot fail.
                     let _ = write!(path, "[{index}]");
@@ -248,7 +250,7 @@ mod tests {
             (r#"{"a":"{\"b\":1,\"b\":2}","b":"a\\"}"#, &[]),
             (r#"[{"x":1,"x":2}]"#, &["[0].x"]),
         ] {
-            let want: Vec<String> = want.iter().map(|place| format!("duplicate field \"{place}\"")).collect();
+            let want: Vec<String> = want.iter().map(|path| format!("duplicate field \"{path}\"")).collect();
             assert_eq!(findings(patch.as_bytes(), Shape::Members), want, "{patch}");
         }
     }
@@ -283,11 +285,13 @@ mod tests {
         for bytes in [&b"\"ab"[..], b"}]", b"{\"a", b"[[[{", b"\"\\", b""] {
             assert!(findings(bytes, Shape::Members).is_empty());
         }
+
         let many: Vec<String> = (0..500).map(|n| format!("\"{n}\":1,\"{n}\":2")).collect();
         assert_eq!(
             findings(format!("{{{}}}", many.join(",")).as_bytes(), Shape::Members).len(),
             FINDINGS_MAX
         );
+
         let deep = "[".repeat(9_000) + &"]".repeat(9_000);
         assert!(findings(deep.as_bytes(), Shape::Members).is_empty());
     }

@@ -13,7 +13,7 @@ pub use text::go_map_text;
 use super::{PatchError, parse_object};
 use crate::edit::{self, Edit};
 use crate::types::Struct;
-use list::merge_list;
+use list::merge_slice;
 use pintle_meta::{List, Map, Str, Value};
 use schema::Schema;
 use std::collections::HashSet;
@@ -30,7 +30,8 @@ const DELETE_PRIMITIVES: &str = "$deleteFromPrimitiveList";
 /// # Errors
 /// [`PatchError::Malformed`] if it is not a JSON object.
 pub fn parse(bytes: &[u8]) -> Result<Value, PatchError> {
-    let patch = Value::Map(parse_object(bytes).map_err(PatchError::Malformed)?.unwrap_or_default());
+    let object = parse_object(bytes).map_err(PatchError::Malformed)?;
+    let patch = Value::Map(object.unwrap_or_default());
     // Go reads it into maps, so the raw JSON that it sets is stored with sorted keys.
     Ok(crate::decode::sorted(&patch).unwrap_or(patch))
 }
@@ -58,23 +59,25 @@ fn merge_map(mut original: Map, mut patch: Map, schema: Schema<'_>) -> Result<Ma
         };
     }
 
-    retain_keys(&mut original, &mut patch)?;
-    order::set_orders(&mut original, &mut patch, schema)?;
+    apply_retain_keys_directive(&mut original, &mut patch)?;
+    order::merge_patch_into_original(&mut original, &mut patch, schema)?;
 
     let mut removed: Vec<Str> = Vec::new();
     let mut added: Vec<(Str, Value)> = Vec::new();
-    for (key, change) in patch.take() {
-        let (key, deletes) = match field_of(&key, DELETE_PRIMITIVES) {
+    for (key, patch_value) in patch.take() {
+        let (key, is_delete_list) = match field_of(&key, DELETE_PRIMITIVES) {
             Some(field) => (field.ok_or_else(|| malformed("primitive list"))?, true),
             None => (key, false),
         };
-        if change.is_null() {
+
+        if patch_value.is_null() {
             removed.push(key);
-        } else if let Some(place) = original.get_mut(&key) {
-            if !merge_member(place, &key, change, deletes, schema)? {
+        } else if let Some(original_value) = original.get_mut(&key) {
+            let is_kept = merge_member(original_value, &key, patch_value, is_delete_list, schema)?;
+            if !is_kept {
                 removed.push(key);
             }
-        } else if !deletes && let Some(member) = to_member(change) {
+        } else if !is_delete_list && let Some(member) = to_member(patch_value) {
             added.push((key, member));
         }
     }
@@ -84,15 +87,15 @@ fn merge_map(mut original: Map, mut patch: Map, schema: Schema<'_>) -> Result<Ma
     Ok(original)
 }
 
-/// Merges `change` into a member. Returns whether the member stays.
+/// Merges `patch_value` into a member. Returns whether the member stays.
 fn merge_member(
-    place: &mut Value,
+    original_value: &mut Value,
     key: &str,
-    change: Value,
-    deletes: bool,
+    patch_value: Value,
+    is_delete_list: bool,
     schema: Schema<'_>,
 ) -> Result<bool, PatchError> {
-    match (&mut *place, change) {
+    match (&mut *original_value, patch_value) {
         (Value::Map(original), Value::Map(patch)) => {
             let field = schema.field(key)?;
             *original = if field.patch.replace {
@@ -102,17 +105,18 @@ fn merge_member(
             };
         }
         (Value::List(original), Value::List(patch)) => {
-            let (item, rules) = schema.list(key)?;
-            *original = if rules.merge || deletes {
-                merge_list(take(original), patch, &rules.key, item, deletes)?
+            let (item_schema, patch_meta) = schema.list(key)?;
+            *original = if patch_meta.merge || is_delete_list {
+                merge_slice(take(original), patch, &patch_meta.key, item_schema, is_delete_list)?
             } else {
                 patch
             };
         }
         // A value of another type cannot contain the items to delete.
-        (place, change) if deletes && discriminant(place) != discriminant(&change) => {}
-        (_, change) => match to_member(change) {
-            Some(change) => *place = change,
+        (original_value, patch_value)
+            if is_delete_list && discriminant(original_value) != discriminant(&patch_value) => {}
+        (_, patch_value) => match to_member(patch_value) {
+            Some(patch_value) => *original_value = patch_value,
             None => return Ok(false),
         },
     }
@@ -122,16 +126,18 @@ fn merge_member(
 /// `$retainKeys` names all members that stay; the patch may not set others.
 ///
 /// Upstream: strategicpatch.applyRetainKeysDirective
-fn retain_keys(original: &mut Map, patch: &mut Map) -> Result<(), PatchError> {
+fn apply_retain_keys_directive(original: &mut Map, patch: &mut Map) -> Result<(), PatchError> {
     let Some(list) = patch.remove(RETAIN_KEYS) else { return Ok(()) };
     let list = list.as_list().ok_or_else(|| malformed("retainKeys"))?;
     let retained: HashSet<&str> = list.iter().filter_map(Value::as_str).collect();
+
     for (key, value) in patch.iter() {
         let is_directive = key.starts_with(DELETE_PRIMITIVES) || key.starts_with(SET_ORDER);
         if !value.is_null() && !is_directive && !retained.contains(key.as_str()) {
             return Err(malformed("retainKeys"));
         }
     }
+
     original.retain(|key, _| retained.contains(key));
     Ok(())
 }
@@ -144,10 +150,10 @@ fn field_of(key: &str, prefix: &str) -> Option<Option<Str>> {
 }
 
 /// What a value of a patch sets where there is nothing to merge it with; `None` if it has a `$patch` directive.
-fn to_member(change: Value) -> Option<Value> {
-    let change = without_nulls(&change).unwrap_or(change);
-    match without_directives(&change) {
-        Edit::Keep => Some(change),
+fn to_member(patch_value: Value) -> Option<Value> {
+    let patch_value = discard_null_values(&patch_value).unwrap_or(patch_value);
+    match remove_directives(&patch_value) {
+        Edit::Keep => Some(patch_value),
         Edit::Remove => None,
         Edit::Replace(kept) => Some(kept),
     }
@@ -156,10 +162,10 @@ fn to_member(change: Value) -> Option<Value> {
 /// Removes the maps that have a `$patch` directive.
 ///
 /// Upstream: strategicpatch.removeDirectives
-fn without_directives(value: &Value) -> Edit {
+fn remove_directives(value: &Value) -> Edit {
     match value {
         Value::Map(map) if map.contains_key(DIRECTIVE) => Edit::Remove,
-        Value::Map(map) => edit::members(map, |_, member| without_directives(member)).map(Value::Map).into(),
+        Value::Map(map) => edit::members(map, |_, member| remove_directives(member)).map(Value::Map).into(),
         Value::List(list) => items_without_directives(list).map(Value::List).into(),
         _ => Edit::Keep,
     }
@@ -167,22 +173,22 @@ fn without_directives(value: &Value) -> Edit {
 
 /// `None` if the list has no directives.
 fn items_without_directives(list: &List) -> Option<List> {
-    edit::items(list, without_directives)
+    edit::items(list, remove_directives)
 }
 
 /// A value without the members that are null, at any depth; `None` if it has none. Null items of lists stay.
 ///
 /// Upstream: strategicpatch.discardNullValuesFromPatch
-fn without_nulls(value: &Value) -> Option<Value> {
+fn discard_null_values(value: &Value) -> Option<Value> {
     match value {
         Value::Map(map) => {
             let kept = edit::members(map, |_, member| match member {
                 Value::Null => Edit::Remove,
-                member => without_nulls(member).into(),
+                member => discard_null_values(member).into(),
             });
             kept.map(Value::Map)
         }
-        Value::List(list) => list.replaced(without_nulls).map(Value::List),
+        Value::List(list) => list.replaced(discard_null_values).map(Value::List),
         _ => None,
     }
 }

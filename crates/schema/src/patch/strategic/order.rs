@@ -1,7 +1,7 @@
 //! Order of merged lists: as close as possible to those of the live list and of the patch.
 
 use super::identity::Identity;
-use super::list::{Directives, has_objects, merge_list, remaining};
+use super::list::{Directives, has_objects, merge_slice, remaining};
 use super::schema::Schema;
 use super::{
     DIRECTIVE, PatchError, SET_ORDER, bad_type, field_of, go_map_text, items_without_directives, malformed,
@@ -15,37 +15,46 @@ use std::collections::BTreeMap;
 /// Upstream: strategicpatch.mergePatchIntoOriginal
 // Not inlined, so that its tables are not in each frame of a deep merge.
 #[inline(never)]
-pub(super) fn set_orders(original: &mut Map, patch: &mut Map, schema: Schema<'_>) -> Result<(), PatchError> {
+pub(super) fn merge_patch_into_original(
+    original: &mut Map,
+    patch: &mut Map,
+    schema: Schema<'_>,
+) -> Result<(), PatchError> {
     let keys: Vec<Str> = patch.keys().filter(|key| key.starts_with(SET_ORDER)).cloned().collect();
     for key in keys {
-        let order = list(patch.remove(&key).unwrap_or_default())?;
-        let name = field_of(&key, SET_ORDER).flatten().ok_or_else(|| malformed("setElementOrder list"))?;
-        let before = original.get(&name).cloned().map(list).transpose()?;
-        let changes = patch.get(&name).cloned().map(list).transpose()?;
-        let (item, rules) = schema.list(&name)?;
-        check(changes.as_ref(), &order, &rules.key)?;
+        let order = into_list(patch.remove(&key).unwrap_or_default())?;
+        let field_name =
+            field_of(&key, SET_ORDER).flatten().ok_or_else(|| malformed("setElementOrder list"))?;
+        let original_list = original.get(&field_name).cloned().map(into_list).transpose()?;
+        let patch_list = patch.get(&field_name).cloned().map(into_list).transpose()?;
 
-        let (merged, known) = match (&before, &changes) {
+        let (item, patch_meta) = schema.list(&field_name)?;
+        validate_patch_with_set_order_list(patch_list.as_ref(), &order, &patch_meta.key)?;
+
+        let (merged, server_order) = match (&original_list, &patch_list) {
             (None, None) => continue,
-            (Some(before), None) => (before.clone(), before.clone()),
-            (None, Some(changes)) => {
-                (items_without_directives(changes).unwrap_or_else(|| changes.clone()), List::new())
+            (Some(original_list), None) => (original_list.clone(), original_list.clone()),
+            (None, Some(patch_list)) => {
+                (items_without_directives(patch_list).unwrap_or_else(|| patch_list.clone()), List::new())
             }
-            (Some(before), Some(changes)) if rules.merge => {
-                let merged = merge_list(before.clone(), changes.clone(), &rules.key, item, false)?;
-                (merged, with_vacancies_filled(before, changes, &rules.key)?)
+            (Some(original_list), Some(patch_list)) if patch_meta.merge => {
+                let merged =
+                    merge_slice(original_list.clone(), patch_list.clone(), &patch_meta.key, item, false)?;
+                (merged, with_vacancies_filled(original_list, patch_list, &patch_meta.key)?)
             }
-            (Some(before), Some(changes)) => (changes.clone(), before.clone()),
+            (Some(original_list), Some(patch_list)) => (patch_list.clone(), original_list.clone()),
         };
 
-        has_objects(&before.unwrap_or_default(), &changes.unwrap_or_default())?;
-        original.insert(name.clone(), arrange(merged, &order, &known, &rules.key)?);
-        patch.remove(&name);
+        // Only for its errors: the items must have one type.
+        has_objects(&original_list.unwrap_or_default(), &patch_list.unwrap_or_default())?;
+        let ordered = normalize_element_order(merged, &order, &server_order, &patch_meta.key)?;
+        original.insert(field_name.clone(), ordered);
+        patch.remove(&field_name);
     }
     Ok(())
 }
 
-fn list(value: Value) -> Result<List, PatchError> {
+fn into_list(value: Value) -> Result<List, PatchError> {
     match value {
         Value::List(list) => Ok(list),
         other => Err(bad_type("[]interface {}", &other)),
@@ -55,84 +64,100 @@ fn list(value: Value) -> Result<List, PatchError> {
 /// Rejects a patch whose items are not in the order of its own `$setElementOrder`.
 ///
 /// Upstream: strategicpatch.validatePatchWithSetOrderList
-fn check(changes: Option<&List>, order: &List, merge_key: &str) -> Result<(), PatchError> {
-    let Some(changes) = changes.filter(|changes| !changes.is_empty() && !order.is_empty()) else {
+fn validate_patch_with_set_order_list(
+    patch_list: Option<&List>,
+    order: &List,
+    merge_key: &str,
+) -> Result<(), PatchError> {
+    let Some(patch_list) = patch_list.filter(|patch_list| !patch_list.is_empty() && !order.is_empty()) else {
         return Ok(());
     };
+
     let is_deleted = |item: &&Value| item.get(DIRECTIVE).and_then(Value::as_str) == Some("delete");
-    let mut left = changes.iter().filter(|item| !is_deleted(item)).peekable();
-    let mut places = order.iter().peekable();
-    while let (Some(next), Some(place)) = (left.peek(), places.peek()) {
-        if next.get(DIRECTIVE).is_some() {
-            left.next();
+    let mut patch_items = patch_list.iter().filter(|item| !is_deleted(item)).peekable();
+    let mut order_items = order.iter().peekable();
+    while let (Some(patch_item), Some(order_item)) = (patch_items.peek(), order_items.peek()) {
+        if patch_item.get(DIRECTIVE).is_some() {
+            patch_items.next();
             continue;
         }
-        if Identity::of_item(next, merge_key)? == Identity::of_item(place, merge_key)? {
-            left.next();
+        if Identity::of_item(patch_item, merge_key)? == Identity::of_item(order_item, merge_key)? {
+            patch_items.next();
         }
-        places.next();
+        order_items.next();
     }
-    if left.peek().is_none() {
+
+    if patch_items.peek().is_none() {
         return Ok(());
     }
-    let [changes, order] = [changes, order].map(|list| go_map_text(&Value::List(list.clone())));
+
+    let patch_list = go_map_text(&Value::List(patch_list.clone()));
+    let order = go_map_text(&Value::List(order.clone()));
     Err(PatchError::Directive(format!(
-        "The order in patch list:\n{changes}\n doesn't match {SET_ORDER} list:\n{order}\n"
+        "The order in patch list:\n{patch_list}\n doesn't match {SET_ORDER} list:\n{order}\n"
     )))
 }
 
 /// Live order that upstream uses. It merges in place, so the first new items take the positions of removed ones at the
 /// end of the list.
-fn with_vacancies_filled(before: &List, changes: &List, merge_key: &str) -> Result<List, PatchError> {
-    if merge_key.is_empty() {
-        return Ok(before.clone());
-    }
-    let Directives { removed, replace, plain } = Directives::read(changes, merge_key)?;
-    let mut known = remaining(before.clone(), &removed, merge_key);
-    let vacancies = before.len() - known.len();
-    if !replace && vacancies > 0 {
-        let ranks = ranks(&known, merge_key)?;
-        let mut new = Vec::new();
-        for item in &plain {
-            if !ranks.has(Identity::of_item(item, merge_key)?) {
-                new.push(item.clone());
-            }
-        }
-        for item in new.into_iter().take(vacancies) {
-            known.push(item);
-        }
-    }
-    Ok(known)
-}
-
-/// Sorts the items in `order` by it and the others as in `before`, and merges both by their positions in `before`.
-///
-/// Upstream: strategicpatch.normalizeElementOrder
-pub(super) fn arrange(
-    merged: List,
-    order: &List,
-    before: &List,
+fn with_vacancies_filled(
+    original_list: &List,
+    patch_list: &List,
     merge_key: &str,
 ) -> Result<List, PatchError> {
-    let order = ranks(order, merge_key)?;
-    let before = ranks(before, merge_key)?;
+    if merge_key.is_empty() {
+        return Ok(original_list.clone());
+    }
 
-    let mut named = Vec::with_capacity(merged.len());
-    let mut others = Vec::with_capacity(merged.len());
+    let Directives { removed, replace, plain } = Directives::read(patch_list, merge_key)?;
+    let mut server_order = remaining(original_list.clone(), &removed, merge_key);
+    let vacancies = original_list.len() - server_order.len();
+
+    if !replace && vacancies > 0 {
+        let ranks = ranks(&server_order, merge_key)?;
+        let mut new_items = Vec::new();
+        for item in &plain {
+            if !ranks.has(Identity::of_item(item, merge_key)?) {
+                new_items.push(item.clone());
+            }
+        }
+        for item in new_items.into_iter().take(vacancies) {
+            server_order.push(item);
+        }
+    }
+    Ok(server_order)
+}
+
+/// Sorts the items in `patch_order` by it and the others by `server_order`, and merges both by their positions in
+/// `server_order`.
+///
+/// Upstream: strategicpatch.normalizeElementOrder
+pub(super) fn normalize_element_order(
+    merged: List,
+    patch_order: &List,
+    server_order: &List,
+    merge_key: &str,
+) -> Result<List, PatchError> {
+    let patch_order = ranks(patch_order, merge_key)?;
+    let server_order = ranks(server_order, merge_key)?;
+
+    let mut patch_items = Vec::with_capacity(merged.len());
+    let mut server_only_items = Vec::with_capacity(merged.len());
     for (index, item) in merged.iter().enumerate() {
         let identity = Identity::of_item(item, merge_key)?;
-        let place = before.get(identity);
-        match order.get(identity) {
-            Some(rank) => named.push(Item { index, place, rank: Some(rank) }),
-            None => others.push(Item { index, place, rank: place }),
+        let server_index = server_order.get(identity);
+        match patch_order.get(identity) {
+            Some(rank) => patch_items.push(Item { index, server_index, rank: Some(rank) }),
+            None => server_only_items.push(Item { index, server_index, rank: server_index }),
         }
     }
 
-    let woven = weave(&sorted(named), &sorted(others));
-    if woven.is_sorted() {
+    let indexes =
+        merge_sorted_slice(&normalize_slice_order(patch_items), &normalize_slice_order(server_only_items));
+    if indexes.is_sorted() {
         return Ok(merged);
     }
-    Ok(woven.into_iter().map(|index| merged[index].clone()).collect())
+    Ok(indexes.into_iter().map(|index| merged[index].clone()).collect())
 }
 
 /// Item of a merged list.
@@ -141,34 +166,35 @@ struct Item {
     /// Position in the merged list.
     index: usize,
     /// Position in the list before the patch.
-    place: Option<usize>,
+    server_index: Option<usize>,
     /// Position in the list by which it is sorted.
     rank: Option<usize>,
 }
 
-/// Indexes of the items of both lists, each in its order. One of `others` comes first if it did before the patch.
-fn weave(named: &[Item], others: &[Item]) -> Vec<usize> {
-    let mut woven = Vec::with_capacity(named.len() + others.len());
-    let mut others = others.iter().peekable();
-    for item in named {
-        let was_before = |other: &&Item| other.place.zip(item.place).is_some_and(|(other, own)| other < own);
-        while let Some(other) = others.next_if(was_before) {
-            woven.push(other.index);
+/// Indexes of the items of both lists, each in its order. A server-only item comes first if it did before the patch.
+fn merge_sorted_slice(patch_items: &[Item], server_only_items: &[Item]) -> Vec<usize> {
+    let mut indexes = Vec::with_capacity(patch_items.len() + server_only_items.len());
+    let mut server_only_items = server_only_items.iter().peekable();
+    for item in patch_items {
+        let was_before =
+            |other: &&Item| other.server_index.zip(item.server_index).is_some_and(|(other, own)| other < own);
+        while let Some(other) = server_only_items.next_if(was_before) {
+            indexes.push(other.index);
         }
-        woven.push(item.index);
+        indexes.push(item.index);
     }
-    woven.extend(others.map(|other| other.index));
-    woven
+    indexes.extend(server_only_items.map(|other| other.index));
+    indexes
 }
 
 /// Index of each item; the first one of duplicates.
 fn ranks<'a>(list: &'a List, merge_key: &str) -> Result<Lookup<Identity<'a>, usize>, PatchError> {
     let mut ranks = Lookup::new();
-    for (at, item) in list.iter().enumerate() {
+    for (index, item) in list.iter().enumerate() {
         if !merge_key.is_empty() && item.as_map().is_none() {
-            return Err(PatchError::Directive(format!("value for key {at} is not a map")));
+            return Err(PatchError::Directive(format!("value for key {index} is not a map")));
         }
-        ranks.insert(Identity::of_item(item, merge_key)?, at);
+        ranks.insert(Identity::of_item(item, merge_key)?, index);
     }
     Ok(ranks)
 }
@@ -177,7 +203,7 @@ fn ranks<'a>(list: &'a List, merge_key: &str) -> Result<Lookup<Identity<'a>, usi
 /// has no rank.
 ///
 /// Upstream: strategicpatch.normalizeSliceOrder
-fn sorted(mut items: Vec<Item>) -> Vec<Item> {
+fn normalize_slice_order(mut items: Vec<Item>) -> Vec<Item> {
     if items.iter().any(|item| item.rank.is_none()) {
         return sorted_with_unranked(items);
     }
@@ -187,21 +213,23 @@ fn sorted(mut items: Vec<Item>) -> Vec<Item> {
 
 fn sorted_with_unranked(items: Vec<Item>) -> Vec<Item> {
     // Items without a rank, in reverse order, are before all ranked items or after one of them.
-    let mut first: Vec<Item> = Vec::new();
+    let mut leading: Vec<Item> = Vec::new();
     let mut ranked: BTreeMap<(usize, usize), (Item, Vec<Item>)> = BTreeMap::new();
     let length = items.len();
-    for (at, item) in items.into_iter().enumerate() {
+    for (position, item) in items.into_iter().enumerate() {
         let Some(rank) = item.rank else {
-            first.push(item);
+            leading.push(item);
             continue;
         };
-        let place = (rank, at);
-        let before = ranked.range_mut(..place).next_back();
-        let after_it = std::mem::take(before.map_or(&mut first, |(_, (_, unranked))| unranked));
-        ranked.insert(place, (item, after_it));
+
+        let key = (rank, position);
+        let previous = ranked.range_mut(..key).next_back();
+        let following = std::mem::take(previous.map_or(&mut leading, |(_, (_, unranked))| unranked));
+        ranked.insert(key, (item, following));
     }
+
     let mut sorted = Vec::with_capacity(length);
-    sorted.extend(first.into_iter().rev());
+    sorted.extend(leading.into_iter().rev());
     for (item, unranked) in ranked.into_values() {
         sorted.push(item);
         sorted.extend(unranked.into_iter().rev());
@@ -216,9 +244,10 @@ mod tests {
     #[test]
     fn both_sorts_agree_on_ranked_items() {
         for ranks in 0..4_usize.pow(5) {
-            let item = |index: usize| Item { index, place: None, rank: Some((ranks >> (2 * index)) % 4) };
+            let item =
+                |index: usize| Item { index, server_index: None, rank: Some((ranks >> (2 * index)) % 4) };
             let items: Vec<Item> = (0..5).map(item).collect();
-            assert_eq!(sorted(items.clone()), sorted_with_unranked(items));
+            assert_eq!(normalize_slice_order(items.clone()), sorted_with_unranked(items));
         }
     }
 }

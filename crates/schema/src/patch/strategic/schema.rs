@@ -12,7 +12,7 @@ pub(super) enum Schema<'a> {
     Struct(&'a Struct),
     /// Go struct with this name that has its own JSON format.
     Opaque(&'static str),
-    /// Nothing: they belong to something of this Go kind.
+    /// No schema: they belong to a value of this Go kind, which is not a struct.
     Other(&'static str),
 }
 
@@ -38,7 +38,7 @@ impl<'a> Schema<'a> {
         }
     }
 
-    /// The member `key`, which a patch changes within.
+    /// The field `key`, into which a patch is merged.
     pub(super) fn field(self, key: &str) -> Result<&'a Field, PatchError> {
         let (go_name, field) = match self {
             Schema::Struct(ty) => (ty.go_name.as_str(), ty.field(key)),
@@ -49,6 +49,7 @@ impl<'a> Schema<'a> {
                 )));
             }
         };
+
         let text = || format!("unable to find api field in struct {go_name} for the json field {key:?}");
         field.map(|(_, field)| field).ok_or_else(|| PatchError::Directive(text()))
     }

@@ -13,7 +13,7 @@ fn list_of(item: Type) -> Type {
 }
 
 /// Struct with a field for each patch strategy.
-fn spec() -> Arc<Struct> {
+fn spec_type() -> Arc<Struct> {
     let ty = Arc::new(Struct::new("Spec", "v1.Spec", "Spec", false));
     let merge = |key: &str| Patch { merge: true, key: key.into(), ..Patch::default() };
     let plain = Patch::default;
@@ -35,14 +35,14 @@ fn spec() -> Arc<Struct> {
 }
 
 fn patched(target: &str, patch: &str) -> Result<String, PatchError> {
-    let made = apply(&json(target.as_bytes()).unwrap(), &parse(patch.as_bytes())?, &spec())?;
-    Ok(String::from_utf8(to_json(&made)).unwrap())
+    let result = apply(&json(target.as_bytes()).unwrap(), &parse(patch.as_bytes())?, &spec_type())?;
+    Ok(String::from_utf8(to_json(&result)).unwrap())
 }
 
 #[test]
 fn applies_directives() {
     for (target, patch, want) in [
-        // Of a list, which a directive is not.
+        // A map with a directive in place of a list removes the field.
         (r#"{"atomic":["a"],"name":"n"}"#, r#"{"atomic":{"$patch":"delete"}}"#, r#"{"name":"n"}"#),
         (r#"{"items":[{"name":"a"}]}"#, r#"{"items":{"$patch":"replace"}}"#, "{}"),
         // Values with a directive are not added to a missing field.
@@ -90,7 +90,7 @@ fn merged_lists_follow_both_orders() {
         let names: Vec<String> = names.chars().map(|name| format!(r#"{{"name":"{name}"}}"#)).collect();
         format!("[{}]", names.join(","))
     };
-    for (before, changes, removed, order, want) in [
+    for (original, changes, removed, order, want) in [
         ("abc", "c", "", None, "abc"),
         ("abc", "ca", "", None, "bca"),
         ("abc", "x", "", None, "xabc"),
@@ -103,19 +103,24 @@ fn merged_lists_follow_both_orders() {
         ("cb", "de", "b", Some("de"), "cde"),
         ("ab", "xy", "", Some(""), "abyx"),
     ] {
-        let mut all = items(changes);
+        let mut patch_items = items(changes);
         for name in removed.chars() {
-            let comma = if all == "[]" { "" } else { "," };
-            all.insert_str(all.len() - 1, &format!(r#"{comma}{{"$patch":"delete","name":"{name}"}}"#));
+            let comma = if patch_items == "[]" { "" } else { "," };
+            patch_items.insert_str(
+                patch_items.len() - 1,
+                &format!(r#"{comma}{{"$patch":"delete","name":"{name}"}}"#),
+            );
         }
+
         let order =
             order.map_or(String::new(), |order| format!(r#""$setElementOrder/items":{},"#, items(order)));
-        let patch = match all.as_str() {
+        let patch = match patch_items.as_str() {
             "[]" => format!("{{{}}}", order.trim_end_matches(',')),
-            all => format!(r#"{{{order}"items":{all}}}"#),
+            patch_items => format!(r#"{{{order}"items":{patch_items}}}"#),
         };
-        let made = patched(&format!(r#"{{"items":{}}}"#, items(before)), &patch);
-        assert_eq!(made, Ok(format!(r#"{{"items":{}}}"#, items(want))), "{before} {patch}");
+
+        let result = patched(&format!(r#"{{"items":{}}}"#, items(original)), &patch);
+        assert_eq!(result, Ok(format!(r#"{{"items":{}}}"#, items(want))), "{original} {patch}");
     }
 }
 

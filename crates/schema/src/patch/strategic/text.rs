@@ -43,6 +43,7 @@ pub fn go_map_text(value: &Value) -> String {
             let mut members: Vec<(&str, &Value)> =
                 map.iter().map(|(key, value)| (key.as_str(), value)).collect();
             members.sort_by_key(|(key, _)| *key);
+
             let members: Vec<String> =
                 members.into_iter().map(|(key, value)| format!("{key}:{}", go_map_text(value))).collect();
             format!("map[{}]", members.join(" "))
