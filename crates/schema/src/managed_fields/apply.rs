@@ -13,7 +13,7 @@ use super::{check, compare, fields_of, last_applied, unowned};
 use pintle_meta::{Object, ObjectMut, Value};
 
 /// Manager of fields that existed before the first apply.
-const BEFORE_FIRST: &str = "before-first-apply";
+const BEFORE_FIRST_APPLY: &str = "before-first-apply";
 
 /// Result of an apply.
 #[derive(Debug)]
@@ -57,54 +57,60 @@ pub fn apply(
     config: &Value,
     force: bool,
 ) -> Result<Option<Applied>, ApplyError> {
-    let mut bare = live.clone();
-    bare.remove_meta("managedFields");
+    let mut live_object = live.clone();
+    live_object.remove_meta("managedFields");
 
     let mut managers = ManagedFields::of(live);
-    let is_first = managers.0.is_empty();
-    if is_first {
-        let before = Write { manager: BEFORE_FIRST, ..*write };
-        managers = created(&before, &bare).map_err(|error| untracked(write, &bare, error))?;
+    let is_first_apply = managers.0.is_empty();
+    if is_first_apply {
+        let before_first_apply = Write { manager: BEFORE_FIRST_APPLY, ..*write };
+        managers = created(&before_first_apply, &live_object)
+            .map_err(|error| existing_fields_error(write, &live_object, error))?;
     }
 
     // Lists with other items fail the type check.
-    let managed = config.metadata().and_then(|meta| meta.get("managedFields")).and_then(Value::as_list);
-    if managed.is_some_and(|entries| entries.iter().all(|entry| entry.as_map().is_some())) {
+    let config_entries =
+        config.metadata().and_then(|meta| meta.get("managedFields")).and_then(Value::as_list);
+    if config_entries.is_some_and(|entries| entries.iter().all(|entry| entry.as_map().is_some())) {
         return Err(ApplyError::OwnManagedFields);
     }
     check::check(write.schema, config, Duplicates::Rejected)
-        .map_err(|why| ApplyError::Config { about: about(config), why })?;
+        .map_err(|why| ApplyError::Config { about: object_gvknn(config), why })?;
 
     let is_reconciled = reconcile_all(write, &mut managers);
-    let live = match Live::new(write, &bare, &managers) {
+    let live = match Live::new(write, &live_object, &managers) {
         // Like an update, it has no conflicts to find, so it must work while a conversion webhook is down.
-        Err(_) if force => Live::unconverted(&bare),
+        Err(_) if force => Live::unconverted(&live_object),
         live => live?,
     };
-    let applied = match merged(write, &live, config, &managers, force) {
+
+    let applied = match merge_and_prune(write, &live, config, &managers, force) {
+        // kubectl takes over the fields of its client-side apply without a conflict.
         Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::MANAGER => {
-            let conflicts = conflicts.without(&last_applied::allowed(write, &bare));
+            let conflicts = conflicts.without(&last_applied::allowed(write, &live_object));
             if !conflicts.is_empty() {
                 return Err(ApplyError::Conflict(conflicts));
             }
-            merged(write, &live, config, &managers, true)
+            merge_and_prune(write, &live, config, &managers, true)
         }
         other => other,
     };
     let mut applied = applied?;
+
     if write.manager == last_applied::MANAGER {
-        last_applied::update_annotation(&mut applied.document, &bare, config);
+        last_applied::update_annotation(&mut applied.document, &live_object, config);
     }
 
-    let is_changed = is_first || is_reconciled || applied.document.is_some() || applied.managers != managers;
+    let is_changed =
+        is_first_apply || is_reconciled || applied.document.is_some() || applied.managers != managers;
     if is_changed { Ok(Some(applied)) } else { Ok(None) }
 }
 
-fn merged(
+fn merge_and_prune(
     write: &Write<'_>,
     live: &Live<'_>,
     config: &Value,
-    before: &ManagedFields,
+    live_managers: &ManagedFields,
     force: bool,
 ) -> Result<Applied, ApplyError> {
     let writer = write.writer(true);
@@ -113,18 +119,18 @@ fn merged(
         .unwrap_or_else(|| live.document.clone());
 
     let fields = fields_of(write.schema, config).without_below(write.ignored);
-    let last = before.0.get(&writer);
-    let others = before.0.iter().filter(|(manager, _)| **manager != writer);
+    let last_set = live_managers.0.get(&writer);
+    let others = live_managers.0.iter().filter(|(manager, _)| **manager != writer);
     let mut managers = ManagedFields::default();
-    managers.0.extend(others.map(|(manager, owned)| (manager.clone(), owned.clone())));
+    managers.0.extend(others.map(|(manager, manager_set)| (manager.clone(), manager_set.clone())));
 
-    let time = last.map(|last| last.time.clone()).unwrap_or_default();
+    // The time stays that of the last apply, unless the document changes.
+    let time = last_set.map(|last_set| last_set.time.clone()).unwrap_or_default();
     managers.0.insert(writer.clone(), ManagedSet { fields, api_version: write.api_version.into(), time });
 
-    let document = match last {
-        Some(last) if !last.fields.is_empty() => {
-            prune(write, document, &managers, last).map_err(|error| error.within("failed to prune fields"))?
-        }
+    let document = match last_set {
+        Some(last_set) if !last_set.fields.is_empty() => prune(write, document, &managers, last_set)
+            .map_err(|error| error.within("failed to prune fields"))?,
         _ => document,
     };
 
@@ -133,41 +139,44 @@ fn merged(
         in_write_version: changed.without(write.ignored),
         others: live.changes_in_other_versions(write, &document, &managers)?,
     };
+
     let conflicts = changes.conflicts(&managers, &writer);
     if !force && !conflicts.is_empty() {
         return Err(ApplyError::Conflict(conflicts));
     }
+
     changes.take_from(&mut managers, Some(&writer));
-    strip(&mut managers, &writer);
+    strip_fields(&mut managers, &writer);
 
     if compare::same(live.document, &document) {
         return Ok(Applied { document: None, managers });
     }
-    if let Some(owned) = managers.0.get_mut(&writer) {
-        owned.time = write.now.into();
+
+    if let Some(manager_set) = managers.0.get_mut(&writer) {
+        manager_set.time = write.now.into();
     }
     Ok(Applied { document: Some(document), managers })
 }
 
 /// Removes fields that cannot be owned from the set of the writer.
-fn strip(managers: &mut ManagedFields, writer: &Manager) {
-    if let Some(owned) = managers.0.get_mut(writer) {
-        owned.fields = std::mem::take(&mut owned.fields).difference(unowned());
+fn strip_fields(managers: &mut ManagedFields, writer: &Manager) {
+    if let Some(manager_set) = managers.0.get_mut(writer) {
+        manager_set.fields = std::mem::take(&mut manager_set.fields).difference(unowned());
     }
-    managers.0.retain(|_, owned| !owned.fields.is_empty());
+    managers.0.retain(|_, manager_set| !manager_set.fields.is_empty());
 }
 
 /// Reason why fields that existed before the first apply cannot have a manager.
-fn untracked(write: &Write<'_>, live: &Value, error: ManagedFieldsError) -> ManagedFieldsError {
+fn existing_fields_error(write: &Write<'_>, live: &Value, error: ManagedFieldsError) -> ManagedFieldsError {
     let why = check::check(write.schema, live, Duplicates::Accepted).err().unwrap_or(error.0);
     ManagedFieldsError(format!(
         "failed to create manager for existing fields: failed to convert new object ({}) to smd typed: {why}",
-        about(live)
+        object_gvknn(live)
     ))
 }
 
 /// Namespace, name and kind in the format of kube-apiserver's messages.
-fn about(config: &Value) -> String {
+fn object_gvknn(config: &Value) -> String {
     let kind = config.group_version_kind().map(|kind| kind.to_string()).unwrap_or_default();
     format!("{}/{}; {kind}", config.namespace(), config.name())
 }

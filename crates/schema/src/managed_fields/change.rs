@@ -105,6 +105,7 @@ impl<'a> Live<'a> {
             {
                 continue;
             }
+
             let Some(schema) = write.versions.schema(api_version) else { continue };
             let document = write.convert(document, write.api_version, api_version)?;
             others.push(Versioned { api_version: api_version.clone(), schema, document });
@@ -130,7 +131,7 @@ impl<'a> Live<'a> {
         let mut others = Vec::new();
         for Versioned { api_version, schema, document } in &self.others {
             // An applier that changes its version may have been the only manager in the old one.
-            if !managers.0.values().any(|owned| owned.api_version == *api_version) {
+            if !managers.0.values().any(|manager_set| manager_set.api_version == *api_version) {
                 continue;
             }
 
@@ -150,18 +151,18 @@ impl<'a> Live<'a> {
 /// anything changed.
 pub(super) fn reconcile_all(write: &Write<'_>, managers: &mut ManagedFields) -> bool {
     let mut is_changed = false;
-    managers.0.retain(|_, owned| {
+    managers.0.retain(|_, manager_set| {
         let mut schema = None;
-        if owned.api_version != write.api_version {
-            schema = write.versions.schema(&owned.api_version);
+        if manager_set.api_version != write.api_version {
+            schema = write.versions.schema(&manager_set.api_version);
             if schema.is_none() {
                 is_changed = true;
                 return false;
             }
         }
 
-        if let Some(fields) = reconcile(&owned.fields, schema.as_deref().unwrap_or(write.schema)) {
-            owned.fields = fields;
+        if let Some(fields) = reconcile(&manager_set.fields, schema.as_deref().unwrap_or(write.schema)) {
+            manager_set.fields = fields;
             is_changed = true;
         }
         true
@@ -217,9 +218,9 @@ impl Changes {
     /// Modified or added fields that other managers than `writer` own.
     pub(super) fn conflicts(&self, managers: &ManagedFields, writer: &Manager) -> Conflicts {
         let mut conflicts = Vec::new();
-        for (manager, owned) in managers.0.iter().filter(|(manager, _)| *manager != writer) {
-            let changed = self.in_version(&owned.api_version);
-            let fields = owned.fields.intersection(&changed.written);
+        for (manager, manager_set) in managers.0.iter().filter(|(manager, _)| *manager != writer) {
+            let changed = self.in_version(&manager_set.api_version);
+            let fields = manager_set.fields.intersection(&changed.written);
             if !fields.is_empty() {
                 conflicts.push((manager.clone(), fields));
             }
@@ -231,13 +232,13 @@ impl Changes {
 
     /// Removes the changed fields from all managers but `writer`. Managers without fields are removed.
     pub(super) fn take_from(&self, managers: &mut ManagedFields, writer: Option<&Manager>) {
-        managers.0.retain(|manager, owned| {
+        managers.0.retain(|manager, manager_set| {
             if Some(manager) != writer {
-                let changed = self.in_version(&owned.api_version);
-                let fields = std::mem::take(&mut owned.fields);
-                owned.fields = fields.difference(&changed.written).difference(&changed.removed);
+                let changed = self.in_version(&manager_set.api_version);
+                let fields = std::mem::take(&mut manager_set.fields);
+                manager_set.fields = fields.difference(&changed.written).difference(&changed.removed);
             }
-            !owned.fields.is_empty()
+            !manager_set.fields.is_empty()
         });
     }
 }

@@ -24,16 +24,17 @@ pub(super) enum Duplicates {
 /// # Errors
 /// kube-apiserver's text: one error alone, several on separate lines.
 pub(super) fn check(ty: &Struct, document: &Value, duplicates: Duplicates) -> Result<(), String> {
-    let mut errors = TypeErrors { duplicates, path: Vec::with_capacity(16), found: Vec::new() };
+    let mut errors = TypeErrors { duplicates, path: Vec::with_capacity(16), messages: Vec::new() };
     match document {
         Value::Map(map) => errors.members(Shape::Struct(ty), map),
         Value::Null => {}
         other => errors.add(format!("expected map, got {}", go_text::printed(other))),
     }
-    match &errors.found[..] {
+
+    match &errors.messages[..] {
         [] => Ok(()),
-        [one] => Err(one.clone()),
-        many => Err(format!("errors:\n  {}", many.join("\n  "))),
+        [error] => Err(error.clone()),
+        all => Err(format!("errors:\n  {}", all.join("\n  "))),
     }
 }
 
@@ -43,23 +44,24 @@ fn accepts(scalar: Scalar, value: &Value) -> bool {
         (scalar, value),
         (Scalar::Number | Scalar::Untyped, Value::Int(_) | Value::Float(_) | Value::Number(_))
             | (Scalar::Text | Scalar::Untyped, Value::String(_) | Value::Lossy(_))
-            | (Scalar::Flag | Scalar::Untyped, Value::Bool(_))
+            | (Scalar::Boolean | Scalar::Untyped, Value::Bool(_))
     )
 }
 
 struct TypeErrors {
     duplicates: Duplicates,
     path: Vec<PathElement>,
-    found: Vec<String>,
+    messages: Vec<String>,
 }
 
 impl TypeErrors {
     fn add(&mut self, text: String) {
-        if self.found.len() >= ERRORS_MAX {
+        if self.messages.len() >= ERRORS_MAX {
             return;
         }
+
         let path: String = self.path.iter().map(ToString::to_string).collect();
-        self.found.push(if path.is_empty() { text } else { format!("{path}: {text}") });
+        self.messages.push(if path.is_empty() { text } else { format!("{path}: {text}") });
     }
 
     fn step(&mut self, element: PathElement, field_type: FieldType<'_>, value: &Value) {
@@ -88,7 +90,7 @@ impl TypeErrors {
             Scalar::Anything => return,
             Scalar::Number => format!("expected numeric (int or float), got {}", value.go_type()),
             Scalar::Text => format!("expected string, got {}", go_text::syntax(value)),
-            Scalar::Flag => format!("expected boolean, got {}", go_text::printed(value)),
+            Scalar::Boolean => format!("expected boolean, got {}", go_text::printed(value)),
             Scalar::Untyped => format!("expected any scalar, got {}", go_text::printed(value)),
         };
         self.add(text);
@@ -100,6 +102,7 @@ impl TypeErrors {
                 self.path.push(PathElement::field(name));
                 self.add("field not declared in schema".to_owned());
                 self.path.pop();
+                // As upstream, the other members of this map are not checked.
                 return;
             };
 
@@ -114,20 +117,23 @@ impl TypeErrors {
 
     fn items(&mut self, ty: &ListType, list: &[Value]) {
         let is_associative = matches!(ty.list_marker, ListMarker::Set | ListMarker::Map(_));
-        let seeks_duplicates = is_associative && list.len() > 1 && self.duplicates == Duplicates::Rejected;
+        let checks_duplicates = is_associative && list.len() > 1 && self.duplicates == Duplicates::Rejected;
 
         let mut seen = BTreeSet::new();
         for (index, item) in list.iter().enumerate() {
             let element = if is_associative {
                 match item_element(ty, item) {
                     Ok(element) => element,
-                    Err(error) => return self.add(format!("element {index}: {error}")),
+                    Err(error) => {
+                        self.add(format!("element {index}: {error}"));
+                        return;
+                    }
                 }
             } else {
                 PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX))
             };
 
-            if seeks_duplicates && !seen.insert(element.clone()) {
+            if checks_duplicates && !seen.insert(element.clone()) {
                 self.add(format!("duplicate entries for key {element}"));
             }
             self.step(element, FieldType::of(&ty.item), item);

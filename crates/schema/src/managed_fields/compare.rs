@@ -56,7 +56,7 @@ impl Comparison {
     ) -> Result<Comparison, Incomparable> {
         let mut level = Level { new_document, ..Level::default() };
         level.members(Shape::Struct(ty), before.as_map(), after.as_map())?;
-        Ok(level.done())
+        Ok(level.into_comparison())
     }
 }
 
@@ -83,7 +83,7 @@ enum ChangeKind {
 }
 
 impl Level {
-    fn done(self) -> Comparison {
+    fn into_comparison(self) -> Comparison {
         Comparison {
             removed: FieldSet::of_nodes(self.removed),
             modified: FieldSet::of_nodes(self.modified),
@@ -114,14 +114,14 @@ impl Level {
         new: Option<&Value>,
     ) -> Result<(), Unkeyed> {
         match (old, new) {
-            (Some(old), Some(new)) => self.both(element, field_type, old, new)?,
+            (Some(old), Some(new)) => self.compare_present(element, field_type, old, new)?,
             (None, Some(added)) => {
-                let below = fields_below(field_type, added, self.new_document)?;
-                self.added.push(Node { element, member: true, below });
+                let children = child_fields(field_type, added, self.new_document)?;
+                self.added.push(Node { element, member: true, children });
             }
             (Some(removed), None) => {
-                let below = fields_below(field_type, removed, NewDocument::Decoded)?;
-                self.removed.push(Node { element, member: true, below });
+                let children = child_fields(field_type, removed, NewDocument::Decoded)?;
+                self.removed.push(Node { element, member: true, children });
             }
             (None, None) => {}
         }
@@ -129,23 +129,24 @@ impl Level {
     }
 
     /// Compares values that both documents have.
-    fn both(
+    fn compare_present(
         &mut self,
         element: PathElement,
         field_type: FieldType<'_>,
         old: &Value,
         new: &Value,
     ) -> Result<(), Unkeyed> {
-        let mut below = Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
-        let has_parts = !field_type.is_atomic() && below.parts(field_type.shape(), old, new)?;
+        let mut children =
+            Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
+        let has_parts = !field_type.is_atomic() && children.parts(field_type.shape(), old, new)?;
         if !has_parts && !same(old, new) {
             self.mark(element.clone(), ChangeKind::Modified);
         }
 
-        let below = below.done();
-        push_parent(&mut self.removed, &element, below.removed);
-        push_parent(&mut self.modified, &element, below.modified);
-        push_parent(&mut self.added, &element, below.added);
+        let children = children.into_comparison();
+        push_parent(&mut self.removed, &element, children.removed);
+        push_parent(&mut self.modified, &element, children.modified);
+        push_parent(&mut self.added, &element, children.added);
         Ok(())
     }
 
@@ -182,15 +183,16 @@ impl Level {
         before: Option<&Map>,
         after: Option<&Map>,
     ) -> Result<(), Unkeyed> {
-        let mut in_both = 0;
+        let mut shared_count = 0;
         for (name, old) in before.into_iter().flat_map(Map::iter) {
             let new = after.and_then(|map| map.get(name));
-            in_both += usize::from(new.is_some());
+            shared_count += usize::from(new.is_some());
             self.member(shape, name, Some(old), new)?;
         }
 
         let Some(after) = after else { return Ok(()) };
-        if after.len() == in_both {
+        // Then the new map has no other members.
+        if after.len() == shared_count {
             return Ok(());
         }
 
@@ -211,8 +213,8 @@ impl Level {
     ) -> Result<(), Unkeyed> {
         // An omitted value that the live document has, too, was not applied.
         let is_applied = || self.new_document == NewDocument::Merged && old != new;
-        let new = new.filter(|new| shape.prints(name, new) || is_applied());
-        let old = old.filter(|old| shape.prints(name, old));
+        let new = new.filter(|new| shape.is_printed(name, new) || is_applied());
+        let old = old.filter(|old| shape.is_printed(name, old));
         if self.is_unchanged(old, new) {
             return Ok(());
         }
@@ -224,8 +226,8 @@ impl Level {
     }
 
     fn list(&mut self, ty: &ListType, before: &[Value], after: &[Value]) -> Result<(), Unkeyed> {
-        let mut before = &sorted(ty, before)?[..];
-        let mut after = &sorted(ty, after)?[..];
+        let mut before = &sorted_by_key(ty, before)?[..];
+        let mut after = &sorted_by_key(ty, after)?[..];
         while let Some(element) = lowest_key(before, after) {
             let old = take_with_key(element, &mut before);
             let new = take_with_key(element, &mut after);
@@ -271,14 +273,14 @@ impl Level {
 }
 
 /// Adds the node of `element`, which is not in the set itself, if there are fields below it.
-fn push_parent(nodes: &mut Vec<Node>, element: &PathElement, below: FieldSet) {
-    if !below.is_empty() {
-        nodes.push(Node { element: element.clone(), member: false, below });
+fn push_parent(nodes: &mut Vec<Node>, element: &PathElement, children: FieldSet) {
+    if !children.is_empty() {
+        nodes.push(Node { element: element.clone(), member: false, children });
     }
 }
 
 /// Fields below a value that only one of the documents has.
-fn fields_below(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -> Result<FieldSet, Unkeyed> {
+fn child_fields(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -> Result<FieldSet, Unkeyed> {
     if !matches!(value, Value::Map(_) | Value::List(_)) || field_type.is_atomic() {
         return Ok(FieldSet::new());
     }
@@ -287,24 +289,24 @@ fn fields_below(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -
     match (field_type.shape(), value) {
         (Shape::List(ty), Value::List(items)) => {
             nodes.reserve_exact(items.len());
-            for (element, item) in unique_items(sorted(ty, items)?) {
-                let below = match item {
-                    Some(item) => fields_below(FieldType::of(&ty.item), item, origin)?,
+            for (element, item) in unique_items(sorted_by_key(ty, items)?) {
+                let children = match item {
+                    Some(item) => child_fields(FieldType::of(&ty.item), item, origin)?,
                     None => FieldSet::new(),
                 };
-                nodes.push(Node { element, member: true, below });
+                nodes.push(Node { element, member: true, children });
             }
         }
         (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(members)) => {
             nodes.reserve_exact(members.len());
             for (name, member) in members.iter() {
-                if origin == NewDocument::Decoded && !shape.prints(name, member) {
+                if origin == NewDocument::Decoded && !shape.is_printed(name, member) {
                     continue;
                 }
 
                 let Some(field_type) = shape.member(name) else { continue };
-                let below = fields_below(field_type, member, origin)?;
-                nodes.push(Node { element: PathElement::field(name), member: true, below });
+                let children = child_fields(field_type, member, origin)?;
+                nodes.push(Node { element: PathElement::field(name), member: true, children });
             }
         }
         _ => {}
@@ -316,7 +318,7 @@ fn fields_below(field_type: FieldType<'_>, value: &Value, origin: NewDocument) -
 type Keyed<'a> = (PathElement, &'a Value);
 
 /// Items sorted by key; duplicates keep their order.
-fn sorted<'a>(ty: &ListType, items: &'a [Value]) -> Result<Vec<Keyed<'a>>, Unkeyed> {
+fn sorted_by_key<'a>(ty: &ListType, items: &'a [Value]) -> Result<Vec<Keyed<'a>>, Unkeyed> {
     let mut keyed = Vec::with_capacity(items.len());
     for item in items {
         keyed.push((item_element(ty, item)?, item));

@@ -5,8 +5,8 @@ use super::managers::Manager;
 use super::{FieldSet, PathElement};
 use pintle_meta::field::go_quote;
 
-/// Bytes of the conflicts that are named. In a deep object, each one has a long path.
-const NAMED_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of the conflicts that are listed. In a deep object, each one has a long path.
+const LISTED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Field that another manager owns.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ impl Conflicts {
     /// The conflicts, grouped by manager, up to a limited size.
     pub fn each(&self) -> Vec<Conflict> {
         let mut conflicts = Vec::new();
-        self.each_named(|manager, path| conflicts.push(Conflict { manager: manager_text(manager), path }));
+        self.visit_listed(|manager, path| conflicts.push(Conflict { manager: manager_text(manager), path }));
         conflicts
     }
 
@@ -29,33 +29,36 @@ impl Conflicts {
     pub fn text(&self) -> String {
         let mut lines = Vec::new();
         let mut previous = None;
-        let count = self.each_named(|manager, path| {
-            if previous.replace(manager) != Some(manager) {
+        let count = self.visit_listed(|manager, path| {
+            if previous != Some(manager) {
                 lines.push(format!("conflicts with {}:", manager_text(manager)));
+                previous = Some(manager);
             }
             lines.push(format!("- {path}"));
         });
 
         if count == 1
-            && let [one] = &self.each()[..]
+            && let [conflict] = &self.each()[..]
         {
-            return format!("Apply failed with 1 conflict: conflict with {}: {}", one.manager, one.path);
+            return format!(
+                "Apply failed with 1 conflict: conflict with {}: {}",
+                conflict.manager, conflict.path
+            );
         }
         format!("Apply failed with {count} conflicts: {}", lines.join("\n"))
     }
 
-    /// Calls `found` with the manager and the path of the first conflicts. Returns the number of all
-    /// conflicts.
-    fn each_named<'a>(&'a self, mut found: impl FnMut(&'a Manager, String)) -> usize {
+    /// Calls `visit` with the manager and the path of the first conflicts. Returns the number of all conflicts.
+    fn visit_listed<'a>(&'a self, mut visit: impl FnMut(&'a Manager, String)) -> usize {
         let mut count = 0;
         let mut size = 0;
         for (manager, fields) in &self.0 {
             fields.each_path(&mut |path| {
                 count += 1;
-                if size < NAMED_MAX {
+                if size < LISTED_BYTES_MAX {
                     let path = path_text(path);
                     size += manager.name.len() + path.len();
-                    found(manager, path);
+                    visit(manager, path);
                 }
             });
         }
@@ -65,8 +68,8 @@ impl Conflicts {
     /// Conflicts that are not in `allowed`.
     #[must_use]
     pub(super) fn without(self, allowed: &FieldSet) -> Conflicts {
-        let left = self.0.into_iter().map(|(manager, fields)| (manager, fields.difference(allowed)));
-        Conflicts(left.filter(|(_, fields)| !fields.is_empty()).collect())
+        let remaining = self.0.into_iter().map(|(manager, fields)| (manager, fields.difference(allowed)));
+        Conflicts(remaining.filter(|(_, fields)| !fields.is_empty()).collect())
     }
 
     /// Whether there are no conflicts.

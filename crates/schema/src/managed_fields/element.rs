@@ -30,8 +30,8 @@ impl PathElement {
             }
             PathElement::Key(fields) => {
                 out.extend_from_slice(b"k:{");
-                for (at, (name, value)) in fields.iter().enumerate() {
-                    if at > 0 {
+                for (position, (name, value)) in fields.iter().enumerate() {
+                    if position > 0 {
                         out.push(b',');
                     }
                     write_json_string(name, out);
@@ -192,6 +192,7 @@ fn compare_values(a: &Value, b: &Value) -> Ordering {
         Value::Map(_) => 4,
         Value::Null => 5,
     };
+
     match (a.plain(), b.plain()) {
         (Value::Int(a), Value::Int(b)) => a.cmp(b),
         // An integral float that an Int can hold is normalized before, so this float is greater.
@@ -217,12 +218,13 @@ mod tests {
         assert_eq!(element("v:1.0"), element("v:1"));
         assert_eq!(element("v:555555555555555555.55"), element("v:555555555555555600"));
         assert_eq!(element(r#"k:{"a":1e3}"#), element(r#"k:{"a":1000}"#));
+
         let ordered =
             ["v:-1.5", "v:-1", "v:0.5", "v:9223372036854775807", "v:9223372036854775808", "v:1e300"];
         let elements: Vec<PathElement> = ordered.into_iter().map(element).collect();
-        for (at, a) in elements.iter().enumerate() {
-            for (other, b) in elements.iter().enumerate() {
-                assert_eq!(a.cmp(b), at.cmp(&other), "{a} and {b}");
+        for (position, a) in elements.iter().enumerate() {
+            for (other_position, b) in elements.iter().enumerate() {
+                assert_eq!(a.cmp(b), position.cmp(&other_position), "{a} and {b}");
             }
         }
     }

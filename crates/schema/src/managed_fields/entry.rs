@@ -43,6 +43,7 @@ impl Entry {
             api_version: if applies { Str::new() } else { api_version.clone() },
             subresource: text("subresource"),
         };
+
         let fields_v1 = document.get("fieldsV1").cloned().unwrap_or_default();
         Some(Entry { manager, api_version, time: text("time"), fields_v1 })
     }
@@ -51,6 +52,7 @@ impl Entry {
     fn sort_key(&self) -> (bool, [&str; 4]) {
         let manager = &self.manager;
         (
+            // Appliers come first.
             !manager.applies,
             [&self.time, &manager.name, &self.api_version, &manager.subresource].map(Str::as_str),
         )
@@ -75,7 +77,7 @@ impl Entry {
 pub(super) fn is_reset(entries: &[Value]) -> bool {
     match entries {
         [] => true,
-        [only] => only.as_map().is_some_and(Map::is_empty),
+        [entry] => entry.as_map().is_some_and(Map::is_empty),
         _ => false,
     }
 }

@@ -12,7 +12,7 @@ const JSON_CAPACITY: usize = 2048;
 /// Nodes for which a reader has room at first.
 const NODES_CAPACITY: usize = 32;
 
-/// JSON of a set. It stays text unless somebody looks inside.
+/// JSON of a set. It stays text until its members are read.
 pub fn to_document(set: &FieldSet) -> Value {
     if set.is_empty() {
         return Value::map();
@@ -31,19 +31,19 @@ struct Writer {
 
 impl Writer {
     /// Writes a set that is not empty.
-    fn set(&mut self, set: &FieldSet, with_itself: bool) {
+    fn set(&mut self, set: &FieldSet, is_member: bool) {
         self.json.push(b'{');
-        if with_itself {
+        if is_member {
             self.json.extend_from_slice(br#"".":{},"#);
         }
 
         for node in set.nodes() {
             self.key(&node.element);
-            if node.below.is_empty() {
+            if node.children.is_empty() {
                 self.json.extend_from_slice(b":{},");
             } else {
                 self.json.push(b':');
-                self.set(&node.below, node.member);
+                self.set(&node.children, node.member);
                 self.json.push(b',');
             }
         }
@@ -79,35 +79,35 @@ pub fn from_document(document: &Value) -> Option<FieldSet> {
 
 fn from_json(json: &[u8]) -> Option<FieldSet> {
     let mut reader = JsonReader::with_levels(json, STORED_DEPTH_MAX)?;
-    let (_, set) = read(&mut reader, &mut Vec::with_capacity(NODES_CAPACITY))?;
+    let (_, set) = read_set(&mut reader, &mut Vec::with_capacity(NODES_CAPACITY))?;
     Some(set)
 }
 
 /// Whether the next value has the field itself, and the fields below it. `pending` has the nodes of the sets
 /// around it.
-fn read(reader: &mut JsonReader<'_>, pending: &mut Vec<Node>) -> Option<(bool, FieldSet)> {
+fn read_set(reader: &mut JsonReader<'_>, pending: &mut Vec<Node>) -> Option<(bool, FieldSet)> {
     if reader.skip("{}") || reader.skip("null") {
         return Some((true, FieldSet::new()));
     }
 
     let first = pending.len();
-    let mut has_itself = false;
+    let mut is_member = false;
     reader.object(|reader, key| {
         // Kinds of elements that a later release may add are skipped.
         let is_unknown = matches!(key.as_bytes(), [kind, b':', ..] if !b"fkvi".contains(kind));
         if key == "." || is_unknown {
-            has_itself |= key == ".";
+            is_member |= key == ".";
             reader.value()?;
             return Some(());
         }
 
-        let (member, below) = read(reader, pending)?;
-        pending.push(Node { element: PathElement::parse(key)?, member, below });
+        let (member, children) = read_set(reader, pending)?;
+        pending.push(Node { element: PathElement::parse(key)?, member, children });
         Some(())
     })?;
 
     let set = FieldSet::of_nodes(pending.drain(first..).collect());
-    Some((has_itself || set.is_empty(), set))
+    Some((is_member || set.is_empty(), set))
 }
 
 #[cfg(test)]
@@ -129,9 +129,10 @@ mod tests {
             // A single "." is equal to an empty set.
             assert_eq!(printed, text.replace(r#"{".":{}}"#, "{}"));
         }
+
         assert!(from_document(&parse(br#"{"x:a":{}}"#).unwrap()).is_some_and(|set| set.is_empty()));
-        for bad in [r#"{"xa":{}}"#, r#"{"f:a":[]}"#, r#"{"k:[]":{}}"#, "[]"] {
-            assert!(from_document(&parse(bad.as_bytes()).unwrap()).is_none(), "{bad}");
+        for invalid in [r#"{"xa":{}}"#, r#"{"f:a":[]}"#, r#"{"k:[]":{}}"#, "[]"] {
+            assert!(from_document(&parse(invalid.as_bytes()).unwrap()).is_none(), "{invalid}");
         }
     }
 }

@@ -105,8 +105,8 @@ impl<'a> Scanner<'a> {
         }
         self.fields(Level {
             shape: field_type.map(FieldType::shape),
-            written: written.map(|node| &node.below),
-            removed: removed.map(|node| &node.below),
+            written: written.map(|node| &node.children),
+            removed: removed.map(|node| &node.children),
         })
     }
 

@@ -16,7 +16,7 @@ const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Fields in the annotation whose values did not change since; none if the annotation is invalid.
 pub(super) fn allowed(write: &Write<'_>, live: &Value) -> FieldSet {
-    let applied = text(live).and_then(|text| parse(text.as_bytes()).ok());
+    let applied = annotation_text(live).and_then(|text| parse(text.as_bytes()).ok());
     let is_comparable =
         |applied: &Value| applied.api_version() == write.api_version && applied.kind() == live.kind();
     let Some(applied) = applied.filter(is_comparable) else {
@@ -25,34 +25,42 @@ pub(super) fn allowed(write: &Write<'_>, live: &Value) -> FieldSet {
     if check::check(write.schema, &applied, Duplicates::Rejected).is_err() {
         return FieldSet::new();
     }
-    let Ok(changed) = Comparison::of(write.schema, &applied, live) else { return FieldSet::new() };
-    let same = fields_of(write.schema, &applied).difference(&changed.modified);
-    same.difference(&changed.added).difference(&changed.removed)
+
+    let Ok(comparison) = Comparison::of(write.schema, &applied, live) else { return FieldSet::new() };
+    fields_of(write.schema, &applied)
+        .difference(&comparison.modified)
+        .difference(&comparison.added)
+        .difference(&comparison.removed)
 }
 
 /// Updates the annotation, if there is one, to the applied configuration.
 pub(super) fn update_annotation(document: &mut Option<Value>, live: &Value, config: &Value) {
     let object = document.as_ref().unwrap_or(live);
-    if text(object).is_none() {
+    if annotation_text(object).is_none() {
         return;
     }
+
     let mut annotations = object.annotations().cloned().unwrap_or_default();
     annotations.remove(ANNOTATION);
+
     let config = config_text(config);
     let size: usize =
         annotations.iter().map(|(key, value)| key.len() + value.as_str().unwrap_or_default().len()).sum();
+    // An annotation that would exceed the size limit of all annotations is dropped.
     if size + ANNOTATION.len() + config.len() <= ANNOTATIONS_MAX {
         annotations.insert(ANNOTATION, config);
     }
+
     if object.annotations() == Some(&annotations) {
         return;
     }
+
     let mut object = object.clone();
     object.set_meta("annotations", annotations);
     *document = Some(object);
 }
 
-fn text(object: &Value) -> Option<&str> {
+fn annotation_text(object: &Value) -> Option<&str> {
     object.annotations()?.get(ANNOTATION)?.as_str().filter(|text| !text.is_empty())
 }
 

@@ -24,8 +24,9 @@ pub struct Manager {
 impl Manager {
     /// Text by which kube-apiserver sorts managers.
     pub(super) fn identifier(&self) -> String {
-        let mut text = String::from("{");
         let operation = if self.applies { "Apply" } else { "Update" };
+
+        let mut text = String::from("{");
         for (key, value) in [
             ("manager", self.name.as_str()),
             ("operation", operation),
@@ -33,11 +34,8 @@ impl Manager {
             ("subresource", &self.subresource),
         ] {
             if !value.is_empty() {
-                text.push_str(&format!(
-                    "{}{key:?}:{}",
-                    if text.len() > 1 { "," } else { "" },
-                    go_quote(value)
-                ));
+                let separator = if text.len() > 1 { "," } else { "" };
+                text.push_str(&format!("{separator}{key:?}:{}", go_quote(value)));
             }
         }
         text.push('}');
@@ -77,6 +75,7 @@ impl ManagedFields {
             return RequestedFields::Nothing;
         };
         let Some(entries) = list.as_list() else { return RequestedFields::Nothing };
+
         if entry::is_reset(entries) {
             return RequestedFields::Reset;
         }
@@ -93,9 +92,10 @@ impl ManagedFields {
 
     /// Sets the managed fields of `object`, which has the type `schema`.
     pub fn write_to(&self, schema: &Struct, object: &mut Value) {
-        match self.to_document() {
-            Some(document) => set_meta(schema, object, "managedFields", document),
-            None => drop(object.remove_meta("managedFields")),
+        if let Some(document) = self.to_document() {
+            set_meta(schema, object, "managedFields", document);
+        } else {
+            object.remove_meta("managedFields");
         }
     }
 
@@ -114,11 +114,11 @@ impl ManagedFields {
 
     /// Prints the fields of each manager.
     pub(super) fn entries(&self) -> impl Iterator<Item = Entry> {
-        self.0.iter().map(|(manager, owned)| Entry {
+        self.0.iter().map(|(manager, manager_set)| Entry {
             manager: manager.clone(),
-            api_version: owned.api_version.clone(),
-            time: owned.time.clone(),
-            fields_v1: fields_v1::to_document(&owned.fields),
+            api_version: manager_set.api_version.clone(),
+            time: manager_set.time.clone(),
+            fields_v1: fields_v1::to_document(&manager_set.fields),
         })
     }
 }

@@ -7,9 +7,9 @@ use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum number of items that are compared with each item.
+/// Longest list that is merged pair by pair. The search for its duplicates takes quadratic time.
 const PAIRED_MAX: usize = 32;
-/// The most members that are put one by one into a map, which may be a large one.
+/// Most members that are inserted one by one into a map, which may be a large one.
 const SINGLE_MAX: usize = 8;
 
 /// `live` with `config` merged into it, both of type `ty`; `None` if nothing changes.
@@ -17,7 +17,7 @@ const SINGLE_MAX: usize = 8;
 /// # Errors
 /// A list item has no key.
 pub(super) fn merge(ty: &Struct, live: &Value, config: &Value) -> Result<Option<Value>, Unkeyed> {
-    Ok(match members(Shape::Struct(ty), live.as_map(), config.as_map())? {
+    Ok(match merge_members(Shape::Struct(ty), live.as_map(), config.as_map())? {
         Merged::Live => None,
         Merged::Other(Some(value)) => Some(value),
         Merged::Other(None) => Some(config.clone()),
@@ -33,196 +33,222 @@ enum Merged {
 }
 
 /// Merged value; `live` is `None` if the live document does not have it.
-fn value(field_type: FieldType<'_>, live: Option<&Value>, new: &Value) -> Result<Merged, Unkeyed> {
+fn merge_value(field_type: FieldType<'_>, live: Option<&Value>, new: &Value) -> Result<Merged, Unkeyed> {
     let Some(old) = live else { return Ok(Merged::Other(Some(new.clone()))) };
     let shape = field_type.shape();
     if field_type.is_atomic() {
-        return Ok(either(old, new));
+        return Ok(merge_leaf(old, new));
     }
+
     match shape {
         Shape::List(ty) => {
             let old_items = items(live);
             let new_items = items(Some(new));
             if old_items.is_empty() && new_items.is_empty() {
-                return Ok(either(old, new));
+                return Ok(merge_leaf(old, new));
             }
-            list(ty, old_items, new_items)
+            merge_list(ty, old_items, new_items)
         }
         shape if shape.has_members(new) => {
             let old_members = shape::members(live);
             let new_members = shape::members(Some(new));
             if old_members.is_none() && new_members.is_none() {
-                return Ok(either(old, new));
+                return Ok(merge_leaf(old, new));
             }
-            members(shape, old_members, new_members)
+            merge_members(shape, old_members, new_members)
         }
-        _ => Ok(either(old, new)),
+        _ => Ok(merge_leaf(old, new)),
     }
 }
 
 /// The new value, or the old one if they are equal.
-fn either(old: &Value, new: &Value) -> Merged {
+fn merge_leaf(old: &Value, new: &Value) -> Merged {
     if old == new { Merged::Live } else { Merged::Other(Some(new.clone())) }
 }
 
 /// Merged members, those of the live value first.
-fn members(shape: Shape<'_>, live: Option<&Map>, config: Option<&Map>) -> Result<Merged, Unkeyed> {
-    let mut set = Vec::new();
-    let mut gone = BTreeSet::new();
+fn merge_members(shape: Shape<'_>, live: Option<&Map>, config: Option<&Map>) -> Result<Merged, Unkeyed> {
+    let mut changed = Vec::new();
+    let mut removed = BTreeSet::new();
     for (name, new) in config.into_iter().flat_map(Map::iter) {
         let Some(field_type) = shape.member(name) else { continue };
-        match value(field_type, live.and_then(|map| map.get(name)), new)? {
+        match merge_value(field_type, live.and_then(|map| map.get(name)), new)? {
             Merged::Live => {}
-            Merged::Other(Some(value)) => set.push((name.clone(), value)),
-            Merged::Other(None) => drop(gone.insert(name.clone())),
+            Merged::Other(Some(value)) => changed.push((name.clone(), value)),
+            Merged::Other(None) => {
+                removed.insert(name.clone());
+            }
         }
     }
-    if set.is_empty() && gone.is_empty() && live.is_some_and(|live| !live.is_empty()) {
+    if changed.is_empty() && removed.is_empty() && live.is_some_and(|live| !live.is_empty()) {
         return Ok(Merged::Live);
     }
+
     let mut merged = live.cloned().unwrap_or_default();
-    if set.len() <= SINGLE_MAX {
-        set.into_iter().for_each(|(name, value)| drop(merged.insert(name, value)));
+    if changed.len() <= SINGLE_MAX {
+        for (name, value) in changed {
+            merged.insert(name, value);
+        }
     } else {
-        merged.extend(set);
+        merged.extend(changed);
     }
-    if !gone.is_empty() {
-        merged.retain(|name, _| !gone.contains(name));
+    if !removed.is_empty() {
+        merged.retain(|name, _| !removed.contains(name));
     }
-    Ok(Merged::Other(Some(merged).filter(|map| !map.is_empty()).map(Value::Map)))
+    Ok(unless_empty(Value::Map(merged)))
+}
+
+/// Result for a merged list or map, which has no value if it is empty.
+fn unless_empty(merged: Value) -> Merged {
+    if merged.is_empty() { Merged::Other(None) } else { Merged::Other(Some(merged)) }
 }
 
 /// Items of both lists: shared items in the order of the configuration, and the others at their positions between them.
 /// Duplicates in the live list are replaced by the configuration's item.
-fn list(ty: &ListType, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
-    let known = elements(ty, live)?;
-    let wanted = elements(ty, config)?;
-    if known == wanted
-        && known.len() <= PAIRED_MAX
-        && (1..known.len()).all(|at| !known[..at].contains(&known[at]))
-    {
-        return pairs(FieldType::of(&ty.item), live, config);
+fn merge_list(ty: &ListType, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
+    let live_keys = item_keys(ty, live)?;
+    let config_keys = item_keys(ty, config)?;
+    if live_keys == config_keys && live_keys.len() <= PAIRED_MAX && !has_duplicates(&live_keys) {
+        return merge_pairs(FieldType::of(&ty.item), live, config);
     }
-    let mut merge = ListMerge::new(ty, (known, live), (wanted, config));
-    let mut at_live = 0;
-    let mut at_config = 0;
-    while at_live < live.len() || at_config < config.len() {
-        if let (Some(old), Some(new)) = (merge.live.get(at_live), merge.config.get(at_config)) {
-            if old == new {
-                merge.take_config(at_config)?;
-                (at_live, at_config) = (at_live + 1, at_config + 1);
-                merge.next_shared(at_config);
+
+    let mut merge = ListMerge::new(ty, (live_keys, live), (config_keys, config));
+    let mut live_index = 0;
+    let mut config_index = 0;
+    while live_index < live.len() || config_index < config.len() {
+        if let (Some(live_key), Some(config_key)) =
+            (merge.live_keys.get(live_index), merge.config_keys.get(config_index))
+        {
+            if live_key == config_key {
+                merge.merge_config_item(config_index)?;
+                live_index += 1;
+                config_index += 1;
+                merge.find_next_shared(config_index);
                 continue;
             }
+
             // Both lists have the item, but the configuration has others first.
-            let waits = merge.shared.is_some_and(|shared| merge.config[shared] != *old);
-            if merge.in_config.contains_key(old) && waits {
-                at_live += 1;
+            let is_out_of_order =
+                merge.next_shared.is_some_and(|index| merge.config_keys[index] != *live_key);
+            if merge.config_indexes.contains_key(live_key) && is_out_of_order {
+                live_index += 1;
                 continue;
             }
         }
-        if let Some(old) = merge.live.get(at_live) {
-            match merge.in_config.get(old) {
+
+        if let Some(live_key) = merge.live_keys.get(live_index) {
+            match merge.config_indexes.get(live_key) {
                 None => {
-                    merge.out.push(live[at_live].clone());
-                    at_live += 1;
+                    merge.out.push(live[live_index].clone());
+                    live_index += 1;
                     continue;
                 }
-                Some(at) if merge.taken[*at] => at_live += 1,
+                Some(index) if merge.is_merged[*index] => live_index += 1,
                 Some(_) => {}
             }
         }
-        if at_config < config.len() {
-            merge.take_config(at_config)?;
-            at_config += 1;
-            if merge.shared == Some(at_config - 1) {
-                merge.next_shared(at_config);
+
+        if config_index < config.len() {
+            merge.merge_config_item(config_index)?;
+            if merge.next_shared == Some(config_index) {
+                merge.find_next_shared(config_index + 1);
             }
+            config_index += 1;
         }
     }
+
     // Unchanged items share their memory with the live ones, so this comparison is cheap.
     if merge.out == live {
         return Ok(Merged::Live);
     }
-    Ok(Merged::Other(Some(merge.out.into_iter().collect()).filter(|list: &Value| !list.is_empty())))
+    Ok(unless_empty(merge.out.into_iter().collect()))
 }
 
 /// Lists of the same items in the same order, as most are.
-fn pairs(field_type: FieldType<'_>, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
+fn merge_pairs(field_type: FieldType<'_>, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
     let mut merged: Option<Vec<Option<Value>>> = None;
-    for (at, (old, new)) in live.iter().zip(config).enumerate() {
-        let Merged::Other(item) = value(field_type, Some(old), new)? else { continue };
+    for (index, (old, new)) in live.iter().zip(config).enumerate() {
+        let Merged::Other(item) = merge_value(field_type, Some(old), new)? else { continue };
         let list = merged.get_or_insert_with(|| live.iter().cloned().map(Some).collect());
-        list[at] = item;
+        list[index] = item;
     }
+
     let Some(list) = merged else { return Ok(Merged::Live) };
-    let list: Value = list.into_iter().flatten().collect();
-    Ok(Merged::Other(Some(list).filter(|list| !list.is_empty())))
+    Ok(unless_empty(list.into_iter().flatten().collect()))
 }
 
-fn elements(ty: &ListType, items: &[Value]) -> Result<Vec<PathElement>, Unkeyed> {
-    let mut elements = Vec::with_capacity(items.len());
+fn item_keys(ty: &ListType, items: &[Value]) -> Result<Vec<PathElement>, Unkeyed> {
+    let mut keys = Vec::with_capacity(items.len());
     for item in items {
-        elements.push(item_element(ty, item)?);
+        keys.push(item_element(ty, item)?);
     }
-    Ok(elements)
+    Ok(keys)
+}
+
+fn has_duplicates(keys: &[PathElement]) -> bool {
+    (1..keys.len()).any(|index| keys[..index].contains(&keys[index]))
 }
 
 struct ListMerge<'a> {
     field_type: FieldType<'a>,
-    live: Vec<PathElement>,
-    config: Vec<PathElement>,
+    live_keys: Vec<PathElement>,
+    config_keys: Vec<PathElement>,
     config_items: &'a [Value],
     /// Live item by key; `None` for duplicates.
-    by_live: BTreeMap<PathElement, Option<&'a Value>>,
-    /// Where in the config.
-    in_config: BTreeMap<PathElement, usize>,
-    /// Which of the config's items are in `out`.
-    taken: Vec<bool>,
-    /// The next of the config's items that the live list has, too.
-    shared: Option<usize>,
+    live_items: BTreeMap<PathElement, Option<&'a Value>>,
+    /// Index in the configuration by key.
+    config_indexes: BTreeMap<PathElement, usize>,
+    /// For each item of the configuration, whether it is in `out`.
+    is_merged: Vec<bool>,
+    /// Index of the next item of the configuration that the live list has, too.
+    next_shared: Option<usize>,
     out: Vec<Value>,
 }
 
 impl<'a> ListMerge<'a> {
     fn new(
         ty: &'a ListType,
-        (known, live): (Vec<PathElement>, &'a [Value]),
-        (wanted, config): (Vec<PathElement>, &'a [Value]),
+        (live_keys, live): (Vec<PathElement>, &'a [Value]),
+        (config_keys, config): (Vec<PathElement>, &'a [Value]),
     ) -> ListMerge<'a> {
-        let mut by_live: BTreeMap<PathElement, Option<&Value>> = BTreeMap::new();
-        for (element, item) in known.iter().zip(live) {
-            by_live.entry(element.clone()).and_modify(|found| *found = None).or_insert(Some(item));
+        let mut live_items: BTreeMap<PathElement, Option<&Value>> = BTreeMap::new();
+        for (key, item) in live_keys.iter().zip(live) {
+            live_items.entry(key.clone()).and_modify(|earlier| *earlier = None).or_insert(Some(item));
         }
-        let in_config = wanted.iter().cloned().enumerate().map(|(at, element)| (element, at)).collect();
+        let config_indexes =
+            config_keys.iter().cloned().enumerate().map(|(index, key)| (key, index)).collect();
+
         let mut merge = ListMerge {
             field_type: FieldType::of(&ty.item),
-            live: known,
-            taken: vec![false; wanted.len()],
-            config: wanted,
+            live_keys,
+            is_merged: vec![false; config_keys.len()],
+            config_keys,
             config_items: config,
-            by_live,
-            in_config,
-            shared: None,
+            live_items,
+            config_indexes,
+            next_shared: None,
             out: Vec::with_capacity(live.len().max(config.len())),
         };
-        merge.next_shared(0);
+        merge.find_next_shared(0);
         merge
     }
 
-    fn next_shared(&mut self, from: usize) {
-        let later = self.config.iter().enumerate().skip(from);
-        self.shared =
-            later.filter(|(_, element)| self.by_live.contains_key(*element)).map(|(at, _)| at).next();
+    fn find_next_shared(&mut self, from: usize) {
+        self.next_shared = (from..self.config_keys.len())
+            .find(|index| self.live_items.contains_key(&self.config_keys[*index]));
     }
 
-    /// Item of the configuration, merged into the live item with the same key.
-    fn take_config(&mut self, at: usize) -> Result<(), Unkeyed> {
-        let old = self.by_live.get(&self.config[at]).copied().flatten();
-        self.taken[at] = true;
-        match value(self.field_type, old, &self.config_items[at])? {
-            Merged::Live => self.out.extend(old.cloned()),
-            Merged::Other(value) => self.out.extend(value),
+    /// Appends an item of the configuration, merged into the live item with the same key.
+    fn merge_config_item(&mut self, index: usize) -> Result<(), Unkeyed> {
+        let old = self.live_items.get(&self.config_keys[index]).copied().flatten();
+        self.is_merged[index] = true;
+
+        let merged = match merge_value(self.field_type, old, &self.config_items[index])? {
+            Merged::Live => old.cloned(),
+            Merged::Other(value) => value,
+        };
+        if let Some(item) = merged {
+            self.out.push(item);
         }
         Ok(())
     }

@@ -7,14 +7,15 @@ use pintle_meta::{List, Map, Object, ObjectMut, Value};
 /// Whether `object` differs from `old` in the timestamps of managed fields only. Such a write is not stored. Empty
 /// lists and maps equal missing ones.
 pub fn only_times_differ(ty: &Struct, object: &Value, old: &Value) -> bool {
-    let Some(now) = entries(object) else { return false };
-    let Some(before) = entries(old) else { return false };
-    if now.len() != before.len() || now == before {
+    let Some(new_entries) = entries(object) else { return false };
+    let Some(old_entries) = entries(old) else { return false };
+    if new_entries.len() != old_entries.len() || new_entries == old_entries {
         return false;
     }
 
-    let has_same_entries = now.iter().zip(before.iter()).all(|(entry, old)| is_same_but_time(entry, old));
-    has_same_entries && unmanaged(ty, object) == unmanaged(ty, old)
+    let has_same_entries =
+        new_entries.iter().zip(old_entries.iter()).all(|(entry, old)| is_same_but_time(entry, old));
+    has_same_entries && without_managed_fields(ty, object) == without_managed_fields(ty, old)
 }
 
 fn entries(object: &Value) -> Option<&List> {
@@ -23,13 +24,13 @@ fn entries(object: &Value) -> Option<&List> {
 
 fn is_same_but_time(entry: &Value, old: &Value) -> bool {
     let (Some(entry), Some(old)) = (entry.as_map(), old.as_map()) else { return entry == old };
-    let covers = |one: &Map, other: &Map| {
-        one.iter().all(|(key, value)| key == "time" || other.get(key) == Some(value))
+    let is_subset = |entry: &Map, other: &Map| {
+        entry.iter().all(|(key, value)| key == "time" || other.get(key) == Some(value))
     };
-    covers(entry, old) && covers(old, entry)
+    is_subset(entry, old) && is_subset(old, entry)
 }
 
-fn unmanaged(ty: &Struct, object: &Value) -> Option<Map> {
+fn without_managed_fields(ty: &Struct, object: &Value) -> Option<Map> {
     let mut object = object.clone();
     object.remove_meta("managedFields");
     let map = object.as_map()?;
@@ -49,6 +50,7 @@ mod tests {
             let text = format!(r#"{{"metadata":{{"managedFields":{managed}}},"spec":{spec}}}"#);
             parse(text.as_bytes()).unwrap()
         };
+
         let old = object("1", r#"{"set":["a"]}"#);
         assert!(only_times_differ(&kind(), &object("2", r#"{"set":["a"]}"#), &old));
         assert!(!only_times_differ(&kind(), &old, &old));

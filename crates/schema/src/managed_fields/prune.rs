@@ -9,7 +9,7 @@ use super::{FieldSet, fields_of};
 use crate::types::Struct;
 use pintle_meta::Value;
 
-/// Removes from `merged` what only the previous apply, `last`, owned. `managers` have the new fields of the
+/// Removes from `merged` what only the previous apply, `last_set`, owned. `managers` have the new fields of the
 /// applier.
 ///
 /// Upstream: merge.Updater.prune
@@ -20,56 +20,63 @@ pub(super) fn prune(
     write: &Write<'_>,
     merged: Value,
     managers: &ManagedFields,
-    last: &ManagedSet,
+    last_set: &ManagedSet,
 ) -> Result<Value, ManagedFieldsError> {
-    if keeps_all(write, managers, last) {
+    if keeps_all(write, managers, last_set) {
         return Ok(merged);
     }
-    let version = last.api_version.as_str();
+
+    let version = last_set.api_version.as_str();
     let Some(schema) = write.versions.schema(version) else { return Ok(merged) };
 
     let merged = write.convert(&merged, write.api_version, version);
     let merged =
         merged.map_err(|error| error.within("failed to convert merged object to last applied version"))?;
     let schema = describing_schema(write, &schema, &merged);
-    let last = last.fields.with_named(schema);
+    let last_set = last_set.fields.with_named_fields(schema);
 
-    let mut documents = Documents { version, merged: merged.clone(), pruned: remove(schema, &merged, &last) };
+    let mut documents =
+        Documents { version, merged: merged.clone(), pruned: remove(schema, &merged, &last_set) };
     for version in versions_of(managers, version) {
-        let added = documents.add_back_owned(write, managers, version);
-        added.map_err(|error| error.within("failed add back owned items"))?;
+        let result = documents.add_back_owned(write, managers, version);
+        result.map_err(|error| error.within("failed add back owned items"))?;
     }
 
     let pruned = write.convert(&documents.pruned, documents.version, version).map_err(|error| {
         error
             .within("failed add back dangling items: failed to convert pruned object to last applied version")
     })?;
+
     // Only fields that the applier owned can be removed.
-    let removed = members(schema, &merged).difference(&members(schema, &pruned)).intersection(&last);
+    let removed =
+        all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
     write.convert(&remove(schema, &merged, &removed), version, write.api_version)
 }
 
-/// The schema by which a converted document is pruned: `own`, that of its version, unless only that of the write
-/// has all its fields. That happens when a CRD without a webhook gains a field in one version.
-fn describing_schema<'a>(write: &Write<'a>, own: &'a Struct, document: &Value) -> &'a Struct {
-    if !own.is_open() || std::ptr::eq(own, write.schema) {
-        return own;
+/// The schema by which a converted document is pruned: that of its version, unless only that of the write has all its
+/// fields. That happens when a CRD without a webhook gains a field in one version.
+fn describing_schema<'a>(write: &Write<'a>, version_schema: &'a Struct, document: &Value) -> &'a Struct {
+    if !version_schema.is_open() || std::ptr::eq(version_schema, write.schema) {
+        return version_schema;
     }
 
     let describes = |schema: &&Struct| check(schema, document, Duplicates::Accepted).is_ok();
-    [own, write.schema].into_iter().find(describes).unwrap_or(own)
+    [version_schema, write.schema].into_iter().find(describes).unwrap_or(version_schema)
 }
 
 /// Whether the manager still applies all fields, so that nothing is removed.
-fn keeps_all(write: &Write<'_>, managers: &ManagedFields, last: &ManagedSet) -> bool {
-    let now = managers.0.get(&write.writer(true));
-    now.is_some_and(|now| last.api_version == write.api_version && last.fields.is_within(&now.fields))
+fn keeps_all(write: &Write<'_>, managers: &ManagedFields, last_set: &ManagedSet) -> bool {
+    let current = managers.0.get(&write.writer(true));
+    current.is_some_and(|current| {
+        last_set.api_version == write.api_version && last_set.fields.is_within(&current.fields)
+    })
 }
 
 /// Versions of the managers' sets. That of the previous apply is first, because a conversion may need fields
 /// that were removed in it.
 fn versions_of<'a>(managers: &'a ManagedFields, first: &str) -> Vec<&'a str> {
-    let mut versions: Vec<&str> = managers.0.values().map(|owned| owned.api_version.as_str()).collect();
+    let mut versions: Vec<&str> =
+        managers.0.values().map(|manager_set| manager_set.api_version.as_str()).collect();
     versions.sort_by_key(|version| (*version != first, *version));
     versions.dedup();
     versions
@@ -102,10 +109,10 @@ impl<'a> Documents<'a> {
         let pruned = convert(&self.pruned, "pruned")?;
         let schema = describing_schema(write, &schema, &merged);
 
-        let sets = managers.0.values().filter(|owned| owned.api_version == version);
-        let owned = sets.fold(FieldSet::new(), |all, owned| all.union(owned.fields.clone()));
-        let kept = members(schema, &pruned).union(owned.with_named(schema));
-        let pruned = remove(schema, &merged, &members(schema, &merged).difference(&kept));
+        let sets = managers.0.values().filter(|manager_set| manager_set.api_version == version);
+        let managed = sets.fold(FieldSet::new(), |all, manager_set| all.union(manager_set.fields.clone()));
+        let kept = all_fields(schema, &pruned).union(managed.with_named_fields(schema));
+        let pruned = remove(schema, &merged, &all_fields(schema, &merged).difference(&kept));
 
         *self = Documents { version, merged, pruned };
         Ok(())
@@ -113,6 +120,6 @@ impl<'a> Documents<'a> {
 }
 
 /// All fields of a document, with the structs that contain them.
-fn members(schema: &Struct, document: &Value) -> FieldSet {
-    fields_of(schema, document).with_named(schema)
+fn all_fields(schema: &Struct, document: &Value) -> FieldSet {
+    fields_of(schema, document).with_named_fields(schema)
 }

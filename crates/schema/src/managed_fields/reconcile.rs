@@ -10,25 +10,25 @@ use crate::types::Struct;
 /// that became granular is dropped. Unknown fields stay. `None` if nothing changes, as for most sets.
 pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
     let shape = Shape::Struct(ty);
-    if has_parts_of_atomic(set, shape) { Some(below(set, shape)) } else { None }
+    if has_parts_of_atomic(set, shape) { Some(collapse_atomics(set, shape)) } else { None }
 }
 
 fn has_parts_of_atomic(set: &FieldSet, shape: Shape<'_>) -> bool {
-    set.nodes().iter().filter(|node| !node.below.is_empty()).any(|node| {
+    set.nodes().iter().filter(|node| !node.children.is_empty()).any(|node| {
         let Some(field_type) = type_at(shape, node.element.name()) else { return false };
-        is_atomic(field_type) || has_parts_of_atomic(&node.below, field_type.shape())
+        is_atomic(field_type) || has_parts_of_atomic(&node.children, field_type.shape())
     })
 }
 
-fn below(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
+fn collapse_atomics(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
     let nodes = set.nodes().iter().map(|node| match type_at(shape, node.element.name()) {
-        Some(field_type) if !node.below.is_empty() && is_atomic(field_type) => {
+        Some(field_type) if !node.children.is_empty() && is_atomic(field_type) => {
             Node::member(node.element.clone())
         }
         Some(field_type) => Node {
             element: node.element.clone(),
             member: node.member,
-            below: below(&node.below, field_type.shape()),
+            children: collapse_atomics(&node.children, field_type.shape()),
         },
         None => node.clone(),
     });

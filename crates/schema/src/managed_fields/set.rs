@@ -16,7 +16,7 @@ pub struct FieldSet {
 pub(super) struct Node {
     pub(super) element: PathElement,
     pub(super) member: bool,
-    pub(super) below: FieldSet,
+    pub(super) children: FieldSet,
 }
 
 impl FieldSet {
@@ -43,25 +43,26 @@ impl FieldSet {
 
     /// Number of fields at all levels.
     pub(super) fn len(&self) -> usize {
-        self.nodes.iter().map(|node| usize::from(node.member) + node.below.len()).sum()
+        self.nodes.iter().map(|node| usize::from(node.member) + node.children.len()).sum()
     }
 
     /// Adds the field at `path`. The empty path is ignored.
     pub fn insert(&mut self, path: &[PathElement]) {
         let Some((first, rest)) = path.split_first() else { return };
-        let at = match self.find(first) {
-            Ok(at) => at,
-            Err(at) => {
-                let node = Node { element: first.clone(), member: false, below: FieldSet::new() };
-                self.nodes.insert(at, node);
-                at
+        let index = match self.find(first) {
+            Ok(index) => index,
+            Err(index) => {
+                let node = Node { element: first.clone(), member: false, children: FieldSet::new() };
+                self.nodes.insert(index, node);
+                index
             }
         };
-        let node = &mut self.nodes[at];
+
+        let node = &mut self.nodes[index];
         if rest.is_empty() {
             node.member = true;
         } else {
-            node.below.insert(rest);
+            node.children.insert(rest);
         }
     }
 
@@ -70,7 +71,7 @@ impl FieldSet {
         match path {
             [] => false,
             [last] => self.node(last).is_some_and(|node| node.member),
-            [first, rest @ ..] => self.node(first).is_some_and(|node| node.below.contains(rest)),
+            [first, rest @ ..] => self.node(first).is_some_and(|node| node.children.contains(rest)),
         }
     }
 
@@ -85,38 +86,38 @@ impl FieldSet {
         }
 
         let mut nodes = Vec::with_capacity(self.nodes.len() + other.nodes.len());
-        let mut theirs = other.nodes.into_iter().peekable();
+        let mut other_nodes = other.nodes.into_iter().peekable();
         for mut node in self.nodes {
-            while let Some(earlier) = theirs.next_if(|next| next.element < node.element) {
+            while let Some(earlier) = other_nodes.next_if(|next| next.element < node.element) {
                 nodes.push(earlier);
             }
-            if let Some(same) = theirs.next_if(|next| next.element == node.element) {
+            if let Some(same) = other_nodes.next_if(|next| next.element == node.element) {
                 node.member |= same.member;
-                node.below = node.below.union(same.below);
+                node.children = node.children.union(same.children);
             }
             nodes.push(node);
         }
-        nodes.extend(theirs);
+        nodes.extend(other_nodes);
         FieldSet { nodes }
     }
 
     /// Fields that are not in `other`.
     #[must_use]
     pub fn difference(self, other: &FieldSet) -> FieldSet {
-        self.each_with(other, |node, theirs| {
-            node.member &= !theirs.member;
-            node.below = std::mem::take(&mut node.below).difference(&theirs.below);
+        self.each_with(other, |node, other_node| {
+            node.member &= !other_node.member;
+            node.children = std::mem::take(&mut node.children).difference(&other_node.children);
         })
     }
 
     /// Fields that are neither in `other` nor below one of its fields.
     #[must_use]
     pub fn without_below(self, other: &FieldSet) -> FieldSet {
-        self.each_with(other, |node, theirs| {
-            node.member &= !theirs.member;
-            let below = std::mem::take(&mut node.below);
-            if !theirs.member {
-                node.below = below.without_below(&theirs.below);
+        self.each_with(other, |node, other_node| {
+            node.member &= !other_node.member;
+            let children = std::mem::take(&mut node.children);
+            if !other_node.member {
+                node.children = children.without_below(&other_node.children);
             }
         })
     }
@@ -126,11 +127,11 @@ impl FieldSet {
     pub fn intersection(&self, other: &FieldSet) -> FieldSet {
         let mut nodes = Vec::new();
         for node in &self.nodes {
-            let Some(theirs) = other.node(&node.element) else { continue };
-            let member = node.member && theirs.member;
-            let below = node.below.intersection(&theirs.below);
-            if member || !below.is_empty() {
-                nodes.push(Node { element: node.element.clone(), member, below });
+            let Some(other_node) = other.node(&node.element) else { continue };
+            let member = node.member && other_node.member;
+            let children = node.children.intersection(&other_node.children);
+            if member || !children.is_empty() {
+                nodes.push(Node { element: node.element.clone(), member, children });
             }
         }
         FieldSet { nodes }
@@ -138,28 +139,30 @@ impl FieldSet {
 
     /// Whether all fields are in `other`.
     pub fn is_within(&self, other: &FieldSet) -> bool {
-        self.nodes.iter().enumerate().all(|(at, node)| {
+        self.nodes.iter().enumerate().all(|(index, node)| {
             // The sets are often equal.
-            let opposite = other.nodes.get(at).filter(|theirs| theirs.element == node.element);
-            let Some(theirs) = opposite.or_else(|| other.node(&node.element)) else { return false };
-            (theirs.member || !node.member) && node.below.is_within(&theirs.below)
+            let at_same_index =
+                other.nodes.get(index).filter(|other_node| other_node.element == node.element);
+            let Some(other_node) = at_same_index.or_else(|| other.node(&node.element)) else { return false };
+            (other_node.member || !node.member) && node.children.is_within(&other_node.children)
         })
     }
 
-    /// Calls `found` with each path: those that end at a node first.
-    pub fn each_path(&self, found: &mut impl FnMut(&[PathElement])) {
-        self.each_below(&mut Vec::new(), found);
+    /// Calls `visit` with each path: those that end at a node first.
+    pub fn each_path(&self, visit: &mut impl FnMut(&[PathElement])) {
+        self.each_below(&mut Vec::new(), visit);
     }
 
-    fn each_below(&self, path: &mut Vec<PathElement>, found: &mut impl FnMut(&[PathElement])) {
+    fn each_below(&self, path: &mut Vec<PathElement>, visit: &mut impl FnMut(&[PathElement])) {
         for node in self.nodes.iter().filter(|node| node.member) {
             path.push(node.element.clone());
-            found(path);
+            visit(path);
             path.pop();
         }
-        for node in self.nodes.iter().filter(|node| !node.below.is_empty()) {
+
+        for node in self.nodes.iter().filter(|node| !node.children.is_empty()) {
             path.push(node.element.clone());
-            node.below.each_below(path, found);
+            node.children.each_below(path, visit);
             path.pop();
         }
     }
@@ -171,7 +174,7 @@ impl FieldSet {
             return FieldSet::new();
         }
 
-        nodes.retain(|node| node.member || !node.below.is_empty());
+        nodes.retain(|node| node.member || !node.children.is_empty());
         if !nodes.is_sorted_by(|a, b| a.element < b.element) {
             sort_and_merge(&mut nodes);
         }
@@ -183,7 +186,7 @@ impl FieldSet {
     }
 
     pub(super) fn node(&self, element: &PathElement) -> Option<&Node> {
-        self.find(element).ok().map(|at| &self.nodes[at])
+        self.find(element).ok().map(|index| &self.nodes[index])
     }
 
     /// Names of the struct fields and map keys that are in the set or have fields below them that are.
@@ -197,11 +200,11 @@ impl FieldSet {
 
     /// Node of a struct field or map key.
     pub(super) fn named(&self, name: &str) -> Option<&Node> {
-        let at = self.nodes.binary_search_by(|node| match &node.element {
-            PathElement::Field(have) => have.as_str().cmp(name),
+        let index = self.nodes.binary_search_by(|node| match &node.element {
+            PathElement::Field(field_name) => field_name.as_str().cmp(name),
             _ => Ordering::Greater,
         });
-        at.ok().map(|at| &self.nodes[at])
+        index.ok().map(|index| &self.nodes[index])
     }
 
     fn find(&self, element: &PathElement) -> Result<usize, usize> {
@@ -212,11 +215,12 @@ impl FieldSet {
         if other.is_empty() {
             return self;
         }
+
         self.nodes.retain_mut(|node| {
-            if let Some(theirs) = other.node(&node.element) {
-                change(node, theirs);
+            if let Some(other_node) = other.node(&node.element) {
+                change(node, other_node);
             }
-            node.member || !node.below.is_empty()
+            node.member || !node.children.is_empty()
         });
         self
     }
@@ -225,19 +229,19 @@ impl FieldSet {
 fn sort_and_merge(nodes: &mut Vec<Node>) {
     nodes.sort_by(|a, b| a.element.cmp(&b.element));
     nodes.dedup_by(|later, kept| {
-        let same = later.element == kept.element;
-        if same {
+        let is_same = later.element == kept.element;
+        if is_same {
             kept.member |= later.member;
-            kept.below = std::mem::take(&mut kept.below).union(std::mem::take(&mut later.below));
+            kept.children = std::mem::take(&mut kept.children).union(std::mem::take(&mut later.children));
         }
-        same
+        is_same
     });
 }
 
 impl Node {
     /// A field that is in the set, with nothing below it.
     pub(super) fn member(element: PathElement) -> Node {
-        Node { element, member: true, below: FieldSet::new() }
+        Node { element, member: true, children: FieldSet::new() }
     }
 }
 
@@ -255,9 +259,11 @@ mod tests {
         assert_eq!(set.clone().without_below(&FieldSet::of_names(["a"])), FieldSet::of_names(["c.d"]));
         assert_eq!(FieldSet::of_names(["a", "c.d"]).union(FieldSet::of_names(["a.b"])), set);
         assert!(set.clone().difference(&set).is_empty());
+
         let other = FieldSet::of_names(["a.b", "c", "x"]);
         assert_eq!(set.intersection(&other), FieldSet::of_names(["a.b"]));
-        assert!(set.intersection(&other).is_within(&set) && !set.is_within(&other));
+        assert!(set.intersection(&other).is_within(&set));
+        assert!(!set.is_within(&other));
     }
 
     #[test]
@@ -281,14 +287,14 @@ mod tests {
         assert!(!level.is_empty());
         while let [node] = level.nodes() {
             assert!(level.nodes.capacity() <= 4);
-            level = &node.below;
+            level = &node.children;
         }
     }
 
     #[test]
     fn sorts_and_merges_nodes() {
         let name = |name: &str| PathElement::Field(name.into());
-        let deep = Node { element: name("a"), member: false, below: FieldSet::of_names(["b"]) };
+        let deep = Node { element: name("a"), member: false, children: FieldSet::of_names(["b"]) };
         let nodes = vec![Node::member(name("c")), deep, Node::member(name("a"))];
         assert_eq!(FieldSet::of_nodes(nodes), FieldSet::of_names(["a", "a.b", "c"]));
     }

@@ -38,7 +38,7 @@ pub(super) enum Scalar {
     /// Text.
     Text,
     /// A boolean.
-    Flag,
+    Boolean,
     /// A number, text or a boolean.
     Untyped,
     /// Any value, a list or a map too.
@@ -62,7 +62,7 @@ impl<'a> FieldType<'a> {
     /// Type of the value.
     pub(super) fn shape(self) -> Shape<'a> {
         match self.ty {
-            Type::Bool => Shape::Scalar(Scalar::Flag),
+            Type::Bool => Shape::Scalar(Scalar::Boolean),
             Type::Int(_) | Type::Float => Shape::Scalar(Scalar::Number),
             Type::String | Type::Bytes => Shape::Scalar(Scalar::Text),
             Type::Special(Special::Duration) => Shape::Scalar(Scalar::Text),
@@ -82,7 +82,7 @@ impl<'a> FieldType<'a> {
         match (self.ty, self.map_marker) {
             (Type::List(list), _) => matches!(list.list_marker, ListMarker::Unset | ListMarker::Atomic),
             (Type::Struct(ty), MapMarker::Unset) => ty.atomic,
-            (_, members) => members == MapMarker::Atomic,
+            (_, map_marker) => map_marker == MapMarker::Atomic,
         }
     }
 }
@@ -104,7 +104,7 @@ impl<'a> Shape<'a> {
 
     /// Whether Go would print the member `name` with this value.
     #[inline]
-    pub(super) fn prints(self, name: &str, value: &Value) -> bool {
+    pub(super) fn is_printed(self, name: &str, value: &Value) -> bool {
         // Most values are not empty and need no look at the type.
         if !value.is_empty() {
             return true;
@@ -115,7 +115,7 @@ impl<'a> Shape<'a> {
     }
 
     /// Whether `name` is a field of the struct.
-    pub(super) fn names(self, name: &str) -> bool {
+    pub(super) fn has_field(self, name: &str) -> bool {
         matches!(self, Shape::Struct(ty) if ty.for_apply().field(name).is_some())
     }
 
@@ -165,11 +165,13 @@ pub(super) fn item_element(ty: &ListType, item: &Value) -> Result<PathElement, U
             scalar => Ok(PathElement::of_value(scalar)),
         };
     };
+
     let map = match item {
         Value::Map(map) => map,
         Value::Null => return Err(Unkeyed::Null),
         _ => return Err(Unkeyed::NoMap),
     };
+
     let mut fields = Vec::with_capacity(keys.len());
     for key in keys {
         if let Some(value) = map.get(key).cloned().or_else(|| key_default(&ty.item, key)) {
@@ -177,8 +179,10 @@ pub(super) fn item_element(ty: &ListType, item: &Value) -> Result<PathElement, U
         }
     }
     if fields.is_empty() {
-        return Err(Unkeyed::NoKeys(keys.iter().map(|key| go_quote(key)).collect::<Vec<_>>().join(" ")));
+        let quoted: Vec<_> = keys.iter().map(|key| go_quote(key)).collect();
+        return Err(Unkeyed::NoKeys(quoted.join(" ")));
     }
+
     if !fields.is_sorted_by(|(a, _), (b, _)| a <= b) {
         fields.sort_by(|(a, _), (b, _)| a.cmp(b));
     }
@@ -192,11 +196,11 @@ pub(super) fn unique_items(
     let mut items = sorted.into_iter().peekable();
     std::iter::from_fn(move || {
         let (element, item) = items.next()?;
-        let mut only = Some(item);
+        let mut unique_item = Some(item);
         while items.next_if(|(next, _)| *next == element).is_some() {
-            only = None;
+            unique_item = None;
         }
-        Some((element, only))
+        Some((element, unique_item))
     })
 }
 
@@ -205,7 +209,7 @@ fn key_default(item: &Type, key: &str) -> Option<Value> {
     field.published_default()
 }
 
-/// Members of a map; `None` if the value is null or not a map.
+/// Members of a map; `None` if the value is null, empty or not a map.
 pub(super) fn members(value: Option<&Value>) -> Option<&Map> {
     value.and_then(Value::as_map).filter(|map| !map.is_empty())
 }

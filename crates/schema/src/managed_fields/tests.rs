@@ -12,9 +12,9 @@ fn field(name: &str, ty: Type) -> Field {
 }
 
 fn structure(name: &str, fields: Vec<Field>) -> Arc<Struct> {
-    let made = Struct::new(name, name, name, false);
-    made.lay_out(fields, Vec::new());
-    Arc::new(made)
+    let ty = Struct::new(name, name, name, false);
+    ty.lay_out(fields, Vec::new());
+    Arc::new(ty)
 }
 
 fn list(item: Type, list_marker: ListMarker) -> Type {
@@ -55,7 +55,7 @@ struct Scenario {
 }
 
 impl Scenario {
-    fn begin() -> Scenario {
+    fn new() -> Scenario {
         let kind = kind();
         Scenario { live: decode::zero(&kind), kind }
     }
@@ -74,8 +74,10 @@ impl Scenario {
             ignored: &ignored,
             now,
         };
+
         update(&write, &self.live, &mut object);
         self.live = object;
+
         let managed =
             self.live.metadata().and_then(|meta| meta.get("managedFields")).cloned().unwrap_or_default();
         String::from_utf8(to_json(&managed)).unwrap()
@@ -84,50 +86,58 @@ impl Scenario {
 
 #[test]
 fn manager_owns_changed_fields() {
-    let mut story = Scenario::begin();
-    let first = story.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}},"spec":{"items":[{"name":"i","size":1}],"set":["p"]}}"#);
-    let wanted = r#"[{"manager":"a","operation":"Update","apiVersion":"v1","time":"1","fieldsType":"FieldsV1","fieldsV1":{"f:metadata":{"f:labels":{".":{},"f:l":{}}},"f:spec":{"f:items":{".":{},"k:{\"name\":\"i\"}":{".":{},"f:name":{},"f:size":{}}},"f:set":{".":{},"v:\"p\"":{}}}}}]"#;
-    assert_eq!(first, wanted);
-    let second = story.write("b", "2", r#"{"metadata":{"name":"x","labels":{"l":"1"}},"spec":{"items":[{"name":"i","size":2}],"set":["p","q"]}}"#);
+    let mut scenario = Scenario::new();
+    let first = scenario.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}},"spec":{"items":[{"name":"i","size":1}],"set":["p"]}}"#);
+    let expected = r#"[{"manager":"a","operation":"Update","apiVersion":"v1","time":"1","fieldsType":"FieldsV1","fieldsV1":{"f:metadata":{"f:labels":{".":{},"f:l":{}}},"f:spec":{"f:items":{".":{},"k:{\"name\":\"i\"}":{".":{},"f:name":{},"f:size":{}}},"f:set":{".":{},"v:\"p\"":{}}}}}]"#;
+    assert_eq!(first, expected);
+
+    let second = scenario.write("b", "2", r#"{"metadata":{"name":"x","labels":{"l":"1"}},"spec":{"items":[{"name":"i","size":2}],"set":["p","q"]}}"#);
     assert!(second.contains(r#"{"manager":"b","operation":"Update","apiVersion":"v1","time":"2","fieldsType":"FieldsV1","fieldsV1":{"f:spec":{"f:items":{"k:{\"name\":\"i\"}":{"f:size":{}}},"f:set":{"v:\"q\"":{}}}}}"#), "{second}");
     assert!(second.contains(r#""k:{\"name\":\"i\"}":{".":{},"f:name":{}}"#), "{second}");
+
     // Without a change, no timestamp is updated.
-    let text = String::from_utf8(to_json(&story.live)).unwrap();
-    assert_eq!(story.write("c", "3", &text), second);
+    let text = String::from_utf8(to_json(&scenario.live)).unwrap();
+    assert_eq!(scenario.write("c", "3", &text), second);
+
     // Removed fields have no manager.
-    let last = story.write("b", "4", r#"{"metadata":{"name":"x"},"spec":{"set":["q"]}}"#);
-    assert!(!last.contains("f:labels") && !last.contains("f:items") && last.contains(r#"v:\"q\""#), "{last}");
+    let last = scenario.write("b", "4", r#"{"metadata":{"name":"x"},"spec":{"set":["q"]}}"#);
+    assert!(!last.contains("f:labels"), "{last}");
+    assert!(!last.contains("f:items"), "{last}");
+    assert!(last.contains(r#"v:\"q\""#), "{last}");
 }
 
 #[test]
 fn atomic_list_has_one_owner() {
-    let mut story = Scenario::begin();
-    story.write("a", "1", r#"{"metadata":{"name":"x"},"spec":{"whole":["p"]}}"#);
-    let managed = story.write("b", "2", r#"{"metadata":{"name":"x"},"spec":{"whole":["p","q"]}}"#);
+    let mut scenario = Scenario::new();
+    scenario.write("a", "1", r#"{"metadata":{"name":"x"},"spec":{"whole":["p"]}}"#);
+    let managed = scenario.write("b", "2", r#"{"metadata":{"name":"x"},"spec":{"whole":["p","q"]}}"#);
     assert_eq!(managed.matches("f:whole").count(), 1);
     assert!(managed.starts_with(r#"[{"manager":"b""#), "{managed}");
 }
 
 #[test]
 fn client_can_reset_managed_fields_but_not_set_them() {
-    let mut story = Scenario::begin();
-    let first = story.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}}}"#);
+    let mut scenario = Scenario::new();
+    let first = scenario.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}}}"#);
+
     let forged =
         r#"{"metadata":{"name":"x","labels":{"l":"1"},"managedFields":[{"manager":"z","operation":"Own"}]}}"#;
-    assert_eq!(story.write("b", "2", forged), first);
+    assert_eq!(scenario.write("b", "2", forged), first);
+
     let reset = r#"{"metadata":{"name":"x","labels":{"l":"1"},"managedFields":[{}]}}"#;
-    assert_eq!(story.write("b", "3", reset), "null");
+    assert_eq!(scenario.write("b", "3", reset), "null");
 }
 
 #[test]
 fn merges_oldest_managers() {
-    let mut story = Scenario::begin();
+    let mut scenario = Scenario::new();
     let mut managed = String::new();
     for n in 0..15 {
         let labels: Vec<String> = (0..=n).map(|l| format!("\"l{l:02}\":\"1\"")).collect();
         let text = format!(r#"{{"metadata":{{"name":"x","labels":{{{}}}}}}}"#, labels.join(","));
-        managed = story.write(&format!("m{n:02}"), &format!("{n:02}"), &text);
+        managed = scenario.write(&format!("m{n:02}"), &format!("{n:02}"), &text);
     }
+
     let entries = parse(managed.as_bytes()).unwrap();
     assert_eq!(entries.as_list().unwrap().len(), 10);
     assert_eq!(entries.as_list().unwrap()[0].text_at(&["manager"]), "ancient-changes");
@@ -171,10 +181,10 @@ fn entries_whose_fields_stay_keep_their_text() {
         entry_json("writer", "Update", "v1", r#"{"f:metadata":{"f:labels":{"f:a":{}}}}"#),
         entry_json("other", "Update", "v1", r#"{"f:metadata":{"f:labels":{".":{},"f:b":{}}}}"#),
     ]);
-    let mut story = Scenario { kind: kind(), live: live.clone() };
-    story.write("writer", "2", r#"{"metadata":{"name":"x","uid":"u","labels":{"a":"2","b":"1"}}}"#);
+    let mut scenario = Scenario { kind: kind(), live: live.clone() };
+    scenario.write("writer", "2", r#"{"metadata":{"name":"x","uid":"u","labels":{"a":"2","b":"1"}}}"#);
 
-    let [other, writer] = entries_of(&story.live) else { panic!("{:?}", story.live) };
+    let [other, writer] = entries_of(&scenario.live) else { panic!("{:?}", scenario.live) };
     let shares_text = |entry: &Value, before: &Value| {
         entry["fieldsV1"].as_map().unwrap().shares(before["fieldsV1"].as_map().unwrap())
     };
@@ -236,9 +246,11 @@ fn reconciles_sets_with_current_schema() {
         let reconciled = reconcile::reconcile(&set(text), &kind())?;
         Some(String::from_utf8(to_json(&fields_v1::to_document(&reconciled))).unwrap())
     };
+
     // Parts of a value that is atomic now.
     let parts = r#"{"f:spec":{"f:whole":{".":{},"v:\"p\"":{}}}}"#;
     assert_eq!(reconciled(parts).unwrap(), r#"{"f:spec":{"f:whole":{}}}"#);
+
     // A value that is granular now, and fields that do not exist any more.
     for kept in [r#"{"f:spec":{"f:set":{}}}"#, r#"{"f:metadata":{"f:labels":{}},"f:gone":{"f:a":{}}}"#] {
         assert_eq!(reconciled(kept), None);

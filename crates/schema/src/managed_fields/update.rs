@@ -91,6 +91,7 @@ impl Update<'_> {
         changes.take_from(&mut parsed, None);
 
         let written = changes.in_write_version.written;
+        // A kept entry of the writer has all written fields already, so only its time changes.
         match kept.iter_mut().find(|entry| entry.manager == self.writer) {
             Some(_) if written.is_empty() => {}
             Some(entry) => entry.time = self.write.now.into(),
@@ -153,12 +154,13 @@ impl Update<'_> {
             return;
         }
 
-        let before = managers.0.remove(&self.writer).map(|owned| owned.fields).unwrap_or_default();
-        let owned = ManagedSet {
-            fields: before.union(written),
+        let previous_fields =
+            managers.0.remove(&self.writer).map(|manager_set| manager_set.fields).unwrap_or_default();
+        let manager_set = ManagedSet {
+            fields: previous_fields.union(written),
             api_version: self.write.api_version.into(),
             time: self.write.now.into(),
         };
-        managers.0.insert(self.writer.clone(), owned);
+        managers.0.insert(self.writer.clone(), manager_set);
     }
 }

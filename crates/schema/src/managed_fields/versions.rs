@@ -69,7 +69,7 @@ pub struct OneVersion {
 
 impl Versions for OneVersion {
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
-        (api_version == self.api_version).then(|| self.schema.clone())
+        if api_version == self.api_version { Some(self.schema.clone()) } else { None }
     }
 
     fn convert(&self, document: Value, _from: &str, _to: &str) -> Result<Value, String> {
