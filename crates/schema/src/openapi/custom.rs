@@ -13,34 +13,36 @@ const PATCHES: &[&str] =
 
 /// Operations of a custom resource, from those of a built-in one.
 pub(super) fn adapt(types: &dyn Types, version: &Version, operations: Vec<Operation>) -> Vec<Operation> {
-    operations.into_iter().map(|operation| one(types, version, operation)).collect()
+    operations.into_iter().map(|operation| adapt_operation(types, version, operation)).collect()
 }
 
-fn one(types: &dyn Types, version: &Version, mut made: Operation) -> Operation {
+fn adapt_operation(types: &dyn Types, version: &Version, mut operation: Operation) -> Operation {
     let options = |kind: &str| -> Vec<Parameter> {
         types.definition(kind).map(|ty| parameter::of_options(types, ty, &[])).unwrap_or_default()
     };
-    made.produces = DOCUMENTS;
-    made.consumes = DOCUMENTS;
-    match made.action {
-        Some("get") => made.parameters.extend(options(machinery::GET_OPTIONS)),
+
+    operation.produces = DOCUMENTS;
+    operation.consumes = DOCUMENTS;
+    match operation.action {
+        Some("get") => operation.parameters.extend(options(machinery::GET_OPTIONS)),
         Some("patch") => {
-            made.consumes = PATCHES;
-            made.responses.truncate(1);
+            operation.consumes = PATCHES;
+            operation.responses.truncate(1);
         }
         Some("deletecollection") => {
-            made.body = None;
-            made.parameters.retain(|parameter| {
+            operation.body = None;
+            operation.parameters.retain(|parameter| {
                 parameter.location == ParameterLocation::Path || parameter.name == "pretty"
             });
-            made.parameters.extend(options(machinery::LIST_OPTIONS));
+            operation.parameters.extend(options(machinery::LIST_OPTIONS));
         }
         _ => {}
     }
-    for named in made.parameters.iter_mut().filter(|parameter| parameter.name == "name") {
-        *named = parameter::name(&version.kind.kind);
+
+    for name_parameter in operation.parameters.iter_mut().filter(|parameter| parameter.name == "name") {
+        *name_parameter = parameter::name(&version.kind.kind);
     }
-    made.kind = Some(version.kind.clone());
-    sort(&mut made.parameters);
-    made
+    operation.kind = Some(version.kind.clone());
+    sort(&mut operation.parameters);
+    operation
 }

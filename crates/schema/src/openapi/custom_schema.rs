@@ -3,7 +3,7 @@
 
 use super::definition::{Dialect, kind_value};
 use super::document::{Object, single};
-use pintle_meta::{GroupVersionKind, Str, Value};
+use pintle_meta::{GroupVersionKind, Map, Str, Value};
 
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 const LIST_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta";
@@ -12,7 +12,7 @@ const CONVENTIONS: &str =
 
 const INT_OR_STRING: &str = "x-kubernetes-int-or-string";
 const EMBEDDED: &str = "x-kubernetes-embedded-resource";
-const KEEPS_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
+const PRESERVE_UNKNOWN_FIELDS: &str = "x-kubernetes-preserve-unknown-fields";
 
 /// Keywords in the order of kube-apiserver.
 const KEYWORDS: [&str; 37] = [
@@ -51,7 +51,7 @@ const KEYWORDS: [&str; 37] = [
     "x-kubernetes-list-map-keys",
     "x-kubernetes-list-type",
     "x-kubernetes-map-type",
-    KEEPS_UNKNOWN,
+    PRESERVE_UNKNOWN_FIELDS,
     "x-kubernetes-validations",
 ];
 
@@ -82,18 +82,22 @@ impl CustomKind<'_> {
     /// Upstream: builder.buildKubeNative
     pub fn object(&self, version_3: bool) -> Value {
         let dialect = dialect(version_3);
-        let keeps_unknown = self.keeps_unknown || is_set(&self.schema, KEEPS_UNKNOWN);
+        let keeps_unknown = self.keeps_unknown || is_set(&self.schema, PRESERVE_UNKNOWN_FIELDS);
+
         // Clients of version 2 reject members that a definition with properties does not have.
-        let mut made = if self.schema.is_null() || (!version_3 && keeps_unknown) {
+        let mut definition = if self.schema.is_null() || (!version_3 && keeps_unknown) {
             single("type", "object")
         } else {
-            let own = [("apiVersion", self.type_meta[0]), ("kind", self.type_meta[1])];
-            let mut own: Vec<(Str, Value)> = own.map(|(name, text)| (name.into(), string(text))).into();
-            own.push(("metadata".into(), metadata(dialect)));
-            schema(&self.schema, dialect, own)
+            let standard = vec![
+                (Str::from("apiVersion"), string(self.type_meta[0])),
+                (Str::from("kind"), string(self.type_meta[1])),
+                (Str::from("metadata"), metadata(dialect)),
+            ];
+            schema(&self.schema, dialect, standard)
         };
-        self.extend(&mut made, self.kind);
-        made
+
+        self.extend(&mut definition, self.kind);
+        definition
     }
 
     /// Definition of a list.
@@ -101,10 +105,12 @@ impl CustomKind<'_> {
     /// Upstream: builder.buildListSchema
     pub fn list(&self, version_3: bool) -> Value {
         let dialect = dialect(version_3);
+
         let mut items = Object::new();
         items.set("description", format!("List of {}. More info: {CONVENTIONS}", self.plural));
         items.set("type", "array");
         items.set("items", single("$ref", dialect.reference(self.definition)));
+
         let text = format!("Standard list metadata. More info: {CONVENTIONS}#types-kinds");
         let properties = [
             ("apiVersion", string(self.type_meta[0])),
@@ -112,20 +118,22 @@ impl CustomKind<'_> {
             ("kind", string(self.type_meta[1])),
             ("metadata", reference(dialect, LIST_META, &text)),
         ];
-        let mut made = Value::from([
+
+        let mut definition = Value::from([
             ("description", format!("{} is a list of {}", self.list_kind, self.kind.kind).into()),
             ("type", "object".into()),
             ("required", [Value::from("items")].into_iter().collect()),
             ("properties", Value::from(properties)),
         ]);
-        self.extend(&mut made, &self.kind.group_version().with_kind(self.list_kind));
-        made
+        self.extend(&mut definition, &self.kind.group_version().with_kind(self.list_kind));
+        definition
     }
 
     fn extend(&self, definition: &mut Value, kind: &GroupVersionKind) {
         let Some(definition) = definition.as_map_mut() else { return };
         definition
             .insert("x-kubernetes-group-version-kind", [kind_value(kind)].into_iter().collect::<Value>());
+
         let fields: Value = self.selectable_fields.iter().map(|path| single("fieldPath", *path)).collect();
         if !fields.is_empty() {
             definition.insert("x-kubernetes-selectable-fields", fields);
@@ -137,40 +145,36 @@ fn dialect(version_3: bool) -> Dialect {
     if version_3 { Dialect::V3 } else { Dialect::V2 }
 }
 
-/// Published form of a schema. `own` are properties that all objects have.
+/// Published form of a schema. `standard` are the properties that all objects have.
 ///
 /// Upstream: schema.Structural.ToKubeOpenAPI, builder.addEmbeddedProperties, v2.ToStructuralOpenAPIV2
-fn schema(source: &Value, dialect: Dialect, mut own: Vec<(Str, Value)>) -> Value {
-    let keeps_unknown = is_set(source, KEEPS_UNKNOWN);
+fn schema(source: &Value, dialect: Dialect, mut standard: Vec<(Str, Value)>) -> Value {
+    let keeps_unknown = is_set(source, PRESERVE_UNKNOWN_FIELDS);
     let is_v2 = dialect == Dialect::V2;
     // Old clients cannot handle these types next to members of another type.
     let is_untyped = is_v2 && (is_set(source, "nullable") || keeps_unknown);
     let is_embedded = is_set(source, EMBEDDED) && !(is_v2 && keeps_unknown);
+
     if is_embedded {
-        own.extend(embedded_members(dialect));
+        standard.extend(embedded_members(dialect));
     }
-    let mut made = Object::new();
+
+    let mut object = Object::new();
     for keyword in KEYWORDS {
         let value = source.get(keyword);
         let published = match keyword {
-            "type" => value.filter(|ty| !is_v2 || has_type(source, ty, is_untyped)).cloned(),
+            "type" if is_v2 => value.filter(|ty| has_type(source, ty, is_untyped)).cloned(),
+            "type" => value.cloned(),
             "nullable" | "default" | "allOf" | "oneOf" | "anyOf" | "not" if is_v2 => None,
             "default" | "example" => value.cloned(),
             "allOf" | "oneOf" | "anyOf" => Some(alternatives(source, keyword)),
             "not" => value.map(nested),
             "required" => Some(required(source, is_v2, is_embedded)),
-            "items" => value.filter(|_| !is_untyped).map(|items| schema(items, dialect, Vec::new())),
+            "items" if is_untyped => None,
+            "items" => value.map(|items| schema(items, dialect, Vec::new())),
             "properties" => {
-                let mut members = std::mem::take(&mut own);
-                let own_count = members.len();
-                let declared = value.and_then(Value::as_map).filter(|_| !is_untyped);
-                for (name, member) in declared.into_iter().flat_map(|map| map.iter()) {
-                    if !members[..own_count].iter().any(|(known, _)| known == name) {
-                        members.push((name.clone(), schema(member, dialect, Vec::new())));
-                    }
-                }
-                members.sort_by(|a, b| a.0.cmp(&b.0));
-                Some(Value::Map(members.into_iter().collect()))
+                let declared = if is_untyped { None } else { value.and_then(Value::as_map) };
+                Some(properties(declared, dialect, std::mem::take(&mut standard)))
             }
             "additionalProperties" => value.map(|values| match values {
                 Value::Map(_) => schema(values, dialect, Vec::new()),
@@ -178,17 +182,36 @@ fn schema(source: &Value, dialect: Dialect, mut own: Vec<(Str, Value)>) -> Value
             }),
             _ => value.filter(|value| !is_unset(value)).cloned(),
         };
+
         // An empty schema allows all values; every other empty list or map is left out.
         let is_schema = matches!(keyword, "items" | "additionalProperties" | "not" | "default" | "example");
-        made.set_some(keyword, published.filter(|value| !value.is_null() && (is_schema || !is_unset(value))));
+        let published = published.filter(|value| !value.is_null() && (is_schema || !is_unset(value)));
+        object.set_some(keyword, published);
     }
-    made.finish()
+    object.finish()
+}
+
+/// Published properties, sorted by name. The standard ones replace declared ones of the same name.
+fn properties(declared: Option<&Map>, dialect: Dialect, standard: Vec<(Str, Value)>) -> Value {
+    let standard_count = standard.len();
+    let mut members = standard;
+    for (name, member) in declared.into_iter().flat_map(|map| map.iter()) {
+        if !members[..standard_count].iter().any(|(known, _)| known == name) {
+            members.push((name.clone(), schema(member, dialect, Vec::new())));
+        }
+    }
+
+    members.sort_by(|a, b| a.0.cmp(&b.0));
+    Value::Map(members.into_iter().collect())
 }
 
 /// Whether a type can be published in version 2.
 fn has_type(source: &Value, ty: &Value, is_untyped: bool) -> bool {
+    if is_set(source, "nullable") {
+        return false;
+    }
+
     match ty.as_str() {
-        _ if is_set(source, "nullable") => false,
         Some("object") => !is_untyped,
         Some("array") => !is_untyped && source.get("items").is_some(),
         _ => true,
@@ -200,11 +223,13 @@ fn required(source: &Value, is_v2: bool, is_embedded: bool) -> Value {
     let is_nullable = |path: &[&str]| source.at(path).is_some_and(|member| is_set(member, "nullable"));
     let mut names: Vec<Value> =
         source.get("required").and_then(Value::as_list).into_iter().flatten().cloned().collect();
+
     if is_v2 {
         let all_nullable = is_nullable(&["additionalProperties"]);
         names
             .retain(|name| !all_nullable && !is_nullable(&["properties", name.as_str().unwrap_or_default()]));
     }
+
     if is_embedded {
         for name in ["kind", "apiVersion"] {
             if !names.iter().any(|known| known.as_str() == Some(name)) {
@@ -224,14 +249,17 @@ fn alternatives(source: &Value, keyword: &str) -> Value {
     if !is_set(source, INT_OR_STRING) {
         return declared.into_iter().collect();
     }
-    let both: Value = ["integer", "string"].into_iter().map(|ty| single("type", ty)).collect();
-    let any = source.get("anyOf").filter(|any| !any.is_empty());
-    let first = source.get("allOf").and_then(Value::as_list).and_then(|all| all.first());
-    let is_unfolded = any == Some(&both) || first.and_then(|first| first.get("anyOf")) == Some(&both);
+
+    let int_or_string: Value = ["integer", "string"].into_iter().map(|ty| single("type", ty)).collect();
+    let any_of = source.get("anyOf").filter(|any_of| !any_of.is_empty());
+    let first_all_of = source.get("allOf").and_then(Value::as_list).and_then(|all_of| all_of.first());
+    let is_unfolded = any_of == Some(&int_or_string)
+        || first_all_of.and_then(|schema| schema.get("anyOf")) == Some(&int_or_string);
+
     match keyword {
-        "anyOf" if any.is_none() && !is_unfolded => both,
-        "allOf" if any.is_some() && !is_unfolded => {
-            [single("anyOf", both)].into_iter().chain(declared).collect()
+        "anyOf" if any_of.is_none() && !is_unfolded => int_or_string,
+        "allOf" if any_of.is_some() && !is_unfolded => {
+            [single("anyOf", int_or_string)].into_iter().chain(declared).collect()
         }
         _ => declared.into_iter().collect(),
     }
@@ -239,7 +267,7 @@ fn alternatives(source: &Value, keyword: &str) -> Value {
 
 /// Schema below `allOf`, `oneOf`, `anyOf` or `not`, which only checks values.
 fn nested(source: &Value) -> Value {
-    let mut made = Object::new();
+    let mut object = Object::new();
     for keyword in KEYWORDS {
         let Some(value) = source.get(keyword) else { continue };
         let published = match (keyword, value) {
@@ -255,10 +283,10 @@ fn nested(source: &Value) -> Value {
             (_, value) => value.clone(),
         };
         if matches!(keyword, "not" | "items") || !is_unset(&published) {
-            made.set(keyword, published);
+            object.set(keyword, published);
         }
     }
-    made.finish()
+    object.finish()
 }
 
 /// Members that an embedded object has, like all objects.
@@ -324,15 +352,16 @@ mod tests {
             selectable_fields: vec!["spec.color"],
             type_meta: ["A", "K"],
         };
-        let made = custom.object(version_3);
-        let spec = made.at(&["properties", "spec"]).cloned().unwrap_or_default();
+
+        let definition = custom.object(version_3);
+        let spec = definition.at(&["properties", "spec"]).cloned().unwrap_or_default();
         String::from_utf8(to_json(&spec)).unwrap()
     }
 
     #[test]
     fn version_3_has_all_keywords_in_order() {
         let schema = |spec: &str| format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
-        for (spec, wanted) in [
+        for (spec, expected) in [
             (
                 r#"{"pattern":"^a","type":"string","default":"","nullable":true,"description":"d"}"#,
                 r#"{"description":"d","type":"string","nullable":true,"default":"","pattern":"^a"}"#,
@@ -351,14 +380,14 @@ mod tests {
                 r#"{"type":"object","additionalProperties":true}"#,
             ),
         ] {
-            assert_eq!(published(&schema(spec), true), wanted, "{spec}");
+            assert_eq!(published(&schema(spec), true), expected, "{spec}");
         }
     }
 
     #[test]
     fn version_2_leaves_out_what_old_clients_reject() {
         let schema = |spec: &str| format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
-        for (spec, wanted) in [
+        for (spec, expected) in [
             (r#"{"type":"string","default":"a","nullable":true}"#, "{}"),
             (
                 r#"{"type":"object","required":["a","b"],"properties":{"a":{"nullable":true,"type":"string"},"b":{"type":"string"}}}"#,
@@ -370,8 +399,9 @@ mod tests {
             ),
             (r#"{"x-kubernetes-int-or-string":true}"#, r#"{"x-kubernetes-int-or-string":true}"#),
         ] {
-            assert_eq!(published(&schema(spec), false), wanted, "{spec}");
+            assert_eq!(published(&schema(spec), false), expected, "{spec}");
         }
+
         let open = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true,"properties":{"spec":{"type":"string"}}}"#;
         assert_eq!(published(open, false), "null");
     }

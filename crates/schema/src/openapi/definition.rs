@@ -21,9 +21,9 @@ pub(super) enum Dialect {
 pub(super) struct Definitions<'a> {
     pub(super) types: &'a dyn Types,
     pub(super) dialect: Dialect,
-    /// The one group version the document is about, when it is about one.
+    /// Group version of the document, if it has only one.
     pub(super) about: Option<&'a GroupVersion>,
-    made: BTreeMap<Str, Value>,
+    schemas: BTreeMap<Str, Value>,
     pending: Vec<(Str, Shape)>,
 }
 
@@ -51,7 +51,7 @@ impl<'a> Definitions<'a> {
         dialect: Dialect,
         about: Option<&'a GroupVersion>,
     ) -> Definitions<'a> {
-        Definitions { types, dialect, about, made: BTreeMap::new(), pending: Vec::new() }
+        Definitions { types, dialect, about, schemas: BTreeMap::new(), pending: Vec::new() }
     }
 
     /// Adds a definition by name. Unknown names are ignored.
@@ -86,14 +86,15 @@ impl<'a> Definitions<'a> {
                     schema
                 }
             };
-            self.made.insert(name, schema);
+            self.schemas.insert(name, schema);
         }
-        self.made.into_iter().collect()
+        self.schemas.into_iter().collect()
     }
 
     fn enqueue(&mut self, name: Str, shape: Shape) {
-        if !self.made.contains_key(&name) {
-            self.made.insert(name.clone(), Value::Null);
+        if !self.schemas.contains_key(&name) {
+            // The placeholder keeps a recursive type from being enqueued again.
+            self.schemas.insert(name.clone(), Value::Null);
             self.pending.push((name, shape));
         }
     }
@@ -102,6 +103,7 @@ impl<'a> Definitions<'a> {
         let mut schema = Object::new();
         schema.describe(self.types.describe(&ty.openapi_name, None));
         schema.set("type", "object");
+
         let required: Value = ty
             .fields()
             .iter()
@@ -109,11 +111,13 @@ impl<'a> Definitions<'a> {
             .map(|field| field.name.clone().into())
             .collect();
         schema.set_unless_empty("required", required);
+
         let mut properties: Vec<(Str, Value)> =
-            ty.fields().iter().map(|one| (one.name.clone(), field::property(self, ty, one))).collect();
+            ty.fields().iter().map(|field| (field.name.clone(), field::property(self, ty, field))).collect();
         properties.sort_by(|a, b| a.0.cmp(&b.0));
         let properties: Map = properties.into_iter().collect();
         schema.set_unless_empty("properties", Value::Map(properties));
+
         schema.set_unless_empty("x-kubernetes-group-version-kind", self.kinds(&ty.openapi_name));
         if ty.atomic {
             schema.set("x-kubernetes-map-type", "atomic");
@@ -125,9 +129,11 @@ impl<'a> Definitions<'a> {
     fn of_special(&self, name: &str, special: Special) -> Value {
         let mut schema = Object::new();
         schema.describe(self.types.describe(name, None));
+
         let one_of = |types: [&str; 2]| -> Value {
             types.into_iter().map(|ty| Value::from([("type", ty.into())])).collect()
         };
+
         match (special, self.dialect) {
             (Special::Time | Special::MicroTime, _) => {
                 schema.set("type", "string");
@@ -157,26 +163,33 @@ impl<'a> Definitions<'a> {
     /// events, have all their kinds.
     fn kinds(&self, name: &str) -> Value {
         let kinds = self.types.kinds_of(name);
-        let relevant = |kind: &&GroupVersionKind| match self.about {
+        let is_relevant = |kind: &&GroupVersionKind| match self.about {
             Some(about) if kinds.len() > 1 => {
                 (kind.group.is_empty() && kind.version == "v1") || kind.group_version() == *about
             }
             _ => true,
         };
-        kinds.iter().filter(relevant).map(kind_value).collect()
+
+        kinds.iter().filter(is_relevant).map(kind_value).collect()
     }
 
     /// Adds the definitions that a schema refers to.
     fn require_references(&mut self, schema: &Value) {
         match schema {
             Value::Map(map) => {
-                if let Some(name) = map.get("$ref").and_then(Value::as_str).and_then(|r| r.rsplit('/').next())
-                {
+                let reference = map.get("$ref").and_then(Value::as_str);
+                if let Some(name) = reference.and_then(|reference| reference.rsplit('/').next()) {
                     self.require(&name.replace("~1", "/").replace("~0", "~"));
                 }
-                map.values().for_each(|value| self.require_references(value));
+                for value in map.values() {
+                    self.require_references(value);
+                }
             }
-            Value::List(items) => items.iter().for_each(|item| self.require_references(item)),
+            Value::List(items) => {
+                for item in items {
+                    self.require_references(item);
+                }
+            }
             _ => {}
         }
     }
@@ -193,10 +206,11 @@ pub(super) fn kind_value(kind: &GroupVersionKind) -> Value {
 
 /// Types of apimachinery have one definition; those of CRD schemas are in the package of the struct that uses them.
 fn special_name(special: Special, owner: &Struct) -> Str {
-    let own = |name: &str| {
+    let in_owner_package = |name: &str| {
         let package = owner.openapi_name.rsplit_once('.').map_or("", |(package, _)| package);
         Str::from(format!("{package}.{name}"))
     };
+
     match special {
         Special::Time => "io.k8s.apimachinery.pkg.apis.meta.v1.Time".into(),
         Special::MicroTime => "io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime".into(),
@@ -205,9 +219,9 @@ fn special_name(special: Special, owner: &Struct) -> Str {
         Special::Quantity => "io.k8s.apimachinery.pkg.api.resource.Quantity".into(),
         Special::IntOrString => "io.k8s.apimachinery.pkg.util.intstr.IntOrString".into(),
         Special::RawExtension => "io.k8s.apimachinery.pkg.runtime.RawExtension".into(),
-        Special::Json => own("JSON"),
-        Special::SchemaOrArray => own("JSONSchemaPropsOrArray"),
-        Special::SchemaOrBool => own("JSONSchemaPropsOrBool"),
-        Special::SchemaOrStrings => own("JSONSchemaPropsOrStringArray"),
+        Special::Json => in_owner_package("JSON"),
+        Special::SchemaOrArray => in_owner_package("JSONSchemaPropsOrArray"),
+        Special::SchemaOrBool => in_owner_package("JSONSchemaPropsOrBool"),
+        Special::SchemaOrStrings => in_owner_package("JSONSchemaPropsOrStringArray"),
     }
 }

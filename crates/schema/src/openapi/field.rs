@@ -10,30 +10,30 @@ use pintle_meta::Value;
 pub(super) fn property(definitions: &mut Definitions<'_>, owner: &Struct, field: &Field) -> Value {
     let mut schema = Object::new();
     schema.describe(Some(&description(definitions.types, owner, field)));
+
     let allowed: Value = field.allowed.iter().map(|value| Value::from(value.clone())).collect();
-    let words = TypeKeywords::of(definitions, owner, &field.ty, &allowed);
-    if let Some(ty) = words.ty {
-        schema.set("type", ty);
-    }
-    if let Some(format) = words.format {
-        schema.set("format", format);
-    }
+    let keywords = TypeKeywords::of(definitions, owner, &field.ty, &allowed);
+    schema.set_some("type", keywords.ty.map(Value::from));
+    schema.set_some("format", keywords.format.map(Value::from));
     if definitions.dialect == Dialect::V3 {
         schema.set_some("default", field.published_default());
     }
-    schema.set_some("enum", words.allowed);
-    schema.set_some("items", words.items);
-    schema.set_some("additionalProperties", words.additional);
-    let extensions = extensions(field);
-    if let Some(reference) = words.reference {
-        let alone = schema.is_empty() && extensions.is_empty();
+    schema.set_some("enum", keywords.allowed);
+    schema.set_some("items", keywords.items);
+    schema.set_some("additionalProperties", keywords.additional);
+
+    let extensions = vendor_extensions(field);
+    if let Some(reference) = keywords.reference {
+        let is_only_keyword = schema.is_empty() && extensions.is_empty();
+        // Version 3 allows no other keywords next to `$ref`.
         match definitions.dialect {
-            Dialect::V3 if !alone => {
+            Dialect::V3 if !is_only_keyword => {
                 schema.set("allOf", [single("$ref", reference)].into_iter().collect::<Value>());
             }
             _ => schema.set("$ref", reference),
         }
     }
+
     for (key, value) in extensions {
         schema.set(key, value);
     }
@@ -83,7 +83,7 @@ impl TypeKeywords {
             Type::Int(width) => scalar("integer", Some(int_format(*width))),
             Type::Float => scalar("number", Some("double")),
             Type::String => {
-                let allowed = Some(allowed.clone()).filter(|allowed| !allowed.is_empty());
+                let allowed = if allowed.is_empty() { None } else { Some(allowed.clone()) };
                 TypeKeywords { allowed, ..scalar("string", None) }
             }
             Type::Bytes => scalar("string", Some("byte")),
@@ -133,37 +133,39 @@ fn int_format(width: IntType) -> &'static str {
 }
 
 /// Vendor extensions of a field, sorted by name.
-fn extensions(field: &Field) -> Vec<(&'static str, Value)> {
-    let mut made = Vec::new();
+fn vendor_extensions(field: &Field) -> Vec<(&'static str, Value)> {
+    let mut extensions = Vec::new();
     if let Type::List(list) = &field.ty {
         match &list.list_marker {
             ListMarker::Unset => {}
-            ListMarker::Atomic => made.push(("x-kubernetes-list-type", "atomic".into())),
-            ListMarker::Set => made.push(("x-kubernetes-list-type", "set".into())),
+            ListMarker::Atomic => extensions.push(("x-kubernetes-list-type", "atomic".into())),
+            ListMarker::Set => extensions.push(("x-kubernetes-list-type", "set".into())),
             ListMarker::Map(keys) => {
                 let keys = keys.iter().map(|key| Value::from(key.clone())).collect();
-                made.push(("x-kubernetes-list-map-keys", keys));
-                made.push(("x-kubernetes-list-type", "map".into()));
+                extensions.push(("x-kubernetes-list-map-keys", keys));
+                extensions.push(("x-kubernetes-list-type", "map".into()));
             }
         }
     }
+
     match field.map_marker {
         MapMarker::Unset => {}
         MapMarker::Atomic if matches!(field.ty, Type::Bytes) => {
-            made.push(("x-kubernetes-list-type", "atomic".into()))
+            extensions.push(("x-kubernetes-list-type", "atomic".into()))
         }
-        MapMarker::Atomic => made.push(("x-kubernetes-map-type", "atomic".into())),
-        MapMarker::Granular => made.push(("x-kubernetes-map-type", "granular".into())),
+        MapMarker::Atomic => extensions.push(("x-kubernetes-map-type", "atomic".into())),
+        MapMarker::Granular => extensions.push(("x-kubernetes-map-type", "granular".into())),
     }
-    if !field.patch.key.is_empty() {
-        made.push(("x-kubernetes-patch-merge-key", field.patch.key.clone().into()));
-    }
+
     let patch = &field.patch;
+    if !patch.key.is_empty() {
+        extensions.push(("x-kubernetes-patch-merge-key", patch.key.clone().into()));
+    }
     let strategies = [(patch.merge, "merge"), (patch.replace, "replace"), (patch.retain_keys, "retainKeys")];
     let strategies: Vec<&str> =
-        strategies.into_iter().filter(|(is_set, _)| *is_set).map(|(_, word)| word).collect();
+        strategies.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name).collect();
     if !strategies.is_empty() {
-        made.push(("x-kubernetes-patch-strategy", strategies.join(",").into()));
+        extensions.push(("x-kubernetes-patch-strategy", strategies.join(",").into()));
     }
-    made
+    extensions
 }

@@ -27,10 +27,10 @@ mod tests {
     #[test]
     fn index_has_urls_of_documents() {
         let index = String::from_utf8(v3_index([("api/v1", "AB"), ("apis", "CD")])).unwrap();
-        let wanted = concat!(
+        let expected = concat!(
             r#"{"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=AB"},"#,
             r#""apis":{"serverRelativeURL":"/openapi/v3/apis?hash=CD"}}}"#
         );
-        assert_eq!(index, wanted);
+        assert_eq!(index, expected);
     }
 }

@@ -141,29 +141,31 @@ pub(super) fn sort(parameters: &mut [Parameter]) {
 /// Parameters that every operation of a path has.
 pub(super) fn common(operations: &[Operation]) -> Vec<Parameter> {
     let Some((first, others)) = operations.split_first() else { return Vec::new() };
-    let everywhere = |parameter: &&Parameter| others.iter().all(|other| has(&other.parameters, parameter));
-    first.parameters.iter().filter(everywhere).cloned().collect()
+    let is_common = |parameter: &&Parameter| others.iter().all(|other| has(&other.parameters, parameter));
+    first.parameters.iter().filter(is_common).cloned().collect()
 }
 
 /// Whether `parameters` has one with this name and location.
-pub(super) fn has(parameters: &[Parameter], wanted: &Parameter) -> bool {
-    parameters.iter().any(|have| have.name == wanted.name && have.location == wanted.location)
+pub(super) fn has(parameters: &[Parameter], parameter: &Parameter) -> bool {
+    parameters.iter().any(|other| other.name == parameter.name && other.location == parameter.location)
 }
 
 /// Identifier of a group: `rbac.authorization.k8s.io` is `rbacAuthorization.k8s.io`. Characters that identifiers cannot
-/// have are removed and the next letter is capitalized; the first one if `capital` is set.
-pub(super) fn identifier(text: &str, mut capital: bool) -> String {
-    let mut made = String::with_capacity(text.len());
-    for (at, letter) in text.chars().enumerate() {
-        if !(letter.is_alphabetic() || letter == '_' || (at > 0 && letter.is_numeric())) {
-            capital = true;
-        } else if std::mem::take(&mut capital) {
-            made.extend(letter.to_uppercase());
+/// have are removed and the next letter is capitalized; the first one if `capitalize` is set.
+pub(super) fn identifier(text: &str, mut capitalize: bool) -> String {
+    let mut identifier = String::with_capacity(text.len());
+    for (index, character) in text.chars().enumerate() {
+        let is_valid = character.is_alphabetic() || character == '_' || (index > 0 && character.is_numeric());
+        if !is_valid {
+            capitalize = true;
+        } else if capitalize {
+            identifier.extend(character.to_uppercase());
+            capitalize = false;
         } else {
-            made.push(letter);
+            identifier.push(character);
         }
     }
-    made
+    identifier
 }
 
 /// Tag of the operations of a path, and the part of their ids after the verb: `apps_v1` and `AppsV1`.
@@ -175,6 +177,7 @@ pub(super) fn tag_and_scope(path: &str) -> (String, String) {
         (first, _) => return (identifier(first.unwrap_or_default(), false), String::new()),
     };
     let group = group.strip_suffix(".k8s.io").unwrap_or(group);
+
     let mut tag = identifier(group, false);
     let mut scope = identifier(group, true);
     if let Some(version) = version {
@@ -194,6 +197,7 @@ mod tests {
         let check = |path: &str, tag: &str, scope: &str| {
             assert_eq!(tag_and_scope(path), (tag.to_owned(), scope.to_owned()), "{path}");
         };
+
         check("/api/", "core", "Core");
         check("/api/v1/pods", "core_v1", "CoreV1");
         check("/apis/", "apis", "");

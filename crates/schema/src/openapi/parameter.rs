@@ -29,21 +29,22 @@ pub(super) fn pretty() -> Parameter {
 
 /// Parameters for the fields of `options` that can be in a query, without `hidden`.
 pub(super) fn of_options(types: &dyn Types, options: &Struct, hidden: &[&str]) -> Vec<Parameter> {
-    let mut made = Vec::new();
+    let mut parameters = Vec::new();
     for field in options.fields() {
-        let own = !field.go_name.starts_with("TypeMeta.") && !hidden.contains(&field.name.as_str());
-        if let Some(ty) = query_type(&field.ty).filter(|_| own) {
-            let description = types.describe(&options.openapi_name, Some(&field.name)).unwrap_or_default();
-            let description = Str::from(description);
-            made.push(Parameter {
-                name: field.name.clone(),
-                location: ParameterLocation::Query,
-                ty,
-                description,
-            });
+        if field.go_name.starts_with("TypeMeta.") || hidden.contains(&field.name.as_str()) {
+            continue;
         }
+        let Some(ty) = query_type(&field.ty) else { continue };
+
+        let description = types.describe(&options.openapi_name, Some(&field.name)).unwrap_or_default();
+        parameters.push(Parameter {
+            name: field.name.clone(),
+            location: ParameterLocation::Query,
+            ty,
+            description: Str::from(description),
+        });
     }
-    made
+    parameters
 }
 
 fn path_parameter(name: &str, description: &str) -> Parameter {

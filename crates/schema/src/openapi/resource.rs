@@ -34,9 +34,10 @@ pub(super) fn operations(types: &dyn Types, resource: &Resource, version: &Versi
     let (tag, scope) = tag_and_scope(&root);
     let namespaced = resource.scope == Scope::Namespaced;
     let plural = &resource.names.plural;
-    let within = if namespaced { "namespaces/{namespace}/" } else { "" };
-    let mut paths = Paths { types, resource, version, tag, scope, namespaced, made: Vec::new() };
-    let collection = format!("{root}{within}{plural}");
+    let namespace_prefix = if namespaced { "namespaces/{namespace}/" } else { "" };
+    let mut paths = Paths { types, resource, version, tag, scope, namespaced, operations: Vec::new() };
+
+    let collection = format!("{root}{namespace_prefix}{plural}");
     let item = format!("{collection}/{{name}}");
     if namespaced {
         paths.list(format!("{root}{plural}"), "ForAllNamespaces");
@@ -45,26 +46,29 @@ pub(super) fn operations(types: &dyn Types, resource: &Resource, version: &Versi
     paths.create(collection.clone());
     paths.delete_collection(collection);
     paths.item(&item, None);
-    for sub in &version.subresources {
-        let path = format!("{item}/{}", sub.name);
-        match &sub.access {
-            Access::Documents => paths.item(&path, Some(sub)),
-            Access::Text { options } => paths.text(path, sub, options),
-            Access::Connect { subpath } => paths.connect(&path, sub, *subpath),
+
+    for subresource in &version.subresources {
+        let path = format!("{item}/{}", subresource.name);
+        match &subresource.access {
+            Access::Documents => paths.item(&path, Some(subresource)),
+            Access::Text { options } => paths.text(path, subresource, options),
+            Access::Connect { subpath } => paths.connect(&path, subresource, *subpath),
         }
     }
+
     if types.custom(&version.schema.openapi_name) {
-        return custom::adapt(types, version, paths.made);
+        return custom::adapt(types, version, paths.operations);
     }
+
     if version.verbs.has(Verb::Watch) {
-        let watched = format!("{root}watch/{within}{plural}");
+        let watched = format!("{root}watch/{namespace_prefix}{plural}");
         if namespaced {
             paths.watch(format!("{root}watch/{plural}"), "watchlist", "ListForAllNamespaces");
         }
         paths.watch(watched.clone(), "watchlist", "List");
         paths.watch(format!("{watched}/{{name}}"), "watch", "");
     }
-    paths.made
+    paths.operations
 }
 
 /// Operations of a version of a resource.
@@ -75,7 +79,7 @@ pub(super) struct Paths<'a> {
     tag: String,
     scope: String,
     namespaced: bool,
-    made: Vec<Operation>,
+    operations: Vec<Operation>,
 }
 
 /// Names and texts that differ between the operations of a resource.
@@ -99,21 +103,23 @@ impl Paths<'_> {
         if !self.version.verbs.has(Verb::List) {
             return;
         }
-        let what = if self.version.verbs.has(Verb::Watch) { "list or watch" } else { "list" };
+
+        let verbs = if self.version.verbs.has(Verb::Watch) { "list or watch" } else { "list" };
         let names = OperationNames {
             method: Method::Get,
             verb: "list",
             infix: "",
             suffix,
             action: "list",
-            description: format!("{what} objects of kind"),
+            description: format!("{verbs} objects of kind"),
             kind: &self.version.kind,
         };
-        let mut made = self.operation(path, names);
-        made.produces = WATCHED;
-        made.parameters.extend(self.options(machinery::LIST_OPTIONS, &[]));
-        made.responses = vec![(ResponseCode::Ok, self.list_model())];
-        self.push(made);
+
+        let mut operation = self.operation(path, names);
+        operation.produces = WATCHED;
+        operation.parameters.extend(self.options(machinery::LIST_OPTIONS, &[]));
+        operation.responses = vec![(ResponseCode::Ok, self.list_model())];
+        self.push(operation);
     }
 
     /// Lists are defined in the package of their items.
@@ -141,6 +147,7 @@ impl Paths<'_> {
         if !self.version.verbs.has(Verb::DeleteCollection) {
             return;
         }
+
         let names = OperationNames {
             method: Method::Delete,
             verb: "delete",
@@ -150,41 +157,45 @@ impl Paths<'_> {
             description: "delete every listed object of kind".to_owned(),
             kind: &self.version.kind,
         };
-        let mut made = self.operation(path, names);
-        made.parameters.extend(self.options(machinery::LIST_OPTIONS, &["watch", "allowWatchBookmarks"]));
-        self.take_delete_options(&mut made);
-        made.responses = vec![(ResponseCode::Ok, Model::Definition(machinery::STATUS.into()))];
-        self.push(made);
+
+        let mut operation = self.operation(path, names);
+        operation.parameters.extend(self.options(machinery::LIST_OPTIONS, &["watch", "allowWatchBookmarks"]));
+        self.take_delete_options(&mut operation);
+        operation.responses = vec![(ResponseCode::Ok, Model::Definition(machinery::STATUS.into()))];
+        self.push(operation);
     }
 
     /// Operations of a single object or of its subresources.
-    fn item(&mut self, path: &str, sub: Option<&Subresource>) {
-        let (verbs, kind, schema) = match sub {
-            Some(sub) => (sub.verbs, &sub.kind, sub.schema.as_ref()),
+    fn item(&mut self, path: &str, subresource: Option<&Subresource>) {
+        let (verbs, kind, schema) = match subresource {
+            Some(subresource) => (subresource.verbs, &subresource.kind, subresource.schema.as_ref()),
             None => (self.version.verbs, &self.version.kind, Some(&self.version.schema)),
         };
+
         if verbs.has(Verb::Get) {
             let names = OperationNames {
                 method: Method::Get,
                 verb: "read",
                 infix: "",
-                suffix: &suffix_of(sub),
+                suffix: &suffix_of(subresource),
                 action: "get",
-                description: format!("read{} one", through(sub)),
+                description: format!("read{} one", subresource_phrase(subresource)),
                 kind,
             };
-            let mut made = self.operation(path.to_owned(), names);
-            made.responses = responses(&[ResponseCode::Ok], schema);
-            self.push(made);
+            let mut operation = self.operation(path.to_owned(), names);
+            operation.responses = responses(&[ResponseCode::Ok], schema);
+            self.push(operation);
         }
-        // A subresource's create names its object; the resource's own belongs to the collection.
+
+        // The create of a subresource is at this path; that of the resource is at the path of the collection.
         for verb in [Verb::Create, Verb::Update, Verb::Patch] {
-            if verbs.has(verb) && (verb != Verb::Create || sub.is_some()) {
-                self.write(path.to_owned(), verb, kind, schema, sub);
+            if verbs.has(verb) && (verb != Verb::Create || subresource.is_some()) {
+                self.write(path.to_owned(), verb, kind, schema, subresource);
             }
         }
+
         if verbs.has(Verb::Delete) {
-            self.delete(path, kind, sub);
+            self.delete(path, kind, subresource);
         }
     }
 
@@ -194,65 +205,71 @@ impl Paths<'_> {
         verb: Verb,
         kind: &GroupVersionKind,
         schema: Option<&Arc<Struct>>,
-        sub: Option<&Subresource>,
+        subresource: Option<&Subresource>,
     ) {
         use ResponseCode::{Accepted, Created, Ok};
-        let (method, word, action, options, codes): (_, _, _, _, &[ResponseCode]) = match verb {
+        let (method, verb_name, action, options, codes): (_, _, _, _, &[ResponseCode]) = match verb {
             Verb::Create => {
                 (Method::Post, "create", "post", machinery::CREATE_OPTIONS, &[Ok, Created, Accepted])
             }
             Verb::Update => (Method::Put, "replace", "put", machinery::UPDATE_OPTIONS, &[Ok, Created]),
             _ => (Method::Patch, "patch", "patch", machinery::PATCH_OPTIONS, &[Ok, Created]),
         };
+
         let names = OperationNames {
             method,
-            verb: word,
+            verb: verb_name,
             infix: "",
-            suffix: &suffix_of(sub),
+            suffix: &suffix_of(subresource),
             action,
-            description: format!("{word}{} one", through(sub)),
+            description: format!("{verb_name}{} one", subresource_phrase(subresource)),
             kind,
         };
-        let mut made = self.operation(path, names);
-        made.parameters.extend(self.options(options, &[]));
-        made.body = match verb {
+
+        let mut operation = self.operation(path, names);
+        operation.parameters.extend(self.options(options, &[]));
+        let definition = match verb {
             Verb::Patch => Some(Str::from(machinery::PATCH)),
             _ => schema.map(|schema| schema.openapi_name.clone()),
-        }
-        .map(|definition| Body { definition, required: true });
+        };
+        operation.body = definition.map(|definition| Body { definition, required: true });
         if verb == Verb::Patch {
-            made.consumes = PATCHES;
+            operation.consumes = PATCHES;
         }
-        made.responses = responses(codes, schema);
-        self.push(made);
+        operation.responses = responses(codes, schema);
+        self.push(operation);
     }
 
-    fn delete(&mut self, path: &str, kind: &GroupVersionKind, sub: Option<&Subresource>) {
+    fn delete(&mut self, path: &str, kind: &GroupVersionKind, subresource: Option<&Subresource>) {
         let names = OperationNames {
             method: Method::Delete,
             verb: "delete",
             infix: "",
-            suffix: &suffix_of(sub),
+            suffix: &suffix_of(subresource),
             action: "delete",
-            description: format!("delete{} one", through(sub)),
+            description: format!("delete{} one", subresource_phrase(subresource)),
             kind,
         };
-        let mut made = self.operation(path.to_owned(), names);
-        self.take_delete_options(&mut made);
-        let strategy = &self.resource.flags;
-        let model = match strategy.returns_deleted_object && !strategy.documents_status {
-            true => model(&self.version.schema),
-            false => Model::Definition(machinery::STATUS.into()),
+
+        let mut operation = self.operation(path.to_owned(), names);
+        self.take_delete_options(&mut operation);
+
+        let flags = &self.resource.flags;
+        let model = if flags.returns_deleted_object && !flags.documents_status {
+            model(&self.version.schema)
+        } else {
+            Model::Definition(machinery::STATUS.into())
         };
-        made.responses = vec![(ResponseCode::Ok, model.clone()), (ResponseCode::Accepted, model)];
-        self.push(made);
+        operation.responses = vec![(ResponseCode::Ok, model.clone()), (ResponseCode::Accepted, model)];
+        self.push(operation);
     }
 
     pub(super) fn operation(&self, path: String, names: OperationNames<'_>) -> Operation {
         let kind = &self.version.kind.kind;
         let namespaced = self.namespaced && !names.suffix.ends_with("ForAllNamespaces");
         let infix = names.infix;
-        let place = if namespaced { "Namespaced" } else { "" };
+        let namespace_word = if namespaced { "Namespaced" } else { "" };
+
         let mut parameters = vec![parameter::pretty()];
         if path.contains("{namespace}") {
             parameters.push(parameter::namespace());
@@ -260,8 +277,9 @@ impl Paths<'_> {
         if path.contains("{name}") {
             parameters.push(parameter::name(&names.kind.kind));
         }
+
         Operation {
-            id: format!("{}{}{infix}{place}{kind}{}", names.verb, self.scope, names.suffix),
+            id: format!("{}{}{infix}{namespace_word}{kind}{}", names.verb, self.scope, names.suffix),
             path,
             method: names.method,
             tag: self.tag.clone(),
@@ -278,7 +296,7 @@ impl Paths<'_> {
 
     pub(super) fn push(&mut self, mut operation: Operation) {
         sort(&mut operation.parameters);
-        self.made.push(operation);
+        self.operations.push(operation);
     }
 
     pub(super) fn options(&self, kind: &str, hidden: &[&str]) -> Vec<Parameter> {
@@ -302,11 +320,11 @@ fn responses(codes: &[ResponseCode], schema: Option<&Arc<Struct>>) -> Vec<(Respo
     codes.iter().map(|code| (*code, model.clone())).collect()
 }
 
-pub(super) fn suffix_of(sub: Option<&Subresource>) -> String {
-    sub.map(|sub| identifier(&sub.name, true)).unwrap_or_default()
+pub(super) fn suffix_of(subresource: Option<&Subresource>) -> String {
+    subresource.map(|subresource| identifier(&subresource.name, true)).unwrap_or_default()
 }
 
-/// ` status of`
-pub(super) fn through(sub: Option<&Subresource>) -> String {
-    sub.map(|sub| format!(" {} of", sub.name)).unwrap_or_default()
+/// Part of a description that names the subresource: ` status of`.
+pub(super) fn subresource_phrase(subresource: Option<&Subresource>) -> String {
+    subresource.map(|subresource| format!(" {} of", subresource.name)).unwrap_or_default()
 }

@@ -28,9 +28,10 @@ const DOCUMENTS: &[&str] = &["application/json", "application/yaml", "applicatio
 
 /// `/api/v1/`, `/apis/apps/v1/`
 pub(super) fn root(group_version: &GroupVersion) -> String {
-    match group_version.group.is_empty() {
-        true => format!("/api/{}/", group_version.version),
-        false => format!("/apis/{}/{}/", group_version.group, group_version.version),
+    if group_version.group.is_empty() {
+        format!("/api/{}/", group_version.version)
+    } else {
+        format!("/apis/{}/{}/", group_version.group, group_version.version)
     }
 }
 

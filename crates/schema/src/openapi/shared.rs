@@ -17,20 +17,23 @@ pub(super) struct Shared {
 impl Shared {
     /// Reference to `parameter`, or the parameter itself if it is not shared.
     pub(super) fn reference(&mut self, parameter: Value) -> Value {
-        if stays(&parameter) {
+        if is_inlined(&parameter) {
             return parameter;
         }
+
         let json = to_json(&parameter);
         if let Some(reference) = self.by_json.get(&json) {
             return reference.clone();
         }
-        let plain = parameter.text_at(&["name"]);
-        let mut name = format!("{plain}-{}", hash(&json));
-        let mut turn = 0;
+
+        let base_name = parameter.text_at(&["name"]);
+        let mut name = format!("{base_name}-{}", hash(&json));
+        let mut suffix = 0;
         while self.by_name.contains_key(name.as_str()) {
-            turn += 1;
-            name = format!("{plain}-{turn}");
+            suffix += 1;
+            name = format!("{base_name}-{suffix}");
         }
+
         let reference = single("$ref", format!("#/parameters/{name}"));
         self.by_json.insert(json, reference.clone());
         self.by_name.insert(Str::from(name), parameter);
@@ -45,7 +48,7 @@ impl Shared {
 
 /// Names and bodies are specific to a kind. Older clients look for `dryRun` and `fieldValidation` in the operation to
 /// detect features of the server.
-fn stays(parameter: &Value) -> bool {
+fn is_inlined(parameter: &Value) -> bool {
     match (parameter.text_at(&["in"]), parameter.text_at(&["name"])) {
         (_, "name") | ("query", "dryRun" | "fieldValidation") => true,
         ("body", _) => {
@@ -71,17 +74,18 @@ mod tests {
     #[test]
     fn hashes_match_kube_apiserver() {
         let body = |rest: &str| {
-            let json = format!(
+            format!(
                 r##"{{"name":"body","in":"body",{rest}"schema":{{"$ref":"#/definitions/io.k8s.apimachinery.pkg.apis.meta.v1."##
-            );
-            json
+            )
         };
-        let check = |json: String, wanted: &str| {
+
+        let check = |json: String, expected: &str| {
             let mut shared = Shared::default();
             let reference = shared.reference(parse(json.as_bytes()).unwrap());
-            assert_eq!(reference.text_at(&["$ref"]), wanted);
+            assert_eq!(reference.text_at(&["$ref"]), expected);
             assert_eq!(shared.finish().len(), 1);
         };
+
         check(body("") + r#"DeleteOptions"}}"#, "#/parameters/body-2Y1dVQaQ");
         check(body(r#""required":true,"#) + r#"Patch"}}"#, "#/parameters/body-78PwaGsr");
     }

@@ -15,18 +15,20 @@ pub fn document(api: &Api<'_>) -> Value {
     let mut groups = Vec::new();
     for group_version in v3::served(api) {
         operations.extend(v3::of_group_version(api, &group_version));
-        let known = groups.contains(&group_version.group) || v3::is_custom(api, &group_version.group);
-        if !group_version.group.is_empty() && !known {
+        let has_group_path = !group_version.group.is_empty() && !v3::is_custom(api, &group_version.group);
+        if has_group_path && !groups.contains(&group_version.group) {
             operations.push(server::group(&group_version.group));
             groups.push(group_version.group);
         }
     }
+
     let mut writer =
         Writer { definitions: Definitions::new(api.types, Dialect::V2, None), shared: Shared::default() };
     let paths: Map = v3::by_path(operations)
         .into_iter()
         .map(|(path, operations)| (Str::from(path), writer.item(&operations)))
         .collect();
+
     let token = Value::from([
         ("description", "Bearer Token authentication".into()),
         ("type", "apiKey".into()),
@@ -34,6 +36,7 @@ pub fn document(api: &Api<'_>) -> Value {
         ("in", "header".into()),
     ]);
     let security = single("BearerToken", Value::List(List::new()));
+
     Value::from([
         ("swagger", "2.0".into()),
         ("info", Value::from([("title", "Kubernetes".into()), ("version", api.version.into())])),
@@ -59,40 +62,47 @@ impl Writer<'_> {
                 item.set(method.key(), self.operation(operation, &common));
             }
         }
-        let common: Value = common.iter().map(|one| self.shared.reference(parameter(one))).collect();
+
+        let common: Value =
+            common.iter().map(|parameter| self.shared.reference(parameter_object(parameter))).collect();
         item.set_unless_empty("parameters", common);
         item.finish()
     }
 
     fn operation(&mut self, operation: &Operation, common: &[Parameter]) -> Value {
-        let mut made = Object::new();
-        made.describe(Some(&operation.description));
-        made.set_unless_empty("consumes", texts(operation.consumes.iter().copied()));
-        made.set("produces", texts(operation.produces.iter().copied()));
-        made.set("schemes", texts(["https"]));
-        made.set("tags", texts([operation.tag.as_str()]));
-        made.set("operationId", operation.id.as_str());
-        made.set_unless_empty("parameters", self.parameters(operation, common));
-        made.set("responses", self.responses(operation));
-        made.set_some("x-kubernetes-action", operation.action.map(Value::from));
-        made.set_some("x-kubernetes-group-version-kind", operation.kind.as_ref().map(kind_value));
-        made.finish()
+        let mut object = Object::new();
+        object.describe(Some(&operation.description));
+        object.set_unless_empty("consumes", texts(operation.consumes.iter().copied()));
+        object.set("produces", texts(operation.produces.iter().copied()));
+        object.set("schemes", texts(["https"]));
+        object.set("tags", texts([operation.tag.as_str()]));
+        object.set("operationId", operation.id.as_str());
+        object.set_unless_empty("parameters", self.parameters(operation, common));
+        object.set("responses", self.responses(operation));
+        object.set_some("x-kubernetes-action", operation.action.map(Value::from));
+        object.set_some("x-kubernetes-group-version-kind", operation.kind.as_ref().map(kind_value));
+        object.finish()
     }
 
     /// Parameters of an operation, sorted by name; the body is one of them.
     fn parameters(&mut self, operation: &Operation, common: &[Parameter]) -> Value {
-        let own = operation.parameters.iter().filter(|parameter| !has(common, parameter));
-        let mut made: Vec<(Str, Value)> = own.map(|one| (one.name.clone(), parameter(one))).collect();
+        let mut parameters: Vec<(Str, Value)> = operation
+            .parameters
+            .iter()
+            .filter(|parameter| !has(common, parameter))
+            .map(|parameter| (parameter.name.clone(), parameter_object(parameter)))
+            .collect();
         if let Some(body) = &operation.body {
             self.definitions.require(&body.definition);
-            let at = made.partition_point(|(name, _)| name.as_str() < "body");
-            made.insert(at, (Str::from("body"), body_parameter(body)));
+            let index = parameters.partition_point(|(name, _)| name.as_str() < "body");
+            parameters.insert(index, (Str::from("body"), body_parameter(body)));
         }
-        made.into_iter().map(|(_, parameter)| self.shared.reference(parameter)).collect()
+
+        parameters.into_iter().map(|(_, parameter)| self.shared.reference(parameter)).collect()
     }
 
     fn responses(&mut self, operation: &Operation) -> Value {
-        let mut made = Object::new();
+        let mut responses = Object::new();
         for (status, model) in &operation.responses {
             let (code, phrase) = status.code_and_phrase();
             let schema = match model {
@@ -102,33 +112,34 @@ impl Writer<'_> {
                     single("$ref", Dialect::V2.reference(name))
                 }
             };
-            made.set(code, Value::from([("description", phrase.into()), ("schema", schema)]));
+            responses.set(code, Value::from([("description", phrase.into()), ("schema", schema)]));
         }
-        made.set("401", single("description", "Unauthorized"));
-        made.finish()
+
+        responses.set("401", single("description", "Unauthorized"));
+        responses.finish()
     }
 }
 
-fn parameter(parameter: &Parameter) -> Value {
-    let mut made = Object::new();
-    made.set("uniqueItems", true);
-    made.set("type", parameter.ty);
-    made.describe(Some(&parameter.description));
-    made.set("name", parameter.name.clone());
-    made.set("in", parameter.location.as_str());
+fn parameter_object(parameter: &Parameter) -> Value {
+    let mut object = Object::new();
+    object.set("uniqueItems", true);
+    object.set("type", parameter.ty);
+    object.describe(Some(&parameter.description));
+    object.set("name", parameter.name.clone());
+    object.set("in", parameter.location.as_str());
     if parameter.location == ParameterLocation::Path {
-        made.set("required", true);
+        object.set("required", true);
     }
-    made.finish()
+    object.finish()
 }
 
 fn body_parameter(body: &Body) -> Value {
-    let mut made = Object::new();
-    made.set("name", "body");
-    made.set("in", "body");
+    let mut object = Object::new();
+    object.set("name", "body");
+    object.set("in", "body");
     if body.required {
-        made.set("required", true);
+        object.set("required", true);
     }
-    made.set("schema", single("$ref", Dialect::V2.reference(&body.definition)));
-    made.finish()
+    object.set("schema", single("$ref", Dialect::V2.reference(&body.definition)));
+    object.finish()
 }

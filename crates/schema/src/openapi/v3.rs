@@ -26,7 +26,8 @@ pub fn names(api: &Api<'_>) -> BTreeSet<String> {
 
 /// Document with this name.
 pub fn document(api: &Api<'_>, name: &str) -> Option<Value> {
-    let group_version = served(api).into_iter().find(|gv| server::root(gv).trim_matches('/') == name);
+    let group_version =
+        served(api).into_iter().find(|candidate| server::root(candidate).trim_matches('/') == name);
     let operations = match (&group_version, name) {
         (Some(group_version), _) => of_group_version(api, group_version),
         (None, ".well-known/openid-configuration") => vec![server::issuer()],
@@ -36,7 +37,9 @@ pub fn document(api: &Api<'_>, name: &str) -> Option<Value> {
         (None, "apis") => vec![server::groups()],
         (None, other) => {
             let group = other.strip_prefix("apis/")?;
-            served(api).iter().find(|gv| gv.group == group && !is_custom(api, group))?;
+            if !served(api).iter().any(|candidate| candidate.group == group) || is_custom(api, group) {
+                return None;
+            }
             vec![server::group(group)]
         }
     };
@@ -51,22 +54,27 @@ pub(super) fn served(api: &Api<'_>) -> BTreeSet<GroupVersion> {
 
 /// Whether all resources of a group are custom. The document of such a group has no other paths.
 pub(super) fn is_custom(api: &Api<'_>, group: &str) -> bool {
-    let mut versions = api.resources.iter().filter(|one| one.group == group).flat_map(|one| &one.versions);
+    let mut versions = api
+        .resources
+        .iter()
+        .filter(|resource| resource.group == group)
+        .flat_map(|resource| &resource.versions);
     versions.all(|version| api.types.custom(&version.schema.openapi_name))
 }
 
 /// Operations of a group version.
 pub(super) fn of_group_version(api: &Api<'_>, group_version: &GroupVersion) -> Vec<Operation> {
-    let mut made = match is_custom(api, &group_version.group) {
-        true => Vec::new(),
-        false => vec![server::resources(group_version)],
-    };
-    for one in api.resources.iter().filter(|one| one.group == group_version.group) {
-        if let Some(version) = one.version(&group_version.version).filter(|version| version.served) {
-            made.extend(resource::operations(api.types, one, version));
+    let mut operations = Vec::new();
+    if !is_custom(api, &group_version.group) {
+        operations.push(server::resources(group_version));
+    }
+
+    for resource in api.resources.iter().filter(|resource| resource.group == group_version.group) {
+        if let Some(version) = resource.version(&group_version.version).filter(|version| version.served) {
+            operations.extend(resource::operations(api.types, resource, version));
         }
     }
-    made
+    operations
 }
 
 /// Operations by path, sorted.
@@ -82,15 +90,17 @@ fn write(api: &Api<'_>, about: Option<&GroupVersion>, operations: Vec<Operation>
     let mut definitions = Definitions::new(api.types, Dialect::V3, about);
     let paths: Map = by_path(operations)
         .into_iter()
-        .map(|(path, operations)| (Str::from(path), item(&mut definitions, &operations)))
+        .map(|(path, operations)| (Str::from(path), path_item(&mut definitions, &operations)))
         .collect();
+
     let mut components = Object::new();
     components.set_unless_empty("schemas", Value::Map(definitions.finish()));
-    let custom = about.is_some_and(|about| is_custom(api, &about.group));
-    if !custom {
-        components.set("securitySchemes", single("BearerToken", token()));
+    let is_custom_group = about.is_some_and(|about| is_custom(api, &about.group));
+    if !is_custom_group {
+        components.set("securitySchemes", single("BearerToken", bearer_token_scheme()));
     }
-    let (title, version) = if custom { CUSTOM } else { ("Kubernetes", api.version) };
+
+    let (title, version) = if is_custom_group { CUSTOM } else { ("Kubernetes", api.version) };
     Value::from([
         ("openapi", "3.0.0".into()),
         ("info", Value::from([("title", title.into()), ("version", version.into())])),
@@ -99,7 +109,7 @@ fn write(api: &Api<'_>, about: Option<&GroupVersion>, operations: Vec<Operation>
     ])
 }
 
-fn token() -> Value {
+fn bearer_token_scheme() -> Value {
     Value::from([
         ("type", "apiKey".into()),
         ("description", "Bearer Token authentication".into()),
@@ -108,25 +118,28 @@ fn token() -> Value {
     ])
 }
 
-fn item(definitions: &mut Definitions<'_>, operations: &[Operation]) -> Value {
+fn path_item(definitions: &mut Definitions<'_>, operations: &[Operation]) -> Value {
     let common = operation::common(operations);
     let mut item = Object::new();
     for method in Method::ALL {
         if let Some(operation) = operations.iter().find(|operation| operation.method == method) {
-            item.set(method.key(), one(definitions, operation, &common));
+            item.set(method.key(), operation_object(definitions, operation, &common));
         }
     }
-    item.set_unless_empty("parameters", common.iter().map(parameter).collect());
+
+    item.set_unless_empty("parameters", common.iter().map(parameter_object).collect());
     item.finish()
 }
 
-fn one(definitions: &mut Definitions<'_>, operation: &Operation, common: &[Parameter]) -> Value {
-    let mut made = Object::new();
-    made.set("tags", texts([operation.tag.as_str()]));
-    made.describe(Some(&operation.description));
-    made.set("operationId", operation.id.as_str());
-    let own = operation.parameters.iter().filter(|parameter| !has(common, parameter));
-    made.set_unless_empty("parameters", own.map(parameter).collect());
+fn operation_object(definitions: &mut Definitions<'_>, operation: &Operation, common: &[Parameter]) -> Value {
+    let mut object = Object::new();
+    object.set("tags", texts([operation.tag.as_str()]));
+    object.describe(Some(&operation.description));
+    object.set("operationId", operation.id.as_str());
+
+    let specific = operation.parameters.iter().filter(|parameter| !has(common, parameter));
+    object.set_unless_empty("parameters", specific.map(parameter_object).collect());
+
     if let Some(body) = &operation.body {
         definitions.require(&body.definition);
         let schema = single("$ref", Dialect::V3.reference(&body.definition));
@@ -135,28 +148,29 @@ fn one(definitions: &mut Definitions<'_>, operation: &Operation, common: &[Param
         if body.required {
             request.set("required", true);
         }
-        made.set("requestBody", request.finish());
+        object.set("requestBody", request.finish());
     }
-    made.set("responses", responses(definitions, operation));
-    made.set_some("x-kubernetes-action", operation.action.map(Value::from));
-    made.set_some("x-kubernetes-group-version-kind", operation.kind.as_ref().map(kind_value));
-    made.finish()
+
+    object.set("responses", responses(definitions, operation));
+    object.set_some("x-kubernetes-action", operation.action.map(Value::from));
+    object.set_some("x-kubernetes-group-version-kind", operation.kind.as_ref().map(kind_value));
+    object.finish()
 }
 
-fn parameter(parameter: &Parameter) -> Value {
-    let mut made = Object::new();
-    made.set("name", parameter.name.clone());
-    made.set("in", parameter.location.as_str());
-    made.describe(Some(&parameter.description));
+fn parameter_object(parameter: &Parameter) -> Value {
+    let mut object = Object::new();
+    object.set("name", parameter.name.clone());
+    object.set("in", parameter.location.as_str());
+    object.describe(Some(&parameter.description));
     if parameter.location == operation::ParameterLocation::Path {
-        made.set("required", true);
+        object.set("required", true);
     }
-    made.set("schema", Value::from([("type", parameter.ty.into()), ("uniqueItems", true.into())]));
-    made.finish()
+    object.set("schema", Value::from([("type", parameter.ty.into()), ("uniqueItems", true.into())]));
+    object.finish()
 }
 
 fn responses(definitions: &mut Definitions<'_>, operation: &Operation) -> Value {
-    let mut made = Object::new();
+    let mut responses = Object::new();
     for (status, model) in &operation.responses {
         let (code, phrase) = status.code_and_phrase();
         let schema = match model {
@@ -167,16 +181,17 @@ fn responses(definitions: &mut Definitions<'_>, operation: &Operation) -> Value 
             }
         };
         let content = content(operation.produces, &schema);
-        made.set(code, Value::from([("description", phrase.into()), ("content", content)]));
+        responses.set(code, Value::from([("description", phrase.into()), ("content", content)]));
     }
-    made.set("401", single("description", "Unauthorized"));
-    made.finish()
+
+    responses.set("401", single("description", "Unauthorized"));
+    responses.finish()
 }
 
 /// The same schema for each media type, sorted.
 fn content(media_types: &[&str], schema: &Value) -> Value {
     let media_type = single("schema", schema.clone());
-    let mut made: Map = media_types.iter().map(|media| (Str::from(*media), media_type.clone())).collect();
-    made.sort();
-    Value::Map(made)
+    let mut content: Map = media_types.iter().map(|media| (Str::from(*media), media_type.clone())).collect();
+    content.sort();
+    Value::Map(content)
 }

@@ -26,40 +26,41 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn message(&self, message: &Message, bytes: &[u8]) -> Option<Value> {
-        let read = fields(bytes)?;
+        let fields = read_fields(bytes)?;
         match message.shape {
             Shape::Any => {
-                let text = read.iter().find(|(number, _)| *number == YAML).map(|(_, read)| *read);
+                let text = fields.iter().find(|(number, _)| *number == YAML).map(|(_, content)| *content);
                 Some(text.map_or(Value::Null, |text| (self.yaml)(string(text).unwrap_or_default())))
             }
             // An empty choice is an object without fields that the message has.
-            Shape::Choice => match read.first() {
+            Shape::Choice => match fields.first() {
                 None => Some(Value::map()),
-                Some((number, read)) => self.one(message.field(*number)?.ty, *read),
+                Some((number, content)) => self.value(message.field(*number)?.ty, *content),
             },
             Shape::List | Shape::OneOrMore => {
-                let items: Option<List> =
-                    read.iter().map(|(number, read)| self.one(message.field(*number)?.ty, *read)).collect();
-                let items = items?;
+                let items = fields
+                    .iter()
+                    .map(|(number, content)| self.value(message.field(*number)?.ty, *content))
+                    .collect::<Option<List>>()?;
                 match (&items[..], message.shape) {
-                    ([only], Shape::OneOrMore) => Some(only.clone()),
+                    ([item], Shape::OneOrMore) => Some(item.clone()),
                     _ => Some(Value::List(items)),
                 }
             }
             Shape::Object => {
                 let mut members = Map::new();
-                for (number, read) in read {
-                    self.member(message.field(number)?, read, &mut members)?;
+                for (number, content) in fields {
+                    self.member(message.field(number)?, content, &mut members)?;
                 }
                 Some(Value::Map(members))
             }
         }
     }
 
-    fn member(&self, field: &Field, read: FieldContent<'_>, members: &mut Map) -> Option<()> {
+    fn member(&self, field: &Field, content: FieldContent<'_>, members: &mut Map) -> Option<()> {
         match &field.source {
             Source::Member(key) if field.repeated => {
-                let item = self.one(field.ty, read)?;
+                let item = self.value(field.ty, content)?;
                 let list = members.entry(key);
                 if list.is_null() {
                     *list = Value::List(List::new());
@@ -67,16 +68,17 @@ impl Reader<'_> {
                 list.as_list_mut()?.push(item);
             }
             Source::Member(key) => {
-                members.insert(Str::from(key.as_str()), self.one(field.ty, read)?);
+                members.insert(Str::from(key.as_str()), self.value(field.ty, content)?);
             }
             Source::Extensions | Source::Entries => {
-                let FieldContent::Bytes(bytes) = read else { return None };
+                let FieldContent::Bytes(bytes) = content else { return None };
+
                 let mut name = "";
                 let mut value = None;
-                for (number, read) in fields(bytes)? {
+                for (number, content) in read_fields(bytes)? {
                     match number {
-                        NAME => name = string(read)?,
-                        VALUE => value = Some(self.one(self.messages.value_of(field.ty), read)?),
+                        NAME => name = string(content)?,
+                        VALUE => value = Some(self.value(self.messages.value_of(field.ty), content)?),
                         _ => return None,
                     }
                 }
@@ -86,9 +88,9 @@ impl Reader<'_> {
         Some(())
     }
 
-    fn one(&self, ty: Ty, read: FieldContent<'_>) -> Option<Value> {
-        match (ty, read) {
-            (Ty::String, read) => string(read).map(Value::from),
+    fn value(&self, ty: Ty, content: FieldContent<'_>) -> Option<Value> {
+        match (ty, content) {
+            (Ty::String, content) => string(content).map(Value::from),
             (Ty::Bool, FieldContent::Varint(number)) => Some(Value::Bool(number != 0)),
             (Ty::Int, FieldContent::Varint(number)) => Some(Value::Int(number.cast_signed())),
             (Ty::Double, FieldContent::Fixed64(bits)) => Some(number(f64::from_bits(bits))),
@@ -98,8 +100,8 @@ impl Reader<'_> {
     }
 }
 
-fn string(read: FieldContent<'_>) -> Option<&str> {
-    match read {
+fn string(content: FieldContent<'_>) -> Option<&str> {
+    match content {
         FieldContent::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
         _ => None,
     }
@@ -107,11 +109,11 @@ fn string(read: FieldContent<'_>) -> Option<&str> {
 
 /// JSON has no difference between 1.0 and 1.
 fn number(value: f64) -> Value {
-    let whole = value as i64;
-    if whole as f64 == value { Value::Int(whole) } else { Value::Float(value) }
+    let integer = value as i64;
+    if integer as f64 == value { Value::Int(integer) } else { Value::Float(value) }
 }
 
 /// Fields of a message; `None` if it is invalid.
-fn fields(bytes: &[u8]) -> Option<Vec<(u32, FieldContent<'_>)>> {
+fn read_fields(bytes: &[u8]) -> Option<Vec<(u32, FieldContent<'_>)>> {
     Fields::new(bytes).collect::<Result<_, _>>().ok()
 }

@@ -12,53 +12,58 @@ pub(super) fn message(messages: &Messages, message: &Message, value: &Value, out
         Shape::Any => out.text(YAML, yaml::write(value).as_bytes()),
         Shape::Choice => {
             if let Some(field) = message.chosen(value) {
-                one(messages, field.number, field.ty, value, out);
+                put_value(messages, field.number, field.ty, value, out);
             }
         }
         Shape::List | Shape::OneOrMore => {
             for field in message.fields.iter().rev() {
                 match value {
-                    Value::List(items) => {
-                        items.iter().rev().for_each(|item| one(messages, field.number, field.ty, item, out))
-                    }
-                    alone => one(messages, field.number, field.ty, alone, out),
+                    Value::List(items) => put_items(messages, field, items, out),
+                    item => put_value(messages, field.number, field.ty, item, out),
                 }
             }
         }
         Shape::Object => {
-            message.fields.iter().rev().for_each(|field| member(messages, message, field, value, out))
+            for field in message.fields.iter().rev() {
+                put_field(messages, message, field, value, out);
+            }
         }
     }
 }
 
-fn member(messages: &Messages, message: &Message, field: &Field, value: &Value, out: &mut ReverseWriter) {
+fn put_field(messages: &Messages, message: &Message, field: &Field, value: &Value, out: &mut ReverseWriter) {
     match &field.source {
         Source::Member(key) => match value.get(key) {
             None => {}
-            Some(Value::List(items)) if field.repeated => {
-                items.iter().rev().for_each(|item| one(messages, field.number, field.ty, item, out));
-            }
-            // Go leaves out the zero values of scalars that are alone.
+            Some(Value::List(items)) if field.repeated => put_items(messages, field, items, out),
+            // Go omits the zero values of scalars that are not repeated.
             Some(value) if value.is_empty() && !matches!(field.ty, Ty::Message(_)) => {}
-            Some(value) => one(messages, field.number, field.ty, value, out),
+            Some(value) => put_value(messages, field.number, field.ty, value, out),
         },
-        Source::Extensions => named(messages, field, value, |key| key.starts_with("x-"), out),
+        Source::Extensions => put_named_values(messages, field, value, |key| key.starts_with("x-"), out),
         Source::Entries => {
             let has_extensions =
                 message.fields.iter().any(|other| matches!(other.source, Source::Extensions));
-            let own = |key: &str| {
+            let has_own_field = |key: &str| {
                 message
                     .fields
                     .iter()
                     .any(|other| matches!(&other.source, Source::Member(name) if name == key))
             };
-            named(messages, field, value, |key| !(own(key) || has_extensions && key.starts_with("x-")), out);
+            let is_extension = |key: &str| has_extensions && key.starts_with("x-");
+            put_named_values(messages, field, value, |key| !has_own_field(key) && !is_extension(key), out);
         }
     }
 }
 
-/// Members as named values.
-fn named(
+fn put_items(messages: &Messages, field: &Field, items: &[Value], out: &mut ReverseWriter) {
+    for item in items.iter().rev() {
+        put_value(messages, field.number, field.ty, item, out);
+    }
+}
+
+/// Puts the members that belong to `field`, as named values.
+fn put_named_values(
     messages: &Messages,
     field: &Field,
     value: &Value,
@@ -66,17 +71,16 @@ fn named(
     out: &mut ReverseWriter,
 ) {
     let ty = messages.value_of(field.ty);
-    for (key, value) in
-        value.as_map().into_iter().flat_map(|map| map.iter()).rev().filter(|(key, _)| belongs(key))
-    {
+    let members = value.as_map().into_iter().flat_map(|map| map.iter());
+    for (key, value) in members.rev().filter(|(key, _)| belongs(key)) {
         out.message(field.number, |out| {
-            one(messages, VALUE, ty, value, out);
+            put_value(messages, VALUE, ty, value, out);
             out.text(NAME, key.as_bytes());
         });
     }
 }
 
-fn one(messages: &Messages, number: u32, ty: Ty, value: &Value, out: &mut ReverseWriter) {
+fn put_value(messages: &Messages, number: u32, ty: Ty, value: &Value, out: &mut ReverseWriter) {
     match (ty, value) {
         (Ty::String, Value::String(value)) => out.text(number, value.as_bytes()),
         (Ty::Bool, Value::Bool(flag)) => out.number(number, u64::from(*flag)),

@@ -41,6 +41,6 @@ fn encode(form: Form, document: &Value) -> Bytes {
     let messages = Messages::of(form);
     let mut out = ReverseWriter::with_capacity(64 * 1024);
     encode::message(&messages, messages.document(), document, &mut out);
-    // A document that nests more than is ever written has no protobuf form.
+    // A document that is nested more deeply than the writer allows has no protobuf form.
     out.finish().unwrap_or_default()
 }

@@ -1,5 +1,5 @@
 //! Removes the parts of an OpenAPI v2 document that clients can't read. They parse all definitions at once, so one
-//! mistake of an extension server or a CRD would take all other resources from them.
+//! error of an extension server or a CRD would make all other resources unusable for them.
 
 use super::Form;
 use super::repair_schema::repair_schema;
@@ -12,7 +12,7 @@ use std::collections::HashSet;
 const DEPTH_MAX: usize = 500;
 
 /// Repairs the definitions, parameters and paths of `document`. Its references may also lead into `base`. Returns
-/// the names of those that had mistakes.
+/// the names of those that had errors.
 pub fn repair_v2(document: &mut Value, base: &Value) -> Vec<String> {
     let messages = Messages::of(Form::V2);
     let mut repair =
@@ -31,7 +31,7 @@ struct Repair<'a> {
     messages: &'a Messages,
     /// All valid values of `$ref`.
     targets: HashSet<String>,
-    /// Whether the current entry of a section had a mistake.
+    /// Whether the current entry of a section had an error.
     has_changed: bool,
     changed: Vec<String>,
 }
@@ -48,11 +48,11 @@ impl Repair<'_> {
         let Some(Value::Map(entries)) = document.entry_at(&[section]) else { return };
         entries.retain(|name, value| {
             self.has_changed = false;
-            let stays = self.value(Ty::Message(message), value, 0);
-            if self.has_changed || !stays {
+            let is_kept = self.value(Ty::Message(message), value, 0);
+            if self.has_changed || !is_kept {
                 self.changed.push(name.to_owned());
             }
-            stays
+            is_kept
         });
     }
 
@@ -69,7 +69,7 @@ impl Repair<'_> {
 
     fn message(&mut self, name: &str, value: &mut Value, depth: usize) -> bool {
         if self.has_bad_reference(name, value) {
-            // Without it, a schema allows any value. Of the others, nothing would be left.
+            // A schema without its `$ref` allows any value. Other messages would be empty, so they are removed.
             if name != "Schema" {
                 return false;
             }
@@ -78,23 +78,24 @@ impl Repair<'_> {
         }
 
         let message = self.messages.get(name);
-        let stays = match message.shape {
+        let is_kept = match message.shape {
             Shape::Any => value.nests_within(DEPTH_MAX),
             Shape::Choice => message.chosen(value).is_some_and(|field| self.value(field.ty, value, depth)),
             Shape::OneOrMore if value.as_list().is_none() => self.value(message.fields[0].ty, value, depth),
             Shape::List | Shape::OneOrMore => self.list(message.fields[0].ty, value, depth),
             Shape::Object => self.object(message, value, depth),
         };
-        if stays && name == "Schema" {
+        if is_kept && name == "Schema" {
             self.has_changed |= repair_schema(value);
         }
-        stays
+        is_kept
     }
 
     fn has_bad_reference(&self, message: &str, value: &Value) -> bool {
         let Some(target) = value.get("$ref").and_then(Value::as_str) else {
             return message == "JsonReference";
         };
+
         let prefix = match message {
             "Schema" => "#/definitions/",
             "ParametersItem" => "#/parameters/",
@@ -108,16 +109,16 @@ impl Repair<'_> {
     fn list(&mut self, ty: Ty, value: &mut Value, depth: usize) -> bool {
         let Value::List(items) = value else { return false };
 
-        let before = items.len();
+        let original_len = items.len();
         items.retain(|item| self.value(ty, item, depth));
-        self.has_changed |= items.len() < before;
+        self.has_changed |= items.len() < original_len;
         true
     }
 
     fn object(&mut self, message: &Message, value: &mut Value, depth: usize) -> bool {
         let Value::Map(members) = value else { return false };
 
-        let before = members.len();
+        let original_len = members.len();
         members.retain(|key, member| {
             let Some(field) = field_of(message, key) else { return false };
             match field.source {
@@ -128,7 +129,7 @@ impl Repair<'_> {
                 }
             }
         });
-        self.has_changed |= members.len() < before;
+        self.has_changed |= members.len() < original_len;
         true
     }
 }

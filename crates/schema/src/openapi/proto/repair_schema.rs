@@ -21,8 +21,8 @@ fn is_valid(schema: &Value, key: &str, value: &Value) -> bool {
     let text = value.as_str().unwrap_or_default();
     match key {
         "type" | "properties" if schema.get("$ref").is_some() => false,
-        "type" => match single(value).as_str() {
-            Some("array") => single(&schema["items"]).as_map().is_some(),
+        "type" => match unwrap_single(value).as_str() {
+            Some("array") => unwrap_single(&schema["items"]).as_map().is_some(),
             other => matches!(other, Some("object" | "string" | "number" | "integer" | "boolean")),
         },
         "x-kubernetes-list-type" if text == "map" => schema["x-kubernetes-list-map-keys"].as_list().is_some(),
@@ -38,9 +38,9 @@ fn is_valid(schema: &Value, key: &str, value: &Value) -> bool {
 }
 
 /// The only item of a list, or else the value itself.
-fn single(value: &Value) -> &Value {
+fn unwrap_single(value: &Value) -> &Value {
     match value.items_at(&[]) {
-        [only] => only,
+        [item] => item,
         _ => value,
     }
 }

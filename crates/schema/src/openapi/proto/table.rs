@@ -65,7 +65,7 @@ impl Messages {
             Form::V2 => "v2 ",
             Form::V3 => "v3 ",
         };
-        Messages(FACTS.lines().filter_map(|line| line.strip_prefix(version)).map(message).collect())
+        Messages(FACTS.lines().filter_map(|line| line.strip_prefix(version)).map(parse_message).collect())
     }
 
     pub(super) fn get(&self, name: &str) -> &Message {
@@ -107,12 +107,13 @@ impl Message {
         {
             return Some(field);
         }
+
         self.fields.iter().find(|field| match (&field.source, field.ty) {
             (_, Ty::Bool) => value.as_bool().is_some(),
             (_, Ty::Int | Ty::Double) => matches!(value, Value::Int(_) | Value::Float(_)),
             (_, Ty::String) => value.as_str().is_some(),
             (Source::Member(key), Ty::Message(_)) => {
-                value.as_map().is_some() && !field.is_reference() && suits(key, value)
+                value.as_map().is_some() && !field.is_reference() && is_alternative_for(key, value)
             }
             _ => false,
         })
@@ -126,17 +127,18 @@ impl Field {
 }
 
 /// Whether an object belongs to the message with this name in a choice.
-fn suits(name: &str, value: &Value) -> bool {
-    let place = value.text_at(&["in"]);
+fn is_alternative_for(name: &str, value: &Value) -> bool {
+    let location = value.text_at(&["in"]);
     let ty = value.text_at(&["type"]);
     let flow = value.text_at(&["flow"]);
+
     match name {
-        "bodyParameter" => place == "body",
-        "nonBodyParameter" => place != "body",
-        "headerParameterSubSchema" => place == "header",
-        "formDataParameterSubSchema" => place == "formData",
-        "queryParameterSubSchema" => place == "query",
-        "pathParameterSubSchema" => place == "path",
+        "bodyParameter" => location == "body",
+        "nonBodyParameter" => location != "body",
+        "headerParameterSubSchema" => location == "header",
+        "formDataParameterSubSchema" => location == "formData",
+        "queryParameterSubSchema" => location == "query",
+        "pathParameterSubSchema" => location == "path",
         "schema" => ty != "file",
         "fileSchema" => ty == "file",
         "basicAuthenticationSecurity" => ty == "basic",
@@ -149,32 +151,34 @@ fn suits(name: &str, value: &Value) -> bool {
     }
 }
 
-fn message(line: &'static str) -> (&'static str, Message) {
+fn parse_message(line: &'static str) -> (&'static str, Message) {
     let mut words = line.split(' ');
     let name = words.next().expect("a message has a name");
     let words: Vec<&'static str> = words.collect();
-    let choice = words.iter().any(|word| word.starts_with('|'));
+
+    let is_choice = words.iter().any(|word| word.starts_with('|'));
     let shape = match name {
         "Any" => Shape::Any,
         "StringArray" => Shape::List,
         "TypeItem" | "ItemsItem" => Shape::OneOrMore,
-        _ if choice => Shape::Choice,
+        _ if is_choice => Shape::Choice,
         _ => Shape::Object,
     };
-    (name, Message { shape, fields: words.into_iter().map(field).collect() })
+    (name, Message { shape, fields: words.into_iter().map(parse_field).collect() })
 }
 
 /// `[|]NAME=NUMBER:[*]TYPE`
-fn field(word: &'static str) -> Field {
+fn parse_field(word: &'static str) -> Field {
     let (name, rest) = word.trim_start_matches('|').split_once('=').expect("a field has a number");
     let (number, ty) = rest.split_once(':').expect("a field has a type");
     let (repeated, ty) = ty.strip_prefix('*').map_or((false, ty), |ty| (true, ty));
-    let named = repeated && ty.starts_with("Named");
+
+    let is_named = repeated && ty.starts_with("Named");
     let source = match name {
         "vendor_extension" | "specification_extension" => Source::Extensions,
-        _ if named => Source::Entries,
+        _ if is_named => Source::Entries,
         "_ref" => Source::Member("$ref".to_owned()),
-        _ => Source::Member(camel(name)),
+        _ => Source::Member(camel_case(name)),
     };
     let ty = match ty {
         "string" => Ty::String,
@@ -183,17 +187,18 @@ fn field(word: &'static str) -> Field {
         "double" => Ty::Double,
         message => Ty::Message(message),
     };
+
     Field { number: number.parse().expect("a field's number"), ty, repeated, source }
 }
 
 /// `operation_id` -> `operationId`
-fn camel(name: &str) -> String {
+fn camel_case(name: &str) -> String {
     let mut parts = name.split('_');
-    let mut made = parts.next().unwrap_or_default().to_owned();
+    let mut camel = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let mut letters = part.chars();
-        made.extend(letters.next().into_iter().flat_map(char::to_uppercase));
-        made.push_str(letters.as_str());
+        let mut chars = part.chars();
+        camel.extend(chars.next().into_iter().flat_map(char::to_uppercase));
+        camel.push_str(chars.as_str());
     }
-    made
+    camel
 }

@@ -8,51 +8,53 @@ use std::fmt::Write;
 pub(super) fn write(value: &Value) -> String {
     let mut out = String::new();
     if is_block(value) {
-        block(value, 0, false, &mut out);
+        write_block(value, 0, false, &mut out);
     } else {
-        scalar(value, &mut out);
+        write_scalar(value, &mut out);
         out.push('\n');
     }
     out
 }
 
-/// Writes a list or map that is not empty. Each line is indented by `indent`, except the first one if it `continues` a
+/// Writes a list or map that is not empty. Each line is indented by `indent`, except the first one if it continues a
 /// line.
-fn block(value: &Value, indent: usize, mut continues: bool, out: &mut String) {
-    let mut margin = |out: &mut String| {
-        if !std::mem::take(&mut continues) {
+fn write_block(value: &Value, indent: usize, mut continues_line: bool, out: &mut String) {
+    let mut write_indent = |out: &mut String| {
+        if !continues_line {
             out.extend(std::iter::repeat_n(' ', indent));
         }
+        continues_line = false;
     };
+
     match value {
         Value::List(items) => {
             for item in items {
-                margin(out);
+                write_indent(out);
                 out.push_str("- ");
                 if is_block(item) {
-                    block(item, indent + 2, true, out);
+                    write_block(item, indent + 2, true, out);
                 } else {
-                    scalar(item, out);
+                    write_scalar(item, out);
                     out.push('\n');
                 }
             }
         }
         Value::Map(map) => {
             for (key, value) in map.iter() {
-                margin(out);
-                string(key, out);
+                write_indent(out);
+                write_string(key, out);
                 out.push(':');
                 if is_block(value) {
                     out.push('\n');
-                    block(value, (indent + 4) / 4 * 4, false, out);
+                    write_block(value, (indent + 4) / 4 * 4, false, out);
                 } else {
                     out.push(' ');
-                    scalar(value, out);
+                    write_scalar(value, out);
                     out.push('\n');
                 }
             }
         }
-        other => scalar(other, out),
+        other => write_scalar(other, out),
     }
 }
 
@@ -60,7 +62,7 @@ fn is_block(value: &Value) -> bool {
     matches!(value, Value::List(_) | Value::Map(_)) && !value.is_empty()
 }
 
-fn scalar(value: &Value, out: &mut String) {
+fn write_scalar(value: &Value, out: &mut String) {
     match value {
         Value::Null => out.push_str("null"),
         Value::Bool(flag) => out.push_str(if *flag { "true" } else { "false" }),
@@ -69,20 +71,21 @@ fn scalar(value: &Value, out: &mut String) {
         }
         Value::Float(number) => out.push_str(&float_text(*number)),
         Value::Number(text) => out.push_str(text),
-        Value::String(text) => string(text, out),
-        Value::Lossy(lossy) => string(lossy.text(), out),
+        Value::String(text) => write_string(text, out),
+        Value::Lossy(lossy) => write_string(lossy.text(), out),
         Value::List(_) => out.push_str("[]"),
         Value::Map(_) => out.push_str("{}"),
     }
 }
 
-/// Plain where it means the same text, in single quotes where a sign would mislead, in double quotes where it
-/// would be something else than text or has signs that need escapes.
-fn string(text: &str, out: &mut String) {
-    let escapes = text
+/// Writes text in double quotes if it needs escapes or would be read as another type, in single quotes if it has
+/// characters with a meaning in YAML, and else plain.
+fn write_string(text: &str, out: &mut String) {
+    let needs_escapes = text
         .chars()
-        .any(|letter| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}' | '\u{feff}'));
-    if escapes || means_something_else(text) {
+        .any(|character| character.is_control() || matches!(character, '\u{2028}' | '\u{2029}' | '\u{feff}'));
+
+    if needs_escapes || resolves_to_other_type(text) {
         let mut json = Vec::new();
         write_json_string(text, &mut json);
         out.push_str(&String::from_utf8_lossy(&json));
@@ -94,9 +97,9 @@ fn string(text: &str, out: &mut String) {
 }
 
 /// Words that YAML 1.1 or 1.2 reads as null, booleans, numbers or times.
-fn means_something_else(text: &str) -> bool {
+fn resolves_to_other_type(text: &str) -> bool {
     let lower = text.to_ascii_lowercase();
-    let word = matches!(
+    let is_keyword = matches!(
         lower.as_str(),
         "" | "~"
             | "null"
@@ -114,20 +117,24 @@ fn means_something_else(text: &str) -> bool {
             | "-.inf"
             | "+.inf"
     );
-    let number = |text: &str| {
-        let digits = text.trim_start_matches(['-', '+']);
-        digits.starts_with(|first: char| first.is_ascii_digit() || first == '.')
-            && digits.chars().all(|letter| letter.is_ascii_alphanumeric() || "._:-+".contains(letter))
-    };
-    word || number(text)
+
+    let digits = text.trim_start_matches(['-', '+']);
+    is_keyword || looks_like_number(digits)
+}
+
+fn looks_like_number(unsigned: &str) -> bool {
+    unsigned.starts_with(|first: char| first.is_ascii_digit() || first == '.')
+        && unsigned.chars().all(|character| character.is_ascii_alphanumeric() || "._:-+".contains(character))
 }
 
 fn is_plain(text: &str) -> bool {
-    let mut letters = text.chars();
-    let first = letters.next().unwrap_or(' ');
-    let second = letters.next().unwrap_or(' ');
-    let indicator = ",[]{}#&*!|>'\"%@`".contains(first) || ("-?:".contains(first) && second == ' ');
-    !indicator
+    let mut chars = text.chars();
+    let first = chars.next().unwrap_or(' ');
+    let second = chars.next().unwrap_or(' ');
+    let starts_with_indicator =
+        ",[]{}#&*!|>'\"%@`".contains(first) || ("-?:".contains(first) && second == ' ');
+
+    !starts_with_indicator
         && !text.starts_with(' ')
         && !text.ends_with([' ', ':'])
         && !text.contains(": ")
@@ -142,8 +149,8 @@ mod tests {
     use pintle_meta::value::parse;
 
     #[track_caller]
-    fn check(json: &str, wanted: &str) {
-        assert_eq!(write(&parse(json.as_bytes()).unwrap()), wanted, "{json}");
+    fn check(json: &str, expected: &str) {
+        assert_eq!(write(&parse(json.as_bytes()).unwrap()), expected, "{json}");
     }
 
     #[test]
