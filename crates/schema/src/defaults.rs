@@ -11,9 +11,9 @@ use smallvec::SmallVec;
 /// Values without missing defaults stay shared in memory.
 pub fn apply(ty: &Struct, document: &mut Value) {
     if let Value::Map(map) = document
-        && let Some(made) = structure(ty, map)
+        && let Some(defaulted) = default_struct(ty, map)
     {
-        *document = Value::Map(made);
+        *document = Value::Map(defaulted);
     }
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn needed_by(ty: &Struct) -> Option<u64> {
 
         let mut needed = 0;
         for (index, field) in ty.fields().iter().enumerate() {
-            if member(field, printed(field, None).as_ref()).is_some() {
+            if default_field(field, printed(field, None).as_ref()).is_some() {
                 needed |= 1 << index;
             }
         }
@@ -49,14 +49,14 @@ pub(crate) fn needs_rounding(field: &Field, value: &Value) -> bool {
 }
 
 /// Struct with its defaults; `None` if none is missing.
-fn structure(ty: &Struct, map: &Map) -> Option<Map> {
+fn default_struct(ty: &Struct, map: &Map) -> Option<Map> {
     if ty.has_passed(map, Checks::DEFAULTED) {
         return None;
     }
 
     let mut changes: SmallVec<[(&Field, Value); 8]> = SmallVec::new();
     for field in ty.defaulted() {
-        if let Some(value) = member(field, map.get(&field.name)) {
+        if let Some(value) = default_field(field, map.get(&field.name)) {
             changes.push((field, value));
         }
     }
@@ -65,48 +65,50 @@ fn structure(ty: &Struct, map: &Map) -> Option<Map> {
         return None;
     }
 
-    let mut made = map.clone();
-    made.reserve(changes.len());
+    let mut defaulted = map.clone();
+    defaulted.reserve(changes.len());
     for (field, value) in changes {
-        set_field(ty, &mut made, &field.name, value);
+        set_field(ty, &mut defaulted, &field.name, value);
     }
-    ty.note_passed(&made, Checks::DEFAULTED);
-    Some(made)
+    ty.note_passed(&defaulted, Checks::DEFAULTED);
+    Some(defaulted)
 }
 
 /// Value of the field with its defaults; `None` if none is missing.
 #[inline]
-fn member(field: &Field, given: Option<&Value>) -> Option<Value> {
-    let mut made = missing_default(field, given).cloned();
+fn default_field(field: &Field, current: Option<&Value>) -> Option<Value> {
+    let mut defaulted = missing_default(field, current).cloned();
     if field.thousandths
-        && let Some(rounded) = made.as_ref().or(given).and_then(rounded_up)
+        && let Some(rounded) = defaulted.as_ref().or(current).and_then(rounded_up)
     {
-        made = Some(rounded);
+        defaulted = Some(rounded);
     }
-    let whole = made.as_ref().or(given)?;
-    below(&field.ty, whole).or(made)
+
+    let value = defaulted.as_ref().or(current)?;
+    default_children(&field.ty, value).or(defaulted)
 }
 
-fn below(ty: &Type, value: &Value) -> Option<Value> {
+fn default_children(ty: &Type, value: &Value) -> Option<Value> {
     if !ty.leads_to_defaults() {
         return None;
     }
+
     match (ty, value) {
-        (Type::Struct(ty), Value::Map(map)) => structure(ty, map).map(Value::Map),
+        (Type::Struct(ty), Value::Map(map)) => default_struct(ty, map).map(Value::Map),
         (Type::List(list), Value::List(items)) => {
-            items.replaced(|item| below(&list.item, item)).map(Value::List)
+            items.replaced(|item| default_children(&list.item, item)).map(Value::List)
         }
         (Type::Map(ty), Value::Map(members)) => {
-            members.replaced(|_, member| below(&ty.value, member)).map(Value::Map)
+            members.replaced(|_, member| default_children(&ty.value, member)).map(Value::Map)
         }
         _ => None,
     }
 }
 
 /// Default that has to be set.
-fn missing_default<'a>(field: &'a Field, given: Option<&Value>) -> Option<&'a Value> {
+fn missing_default<'a>(field: &'a Field, current: Option<&Value>) -> Option<&'a Value> {
     let default = field.set_when_unset()?;
-    if given.is_some_and(|value| !is_unset(field, value)) {
+    if current.is_some_and(|value| !is_unset(field, value)) {
         return None;
     }
 
@@ -116,11 +118,13 @@ fn missing_default<'a>(field: &'a Field, given: Option<&Value>) -> Option<&'a Va
 
 /// Quantities rounded up to thousandths; `None` if all have this precision.
 fn rounded_up(quantities: &Value) -> Option<Value> {
-    let finer = |text: &str| text.ends_with(['n', 'u']) || text.contains("e-");
+    // The text of a canonical quantity shows whether it may need rounding, so most are not parsed.
+    let may_be_finer = |text: &str| text.ends_with(['n', 'u']) || text.contains("e-");
     let map = quantities.as_map()?;
-    if !map.values().any(|value| value.as_str().is_some_and(finer)) {
+    if !map.values().any(|value| value.as_str().is_some_and(may_be_finer)) {
         return None;
     }
+
     let rounded = map.replaced(|_, value| {
         let mut quantity = Quantity::from_value(value).ok()?;
         let was_exact = quantity.round_up(Scale::Milli);

@@ -20,38 +20,39 @@ impl From<Option<Value>> for Edit {
 
 /// Copy of `map` with the changes of its members; `None` if there are none.
 pub(crate) fn members(map: &Map, mut edit: impl FnMut(&str, &Value) -> Edit) -> Option<Map> {
-    let mut made: Option<Vec<(Str, Value)>> = None;
-    for (at, (key, value)) in map.iter().enumerate() {
+    let mut copy: Option<Vec<(Str, Value)>> = None;
+    for (index, (key, value)) in map.iter().enumerate() {
         let edit = edit(key, value);
-        if let (Edit::Keep, None) = (&edit, &made) {
+        if let (Edit::Keep, None) = (&edit, &copy) {
             continue;
         }
-        let kept = || map.iter().take(at).map(|(key, value)| (key.clone(), value.clone())).collect();
-        let made = made.get_or_insert_with(kept);
+
+        let kept = || map.iter().take(index).map(|(key, value)| (key.clone(), value.clone())).collect();
+        let copy = copy.get_or_insert_with(kept);
         match edit {
-            Edit::Keep => made.push((key.clone(), value.clone())),
+            Edit::Keep => copy.push((key.clone(), value.clone())),
             Edit::Remove => {}
-            Edit::Replace(value) => made.push((key.clone(), value)),
+            Edit::Replace(value) => copy.push((key.clone(), value)),
         }
     }
-    made.map(|members| members.into_iter().collect())
+    copy.map(|members| members.into_iter().collect())
 }
 
 /// Copy of `list` with the changes of its items; `None` if there are none.
 pub(crate) fn items(list: &List, mut edit: impl FnMut(&Value) -> Edit) -> Option<List> {
-    let mut made: Option<List> = None;
-    for (at, item) in list.iter().enumerate() {
+    let mut copy: Option<List> = None;
+    for (index, item) in list.iter().enumerate() {
         let edit = edit(item);
-        if let (Edit::Keep, None) = (&edit, &made) {
+        if let (Edit::Keep, None) = (&edit, &copy) {
             continue;
         }
 
-        let made = made.get_or_insert_with(|| list[..at].iter().cloned().collect());
+        let copy = copy.get_or_insert_with(|| list[..index].iter().cloned().collect());
         match edit {
-            Edit::Keep => made.push(item.clone()),
+            Edit::Keep => copy.push(item.clone()),
             Edit::Remove => {}
-            Edit::Replace(item) => made.push(item),
+            Edit::Replace(item) => copy.push(item),
         }
     }
-    made
+    copy
 }

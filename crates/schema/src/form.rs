@@ -105,10 +105,12 @@ pub fn from_stored_with_hidden_fields(
         stamp(version, &mut object, revision);
         return Ok(object);
     }
+
     if storage.schema.is_open() {
         let document = parse(bytes).map_err(|error| DecodeError::Syntax(error.to_string()))?;
         let stored = document.api_version();
         let from = resource.version_of(stored).ok_or_else(|| StoredError::UnknownVersion(stored.into()))?;
+
         let object = decode::stored(document, &from.schema)?;
         return Ok(serve_from(resource, (&from.kind, &from.schema), version, object, revision));
     }
@@ -218,6 +220,7 @@ pub fn begins_with_storage_kind(storage: &Storage, bytes: &[u8]) -> bool {
         let envelope = Envelope::read(bytes);
         return envelope.is_ok_and(|envelope| is_kind(&storage.kind, &envelope.api_version, &envelope.kind));
     }
+
     let start =
         format!(r#"{{"kind":"{}","apiVersion":"{}""#, storage.kind.kind, storage.kind.group_version());
     bytes.starts_with(start.as_bytes())
@@ -356,11 +359,13 @@ pub fn to_stored(resource: &Resource, storage: &Storage, version: &Version, mut 
     if !is_stored_version(storage, version) {
         object = to_stored_version(resource, storage, version, object);
     }
+
     set_revision(&storage.schema, &mut object, 0);
     if let Value::Map(map) = &mut object {
         set_field(&storage.schema, map, "kind", Value::String(storage.kind.kind.clone()));
         set_field(&storage.schema, map, "apiVersion", Value::String(storage.kind.api_version()));
     }
+
     if let Value::Map(map) = &object
         && !storage.keeps_empty
         && let Some(kept) = without_empty(&storage.schema, map)
@@ -387,17 +392,17 @@ pub fn stored_bytes(storage: &Storage, object: &Value, form: StoredAs) -> Result
 ///
 /// # Errors
 /// [`StoredError`] if `before` is not an object of the resource.
-pub fn keep_unknown(storage: &Storage, before: &[u8], now: Bytes) -> Result<Bytes, StoredError> {
-    if !before.starts_with(MAGIC) || !now.starts_with(MAGIC) {
-        return Ok(now);
+pub fn keep_unknown(storage: &Storage, before: &[u8], updated: Bytes) -> Result<Bytes, StoredError> {
+    if !before.starts_with(MAGIC) || !updated.starts_with(MAGIC) {
+        return Ok(updated);
     }
 
     let before = Envelope::read(before)?;
-    let after = Envelope::read(&now)?;
+    let after = Envelope::read(&updated)?;
     // Field numbers of other versions may have another meaning.
-    let comparable = before.api_version == after.api_version && before.kind == after.kind;
-    if !comparable || !protobuf::has_unknown(&storage.schema, before.raw)? {
-        return Ok(now);
+    let is_comparable = before.api_version == after.api_version && before.kind == after.kind;
+    if !is_comparable || !protobuf::has_unknown(&storage.schema, before.raw)? {
+        return Ok(updated);
     }
 
     let out = ReverseWriter::with_capacity(before.raw.len() + after.raw.len());
@@ -410,7 +415,8 @@ pub fn keep_unknown(storage: &Storage, before: &[u8], now: Bytes) -> Result<Byte
 /// Canonical form of an object after an edit by the server, which never breaks types.
 fn restore(schema: &Struct, object: Value) -> Value {
     debug_assert!(object.metadata().is_some(), "an object without metadata");
-    let kept = object.clone();
+    let original = object.clone();
+
     // The versions of a custom resource may have different members.
     let decoded =
         if schema.is_open() { decode::value(object, schema) } else { decode::changed(object, schema) };
@@ -418,7 +424,7 @@ fn restore(schema: &Struct, object: Value) -> Value {
         Ok(decoded) => decoded.value,
         Err(error) => {
             debug_assert!(false, "a conversion broke a type: {error}");
-            kept
+            original
         }
     }
 }
@@ -465,35 +471,36 @@ pub(crate) fn is_unprinted(field: &Field, value: &Value) -> bool {
 }
 
 fn without_empty_below(ty: &Type, value: &Value) -> Option<Value> {
-    if !loses_something(ty) {
+    if !can_have_empty(ty) {
         return None;
     }
+
     match (ty, value) {
         (Type::Struct(ty), Value::Map(members)) => without_empty(ty, members).map(Value::Map),
         (Type::List(list), Value::List(items)) => {
             items.replaced(|item| without_empty_below(&list.item, item)).map(Value::List)
         }
         (Type::Map(map), Value::Map(members)) => {
-            let member = |member: &Value| match map.value {
+            let replace = |member: &Value| match map.value {
                 Type::Bytes if member.is_null() => Some(Value::from("")),
                 ref ty => without_empty_below(ty, member),
             };
-            members.replaced(|_, value| member(value)).map(Value::Map)
+            members.replaced(|_, member| replace(member)).map(Value::Map)
         }
         _ => None,
     }
 }
 
 fn is_empty_collection(field: &Field, value: &Value) -> bool {
-    let collection = matches!(field.ty, Type::List(_) | Type::Map(_));
-    collection && field.omit == Omit::Never && !value.is_null() && value.is_empty()
+    let is_collection = matches!(field.ty, Type::List(_) | Type::Map(_));
+    is_collection && field.omit == Omit::Never && !value.is_null() && value.is_empty()
 }
 
-fn loses_something(ty: &Type) -> bool {
+fn can_have_empty(ty: &Type) -> bool {
     match ty {
         Type::Struct(_) => true,
-        Type::List(list) => loses_something(&list.item),
-        Type::Map(map) => matches!(map.value, Type::Bytes) || loses_something(&map.value),
+        Type::List(list) => can_have_empty(&list.item),
+        Type::Map(map) => matches!(map.value, Type::Bytes) || can_have_empty(&map.value),
         Type::Bool | Type::Int(_) | Type::Float | Type::String | Type::Bytes | Type::Special(_) => false,
     }
 }

@@ -70,22 +70,22 @@ impl<K: Copy + Eq + Hash, V: Copy> Default for Lookup<K, V> {
 impl<K: Copy + Eq + Hash> Lookup<K, usize> {
     /// Last index of each key.
     pub fn last(keys: impl DoubleEndedIterator<Item = K> + ExactSizeIterator) -> Lookup<K, usize> {
-        let mut all = Lookup::new();
+        let mut lookup = Lookup::new();
         for (index, key) in keys.enumerate().rev() {
-            all.insert(key, index);
+            lookup.insert(key, index);
         }
-        all
+        lookup
     }
 }
 
 impl<K: Copy + Eq + Hash> Lookup<K> {
     /// Set of `keys`.
     pub fn of(keys: impl Iterator<Item = K>) -> Lookup<K> {
-        let mut all = Lookup::new();
+        let mut lookup = Lookup::new();
         for key in keys {
-            all.add(key);
+            lookup.add(key);
         }
-        all
+        lookup
     }
 
     /// Inserts a key into a set; false if it exists already.
@@ -102,9 +102,13 @@ mod tests {
     fn finds_keys_of_small_and_large_maps() {
         let mut lookup = Lookup::new();
         for key in 0..100 {
-            assert!(!lookup.has(key) && lookup.insert(key, key + 1) && !lookup.insert(key, 0));
+            assert!(!lookup.has(key));
+            assert!(lookup.insert(key, key + 1));
+            assert!(!lookup.insert(key, 0));
         }
-        assert!((0..100).all(|key| lookup.get(key) == Some(key + 1)) && lookup.get(100).is_none());
+
+        assert!((0..100).all(|key| lookup.get(key) == Some(key + 1)));
+        assert!(lookup.get(100).is_none());
     }
 
     #[test]

@@ -14,9 +14,10 @@ impl Names {
     pub(crate) fn of<'a>(count: usize, name_of: impl Fn(usize) -> &'a str) -> Names {
         let size = (count.min(usize::from(NONE)) * 2).next_power_of_two();
         let mut names = Names(vec![NONE; size].into_boxed_slice());
-        for at in (0..NONE).take(count) {
-            if let Err(free) = names.place(name_of(usize::from(at)), &name_of) {
-                names.0[free] = at;
+
+        for index in (0..NONE).take(count) {
+            if let Err(free_slot) = names.probe(name_of(usize::from(index)), &name_of) {
+                names.0[free_slot] = index;
             }
         }
         names
@@ -25,18 +26,19 @@ impl Names {
     /// Index of the field with this name. `name_of` must be that of [`Names::of`].
     #[inline]
     pub(crate) fn find<'a>(&self, name: &str, name_of: impl Fn(usize) -> &'a str) -> Option<usize> {
-        self.place(name, name_of).ok()
+        self.probe(name, name_of).ok()
     }
 
     /// Index of the field, or its free slot in the table.
     #[inline]
-    fn place<'a>(&self, name: &str, name_of: impl Fn(usize) -> &'a str) -> Result<usize, usize> {
-        let mut place = hash(name) & (self.0.len() - 1);
+    fn probe<'a>(&self, name: &str, name_of: impl Fn(usize) -> &'a str) -> Result<usize, usize> {
+        let mut slot = hash(name) & (self.0.len() - 1);
+        // The table is at most half full, so the search ends at a free slot.
         loop {
-            match usize::from(self.0[place]) {
-                at if at == usize::from(NONE) => return Err(place),
-                at if same_text(name_of(at), name) => return Ok(at),
-                _ => place = (place + 1) & (self.0.len() - 1),
+            match usize::from(self.0[slot]) {
+                index if index == usize::from(NONE) => return Err(slot),
+                index if same_text(name_of(index), name) => return Ok(index),
+                _ => slot = (slot + 1) & (self.0.len() - 1),
             }
         }
     }

@@ -9,11 +9,11 @@ use pintle_meta::{List, Map, Object, ObjectMut, Str, Value};
 use std::collections::HashSet;
 
 /// Fields that only the server sets.
-const SYSTEM: [&str; 5] =
+const SYSTEM_FIELDS: [&str; 5] =
     ["creationTimestamp", "uid", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"];
 
 /// Fields that the garbage collector changes.
-const OF_GARBAGE_COLLECTOR: [&str; 4] = ["ownerReferences", "finalizers", "selfLink", "managedFields"];
+const GC_FIELDS: [&str; 4] = ["ownerReferences", "finalizers", "selfLink", "managedFields"];
 
 /// Sets a metadata field at its position in Go's JSON.
 pub fn set_meta(schema: &Struct, object: &mut Value, key: &str, value: impl Into<Value>) {
@@ -33,9 +33,9 @@ pub fn set_meta(schema: &Struct, object: &mut Value, key: &str, value: impl Into
 
 /// Removes the system fields that a client sent with a create. Generation and resourceVersion stay.
 pub fn wipe_system(object: &mut Value) {
-    let is_system = |key: &Str| SYSTEM.contains(&key.as_str());
+    let is_system = |key: &Str| SYSTEM_FIELDS.contains(&key.as_str());
     if object.metadata().is_some_and(|metadata| metadata.keys().any(is_system)) {
-        for key in SYSTEM {
+        for key in SYSTEM_FIELDS {
             object.remove_meta(key);
         }
     }
@@ -45,14 +45,14 @@ pub fn wipe_system(object: &mut Value) {
 ///
 /// Upstream: rbac.IsOnlyMutatingGCFields
 pub fn changes_only_garbage_collection(object: &Value, old: &Value) -> bool {
-    let without = |object: &Value| {
+    let without_gc_fields = |object: &Value| {
         let mut object = object.clone();
-        for field in OF_GARBAGE_COLLECTOR {
+        for field in GC_FIELDS {
             object.remove_meta(field);
         }
         object
     };
-    without(object) == without(old)
+    without_gc_fields(object) == without_gc_fields(old)
 }
 
 /// Sets uid, creation timestamp and first generation of a new object.
@@ -73,15 +73,18 @@ pub fn begin_create(schema: &Struct, strategy: &StrategyFlags, object: &mut Valu
 /// Restores the system fields of `old`, which no update can change.
 pub fn begin_update(schema: &Struct, object: &mut Value, old: &Value) {
     object.remove_meta("selfLink");
+
     // A name with the same text may have other bytes.
     if object.name() == old.name() {
         restore_meta(schema, object, old, "name");
     }
+
     restore_meta(schema, object, old, "generation");
     if object.uid().is_empty() {
         restore_meta(schema, object, old, "uid");
     }
     restore_meta(schema, object, old, "creationTimestamp");
+
     if old.deletion_timestamp().is_some() {
         restore_meta(schema, object, old, "deletionTimestamp");
     }
@@ -92,12 +95,12 @@ pub fn begin_update(schema: &Struct, object: &mut Value, old: &Value) {
 
 /// Sets a metadata field to its value in `old`, or removes it. Metadata that has this value is not copied.
 pub fn restore_meta(schema: &Struct, object: &mut Value, old: &Value, key: &str) {
-    let wanted = old["metadata"].get(key);
-    if object["metadata"].get(key) == wanted {
+    let old_value = old["metadata"].get(key);
+    if object["metadata"].get(key) == old_value {
         return;
     }
 
-    if let Some(value) = wanted {
+    if let Some(value) = old_value {
         set_meta(schema, object, key, value.clone());
     } else {
         object.remove_meta(key);
@@ -107,22 +110,24 @@ pub fn restore_meta(schema: &Struct, object: &mut Value, old: &Value, key: &str)
 /// Increments the generation if one of its fields changed.
 pub fn bump_generation(schema: &Struct, strategy: &StrategyFlags, object: &mut Value, old: &Value) {
     let Generation::Managed { bumped_by, .. } = &strategy.generation else { return };
-    if bumped_by.iter().any(|member| differs(schema, member, object, old)) {
+    if bumped_by.iter().any(|member| field_differs(schema, member, object, old)) {
         set_meta(schema, object, "generation", old.generation() + 1);
     }
 }
 
 /// Whether a field changed. The unit of a quantity does not matter.
-fn differs(schema: &Struct, member: &str, object: &Value, old: &Value) -> bool {
+fn field_differs(schema: &Struct, member: &str, object: &Value, old: &Value) -> bool {
     let object = FieldValue::root(object, schema);
     let old = FieldValue::root(old, schema);
+
     let differs = |member: &str| !object.get(member).is_equal(&old.get(member));
     if member != "*" {
         return differs(member);
     }
-    let own = |name: &str| !matches!(name, "kind" | "apiVersion" | "metadata" | "status");
+
+    let counts_for_generation = |name: &str| !matches!(name, "kind" | "apiVersion" | "metadata" | "status");
     let names = [object, old].into_iter().filter_map(|object| object.value().as_map()).flat_map(Map::keys);
-    names.into_iter().any(|name| own(name) && differs(name))
+    names.into_iter().any(|name| counts_for_generation(name) && differs(name))
 }
 
 /// Removes duplicate owner references and returns the uid of each. Like kube-apiserver's dedupOwnerReferences.
@@ -142,6 +147,7 @@ pub fn dedup_owner_references(object: &mut Value) -> Vec<Str> {
             removed.push(Str::from(reference.text_at(&["uid"])));
         }
     }
+
     if !removed.is_empty() {
         object.set_meta("ownerReferences", kept);
     }

@@ -6,6 +6,7 @@ use pintle_meta::{List, Map, Value};
 /// annotations in `hidden` are fields.
 pub fn object(object: &Value, version: &str, hidden: &[&str]) -> Value {
     let mut metadata = object.get("metadata").cloned().unwrap_or_else(Value::map);
+
     let mut is_changed = false;
     for name in hidden {
         is_changed |= metadata.take_at(&["annotations", name]).is_some();
@@ -13,6 +14,7 @@ pub fn object(object: &Value, version: &str, hidden: &[&str]) -> Value {
     if is_changed && metadata["annotations"].as_map().is_some_and(Map::is_empty) {
         metadata.take_at(&["annotations"]);
     }
+
     Value::from([
         ("kind", "PartialObjectMetadata".into()),
         ("apiVersion", format!("meta.k8s.io/{version}").into()),
@@ -22,10 +24,8 @@ pub fn object(object: &Value, version: &str, hidden: &[&str]) -> Value {
 
 /// List of such objects. `items` of an empty one is null: asPartialObjectMetadataList appends to a nil slice.
 pub fn list(items: Vec<Value>, list_meta: Value, version: &str) -> Value {
-    let items = match items.is_empty() {
-        true => Value::Null,
-        false => Value::List(items.into_iter().collect::<List>()),
-    };
+    let items = if items.is_empty() { Value::Null } else { Value::List(items.into_iter().collect::<List>()) };
+
     Value::from([
         ("kind", "PartialObjectMetadataList".into()),
         ("apiVersion", format!("meta.k8s.io/{version}").into()),
@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn hides_annotations_of_conversions() {
-        for (annotations, left) in [
+        for (annotations, expected) in [
             (r#"{"a":"1","hidden":"2"}"#, r#"{"annotations":{"a":"1"}}"#),
             (r#"{"hidden":"2"}"#, "{}"),
             ("{}", r#"{"annotations":{}}"#),
@@ -49,7 +49,7 @@ mod tests {
             let full =
                 parse(format!(r#"{{"metadata":{{"annotations":{annotations}}}}}"#).as_bytes()).unwrap();
             let partial = object(&full, "v1", &["hidden"]);
-            assert_eq!(String::from_utf8(to_json(&partial["metadata"])).unwrap(), left);
+            assert_eq!(String::from_utf8(to_json(&partial["metadata"])).unwrap(), expected);
         }
     }
 }

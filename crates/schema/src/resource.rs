@@ -344,7 +344,7 @@ impl Version {
 
     /// Subresource of this name.
     pub fn subresource(&self, name: &str) -> Option<&Subresource> {
-        self.subresources.iter().find(|sub| sub.name == name)
+        self.subresources.iter().find(|subresource| subresource.name == name)
     }
 }
 
@@ -393,7 +393,7 @@ impl Verb {
     }
 
     /// Verb with this name.
-    pub fn parse(word: &str) -> Option<Verb> {
-        Verb::ALL.into_iter().find(|verb| verb.as_str() == word)
+    pub fn parse(name: &str) -> Option<Verb> {
+        Verb::ALL.into_iter().find(|verb| verb.as_str() == name)
     }
 }

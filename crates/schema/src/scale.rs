@@ -9,24 +9,29 @@ use pintle_meta::selector::LabelSelector;
 use pintle_meta::{FieldError, GroupVersionKind, Map, Object, Str, Value, names};
 
 /// Metadata fields that a Scale has.
-const SHOWN: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];
+const METADATA_FIELDS: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];
 
 /// Scale of `object` in the canonical form of `schema`, without kind and apiVersion.
 pub fn of(paths: &ScalePaths, schema: &Struct, object: &Value) -> Value {
-    let meta: Map = SHOWN
+    let meta: Map = METADATA_FIELDS
         .iter()
         .filter_map(|key| Some((Str::from(*key), object.metadata()?.get(key)?.clone())))
         .collect();
-    let number =
+
+    let replicas_at =
         |path: &[Str]| Value::Int(value_at(object, path).and_then(Value::as_int).unwrap_or_default());
-    let selector = Some(&paths.selector).filter(|path| !path.is_empty());
-    let selector = selector.and_then(|path| value_at(object, path)).map(selector_text).unwrap_or_default();
+    let selector = if paths.selector.is_empty() { None } else { value_at(object, &paths.selector) };
+    let selector = selector.map(selector_text).unwrap_or_default();
+
     let document = Value::from([
         ("metadata", Value::Map(meta)),
-        ("spec", Value::from([("replicas", number(&paths.spec_replicas))])),
+        ("spec", Value::from([("replicas", replicas_at(&paths.spec_replicas))])),
         (
             "status",
-            Value::from([("replicas", number(&paths.status_replicas)), ("selector", Value::from(selector))]),
+            Value::from([
+                ("replicas", replicas_at(&paths.status_replicas)),
+                ("selector", Value::from(selector)),
+            ]),
         ),
     ]);
     decode::value(document, schema).map_or_else(|_| decode::zero(schema), |decoded| decoded.value)
@@ -42,6 +47,7 @@ pub fn has_replicas(paths: &ScalePaths, object: &Value) -> bool {
 /// Upstream: autoscaling.ValidateScale
 pub fn validate(scale: &Value) -> Vec<FieldError> {
     let mut errors = object_meta::validate(scale, true, names::name_is_dns_subdomain);
+
     let replicas = scale.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or_default();
     if replicas < 0 {
         let detail = "must be greater than or equal to 0";
@@ -54,9 +60,10 @@ pub fn validate(scale: &Value) -> Vec<FieldError> {
 pub fn apply(paths: &ScalePaths, schema: &Struct, scale: &Value, object: &Value) -> Value {
     let mut object = object.clone();
     let replicas = scale.at(&["spec", "replicas"]).cloned().unwrap_or(Value::Int(0));
-    set(Some(schema), &mut object, &paths.spec_replicas, replicas);
-    let version = Value::from(scale.resource_version());
-    set(Some(schema), &mut object, &["metadata".into(), "resourceVersion".into()], version);
+    set_at(Some(schema), &mut object, &paths.spec_replicas, replicas);
+
+    let resource_version = Value::from(scale.resource_version());
+    set_at(Some(schema), &mut object, &["metadata".into(), "resourceVersion".into()], resource_version);
     object
 }
 
@@ -79,23 +86,25 @@ impl Replicas<'_> {
     /// Whether the managers of this version stay. Those of removed versions do, unless they are of another group.
     fn knows(&self, api_version: &str) -> bool {
         let resource = self.resource;
-        let is_it = |kind: &GroupVersionKind| {
+        let matches = |kind: &GroupVersionKind| {
             kind.group == resource.group && kind.group_version().to_string() == api_version
         };
         resource.version_of(api_version).is_some()
-            || resource.removed_versions().iter().any(|removed| is_it(&removed.kind))
+            || resource.removed_versions().iter().any(|removed| matches(&removed.kind))
     }
 
     /// The field with the replicas in the version of a manager, if the manager owns it.
-    fn owned_by(&self, owned: &ManagedSet) -> Option<FieldSet> {
+    fn owned_by(&self, manager_set: &ManagedSet) -> Option<FieldSet> {
         let path = if self.resource.is_custom() {
-            let scale = self.resource.version_of(&owned.api_version)?.subresource("scale")?;
+            let scale = self.resource.version_of(&manager_set.api_version)?.subresource("scale")?;
             let View::Scale(paths) = &scale.view else { return None };
             &paths.spec_replicas
         } else {
             self.path
         };
-        Some(field_at(path)).filter(|field| field.is_within(&owned.fields))
+
+        let field = field_at(path);
+        if field.is_within(&manager_set.fields) { Some(field) } else { None }
     }
 
     fn in_scale() -> FieldSet {
@@ -111,60 +120,77 @@ fn field_at(path: &[Str]) -> FieldSet {
 
 /// Managed fields of a Scale: the managers of the object's replicas. (managedfields.ScaleHandler)
 pub fn owners_shown(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFields {
-    let shown = owners.0.into_iter().filter(|(_, owned)| replicas.knows(&owned.api_version));
-    let shown = shown.filter(|(_, owned)| replicas.owned_by(owned).is_some()).map(|(manager, owned)| {
-        let api_version = Str::from(replicas.shown_version.as_str());
-        (manager, ManagedSet { fields: Replicas::in_scale(), api_version, time: owned.time })
-    });
-    ManagedFields(shown.collect())
+    let scale_fields = owners
+        .0
+        .into_iter()
+        .filter(|(_, manager_set)| {
+            replicas.knows(&manager_set.api_version) && replicas.owned_by(manager_set).is_some()
+        })
+        .map(|(manager, manager_set)| {
+            let api_version = Str::from(replicas.shown_version.as_str());
+            (manager, ManagedSet { fields: Replicas::in_scale(), api_version, time: manager_set.time })
+        });
+    ManagedFields(scale_fields.collect())
 }
 
-/// Managed fields of the object after an update of its Scale to `shown`: previous managers of the replicas lose them,
-/// and new ones get an entry without a time. (managedfields.ScaleHandler)
+/// Managed fields of the object after an update of its Scale to `scale_fields`: previous managers of the replicas lose
+/// them, and new ones get an entry without a time. (managedfields.ScaleHandler)
 pub fn owners_of_object(
     replicas: &Replicas<'_>,
-    owners: ManagedFields,
-    mut shown: ManagedFields,
+    parent_fields: ManagedFields,
+    mut scale_fields: ManagedFields,
 ) -> ManagedFields {
-    let mut kept = ManagedFields::default();
-    for (manager, mut owned) in owners.0 {
-        if !replicas.knows(&owned.api_version) {
+    let mut updated = ManagedFields::default();
+    for (manager, mut manager_set) in parent_fields.0 {
+        if !replicas.knows(&manager_set.api_version) {
             continue;
         }
-        if let Some(field) = replicas.owned_by(&owned)
-            && shown.0.remove(&manager).is_none()
+
+        // A manager that owns the replicas in both is taken out of `scale_fields`, which leaves only the new managers.
+        if let Some(field) = replicas.owned_by(&manager_set)
+            && scale_fields.0.remove(&manager).is_none()
         {
-            owned.fields = owned.fields.difference(&field);
+            manager_set.fields = manager_set.fields.difference(&field);
         }
-        if !owned.fields.is_empty() {
-            kept.0.insert(manager, owned);
+        if !manager_set.fields.is_empty() {
+            updated.0.insert(manager, manager_set);
         }
     }
+
     let replicas_of_scale = Replicas::in_scale();
-    let new = shown.0.into_iter().filter(|(_, owned)| replicas_of_scale.is_within(&owned.fields));
-    kept.0.extend(new.map(|(manager, _)| {
+    let new_managers = scale_fields
+        .0
+        .into_iter()
+        .filter(|(_, manager_set)| replicas_of_scale.is_within(&manager_set.fields));
+    updated.0.extend(new_managers.map(|(manager, _)| {
         let api_version = Str::from(replicas.version.group_version().to_string());
         (manager, ManagedSet { fields: field_at(replicas.path), api_version, time: Str::new() })
     }));
-    kept
+    updated
 }
 
 /// Sets the value at `path`. Members of custom objects have no `schema`.
-fn set(schema: Option<&Struct>, document: &mut Value, path: &[Str], value: Value) {
+fn set_at(schema: Option<&Struct>, document: &mut Value, path: &[Str], value: Value) {
     let (Some((key, rest)), Value::Map(map)) = (path.split_first(), document) else { return };
     let put = |map: &mut Map, value| match schema {
         Some(schema) => decode::set_field(schema, map, key, value),
-        None => drop(map.insert(key.clone(), value)),
+        None => {
+            map.insert(key.clone(), value);
+        }
     };
+
     if rest.is_empty() {
-        return put(map, value);
+        put(map, value);
+        return;
     }
+
     if !map.contains_key(key) {
         put(map, Value::map());
     }
-    let below = schema.and_then(|schema| schema.field(key)).and_then(|(_, field)| field.ty.as_struct());
+    let member_schema =
+        schema.and_then(|schema| schema.field(key)).and_then(|(_, field)| field.ty.as_struct());
     if let Some(member) = map.get_mut(key) {
-        set(below.map(AsRef::as_ref), member, rest, value);
+        set_at(member_schema.map(AsRef::as_ref), member, rest, value);
     }
 }
 
@@ -174,15 +200,14 @@ fn value_at<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
 
 /// Text of a selector, which is a LabelSelector, a map of labels or a string; empty for other values.
 fn selector_text(selector: &Value) -> String {
-    let is_text = |map: &Map| map.values().all(|value| value.as_str().is_some());
-    match selector {
-        Value::String(text) => text.to_string(),
-        Value::Map(labels) if is_text(labels) => {
+    let has_only_strings = |map: &Map| map.values().all(|value| value.as_str().is_some());
+    let label_selector = match selector {
+        Value::String(text) => return text.to_string(),
+        Value::Map(labels) if has_only_strings(labels) => {
             let wrapped = Value::from([("matchLabels", Value::Map(labels.clone()))]);
-            LabelSelector::from_document(&wrapped).map_or_else(|_| String::new(), |found| found.to_string())
+            LabelSelector::from_document(&wrapped)
         }
-        document => {
-            LabelSelector::from_document(document).map_or_else(|_| String::new(), |found| found.to_string())
-        }
-    }
+        document => LabelSelector::from_document(document),
+    };
+    label_selector.map_or_else(|_| String::new(), |selector| selector.to_string())
 }

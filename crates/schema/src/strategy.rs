@@ -36,8 +36,8 @@ pub trait Strategy: Debug + Send + Sync {
         None
     }
 
-    /// Webhook that converts the objects between versions, for callers with I/O. [`Strategy::convert`] is not called for
-    /// objects that it has converted.
+    /// Webhook that converts the objects between versions, for callers with I/O. [`Strategy::convert`] is not called
+    /// for objects that it has converted.
     fn conversion_webhook(&self) -> Option<&ConversionWebhook> {
         None
     }
@@ -58,8 +58,8 @@ pub trait Strategy: Debug + Send + Sync {
     /// Removes stored fields that responses lack. Patches and applies start from the object with them.
     fn hide_fields(&self, _object: &mut Value) {}
 
-    /// Fields that [`Strategy::set_defaults`], [`Strategy::default_on_read`] and [`Strategy::hide_fields`] read. Required
-    /// for strategies with any of them.
+    /// Fields that [`Strategy::set_defaults`], [`Strategy::default_on_read`] and [`Strategy::hide_fields`] read.
+    /// Required for strategies with any of them.
     fn defaulting_inputs(&self) -> FieldMask {
         FieldMask::PRESENCE
     }
@@ -128,7 +128,7 @@ pub trait Strategy: Debug + Send + Sync {
 
     /// Seconds until an object is removed after a delete with this requested grace period; `None` if it is removed
     /// immediately. Only called for resources with graceful deletion.
-    fn grace_period(&self, _object: &Value, _asked: Option<i64>) -> Option<i64> {
+    fn grace_period(&self, _object: &Value, _requested: Option<i64>) -> Option<i64> {
         None
     }
 

@@ -48,6 +48,7 @@ impl StoredObject<'_> {
         }
 
         let start = out.len();
+        // Printing can give up in the middle of the object.
         let printed = self.print_message(type_meta, out);
         if printed.is_none() {
             out.truncate(start);
@@ -57,14 +58,16 @@ impl StoredObject<'_> {
 
     /// The object as compact JSON, with room for a line end.
     pub fn to_json(&self) -> Option<Vec<u8>> {
-        let expected = if self.bytes.starts_with(MAGIC) { 2 * self.bytes.len() } else { self.bytes.len() };
-        let mut out = Vec::with_capacity(expected + 128);
+        let estimated_len =
+            if self.bytes.starts_with(MAGIC) { 2 * self.bytes.len() } else { self.bytes.len() };
+        let mut out = Vec::with_capacity(estimated_len + 128);
         self.put_json(TypeMeta::Included, &mut out)?;
         Some(out)
     }
 }
 
-/// Object in the form of `version`, with the resourceVersion `revision`, as compact JSON. For bytes that are served once.
+/// Object in the form of `version`, with the resourceVersion `revision`, as compact JSON. For bytes that are served
+/// once.
 pub fn json(resource: &Resource, version: &Version, bytes: &[u8], revision: u64) -> Option<Vec<u8>> {
     StoredObject { resource, version, bytes, revision, verdict: &Verdict::default() }.to_json()
 }

@@ -88,7 +88,7 @@ impl<'a> StoredEnvelope<'a> {
 /// Content of the next field, which must be length-delimited and have this number.
 fn next_content<'a>(fields: &mut Fields<'a>, number: u32) -> Option<&'a [u8]> {
     match fields.next()?.ok()? {
-        (found, FieldContent::Bytes(content)) if found == number => Some(content),
+        (field_number, FieldContent::Bytes(content)) if field_number == number => Some(content),
         _ => None,
     }
 }
@@ -109,6 +109,7 @@ impl<'a> StoredObject<'a> {
     /// Appends the JSON of a stored message. `None` comes with partial output.
     pub(super) fn print_message(&self, type_meta: TypeMeta, out: &mut Vec<u8>) -> Option<()> {
         let (envelope, verdict) = self.as_served()?;
+
         let start = out.len();
         if type_meta == TypeMeta::Included {
             // Built-in kinds begin with these members, and their texts need no escapes.
@@ -121,6 +122,7 @@ impl<'a> StoredObject<'a> {
 
         let schema = &self.version.schema;
         let escaped = print_object_members(schema, envelope.message, self.revision, verdict.escaped, out)?;
+        // Each member is printed with a comma before it. The first of these becomes the opening brace.
         out[start] = b'{';
         out.push(b'}');
 
@@ -138,7 +140,7 @@ impl<'a> StoredObject<'a> {
         }
 
         let verdict = self.verdict.message().unwrap_or_else(|| {
-            let verdict = self.judge(envelope.message);
+            let verdict = self.check_message(envelope.message);
             self.verdict.set_message(verdict);
             verdict
         });
@@ -146,7 +148,7 @@ impl<'a> StoredObject<'a> {
     }
 
     #[cold]
-    fn judge(&self, message: &[u8]) -> MessageVerdict {
+    fn check_message(&self, message: &[u8]) -> MessageVerdict {
         let checked = check(&self.version.schema, message);
         MessageVerdict {
             has_all_defaults: self.bytes.ends_with(END)
@@ -164,6 +166,7 @@ impl<'a> StoredObject<'a> {
         if matches!(inputs, FieldMask::At([])) {
             return true;
         }
+
         let Ok(stored) = protobuf::decode_part(&self.version.schema, message, &inputs) else { return false };
 
         let mut served = stored.clone();

@@ -1,10 +1,10 @@
-//! What is known of one stored value, in one word.
+//! Cached result of the check of one stored value, packed into one atomic word.
 
 use crate::protobuf::stored::EscapedRegions;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Whether a stored value is served as it is. Empty at first; readers fill it in. Readers that race find the same, and
-/// one that overwrites a later finding only causes it to be made again.
+/// Whether a stored value is served as it is. Empty at first; readers fill it in. Readers that race compute the same
+/// result, and one that overwrites a later result only causes it to be computed again.
 #[derive(Debug, Default)]
 pub struct Verdict(AtomicU64);
 

@@ -19,7 +19,7 @@ const ERROR: &str = "<error>";
 /// Text for an invalid time.
 const INVALID: &str = "<invalid>";
 /// Go's zero time.
-const NEVER: &str = "0001-01-01T00:00:00Z";
+const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
 /// Steps of the JSONPaths of one row: values that they look at, and bytes of the cells. A CRD can have
 /// thousands of columns that each search or show the whole object. Cells after the last step are null.
@@ -35,7 +35,9 @@ pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, step
         Cell::Labels(path) => labels(value_at(object, path)),
         Cell::Selector(path) => selector(value_at(object, path)),
         Cell::Found(path) => {
-            let cell = path.first(object, steps).map_or(Value::Null, |found| typed(found, &column.ty, now));
+            let cell = path
+                .first(object, steps)
+                .map_or(Value::Null, |found| cell_for_json_value(found, &column.ty, now));
             *steps = steps.saturating_sub(cell.as_str().map_or(0, str::len));
             cell
         }
@@ -51,29 +53,29 @@ fn value_at<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
 fn zero(ty: Option<&Type>) -> Value {
     match ty {
         None => Value::Null,
-        Some(Type::Special(Special::Time | Special::MicroTime)) => NEVER.into(),
+        Some(Type::Special(Special::Time | Special::MicroTime)) => ZERO_TIME.into(),
         Some(ty) => zero_of(ty),
     }
 }
 
 fn age(value: Option<&Value>, now: i64) -> Value {
     let time = value.and_then(Value::as_str).and_then(|text| Time::parse(text).ok());
-    let since = time.map(|time| Duration::between(time.unix(), now));
-    Value::from(since.map_or_else(|| UNKNOWN.to_owned(), human_duration))
+    let elapsed = time.map(|time| Duration::between(time.unix(), now));
+    Value::from(elapsed.map_or_else(|| UNKNOWN.to_owned(), human_duration))
 }
 
 /// Value in a column of type `ty`; null if it has another type.
 ///
 /// Upstream: tableconvertor.cellForJSONValue
-fn typed(found: &Value, ty: &str, now: i64) -> Value {
-    match (ty, found) {
-        ("string", found) => printed(found),
+fn cell_for_json_value(value: &Value, ty: &str, now: i64) -> Value {
+    match (ty, value) {
+        ("string", value) => to_text(value),
         ("integer", Value::Int(_))
         | ("number", Value::Int(_) | Value::Float(_))
-        | ("boolean", Value::Bool(_)) => found.clone(),
+        | ("boolean", Value::Bool(_)) => value.clone(),
         ("integer", Value::Float(number)) => Value::Int(*number as i64),
         ("date", Value::String(text)) => match Time::parse(text) {
-            Ok(_) => age(Some(found), now),
+            Ok(_) => age(Some(value), now),
             Err(_) if text.is_empty() || text == "null" => UNKNOWN.into(),
             Err(_) => INVALID.into(),
         },
@@ -82,9 +84,9 @@ fn typed(found: &Value, ty: &str, now: i64) -> Value {
 }
 
 /// Value as text. Lists and maps are JSON.
-fn printed(found: &Value) -> Value {
-    match found.plain() {
-        Value::String(_) => found.clone(),
+fn to_text(value: &Value) -> Value {
+    match value.plain() {
+        Value::String(_) => value.clone(),
         Value::Null => "<no value>".into(),
         other => Value::from(String::from_utf8_lossy(&to_json(other)).into_owned()),
     }
@@ -102,6 +104,7 @@ fn length(value: &Value) -> i64 {
 
 fn labels(value: Option<&Value>) -> Value {
     let Some(map) = value.and_then(Value::as_map).filter(|map| !map.is_empty()) else { return NONE.into() };
+
     let mut pairs: Vec<String> =
         map.iter().map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default())).collect();
     pairs.sort();
@@ -109,13 +112,12 @@ fn labels(value: Option<&Value>) -> Value {
 }
 
 fn selector(value: Option<&Value>) -> Value {
-    match LabelSelector::from_document(value.unwrap_or(&Value::Null)) {
-        Err(_) => ERROR.into(),
-        Ok(selector) => match selector.to_string() {
-            text if text.is_empty() => NONE.into(),
-            text => Value::from(text),
-        },
-    }
+    let Ok(selector) = LabelSelector::from_document(value.unwrap_or(&Value::Null)) else {
+        return ERROR.into();
+    };
+
+    let text = selector.to_string();
+    if text.is_empty() { NONE.into() } else { Value::from(text) }
 }
 
 #[cfg(test)]
@@ -139,9 +141,10 @@ mod tests {
             field("time", Type::Special(Special::Time)),
         ];
         status.lay_out(members.into(), Vec::new());
-        let whole = Struct::new("Whole", "v1.Whole", "v1.Whole", false);
-        whole.lay_out(vec![field("s", Type::Struct(Arc::new(status)))], Vec::new());
-        whole
+
+        let root = Struct::new("Whole", "v1.Whole", "v1.Whole", false);
+        root.lay_out(vec![field("s", Type::Struct(Arc::new(status)))], Vec::new());
+        root
     }
 
     fn column(ty: &str, cell: Cell) -> Column {
@@ -161,7 +164,8 @@ mod tests {
             br#"{"i":3,"f":2.5,"b":true,"s":"x","t":"1970-01-01T00:00:00Z","l":[1,{"a":null}],"n":null}"#,
         );
         let object = object.unwrap();
-        for (ty, path, cell) in [
+
+        for (ty, path, expected) in [
             ("integer", ".i", Value::Int(3)),
             ("integer", ".f", Value::Int(2)),
             ("integer", ".s", Value::Null),
@@ -177,7 +181,7 @@ mod tests {
             ("date", ".i", Value::Null),
         ] {
             let source = column(ty, Cell::Found(crate::JsonPath::parse(path).unwrap()));
-            assert_eq!(value(&source, &self::ty(), &object, 90, &mut 1_000), cell, "{ty} {path}");
+            assert_eq!(value(&source, &self::ty(), &object, 90, &mut 1_000), expected, "{ty} {path}");
         }
     }
 
@@ -187,26 +191,26 @@ mod tests {
 
     #[test]
     fn missing_values_are_zero() {
-        for (object, member, cell) in [
+        for (object, member, expected) in [
             (r#"{"s":{"int":3}}"#, "s.int", Value::Int(3)),
             (r#"{"s":{}}"#, "s.int", Value::Int(0)),
             (r#"{}"#, "s.int", Value::Int(0)),
             (r#"{"s":{"flag":true}}"#, "s.flag", Value::Bool(true)),
             (r#"{"s":{}}"#, "s.flag", Value::Bool(false)),
             (r#"{"s":{"text":null}}"#, "s.text", Value::from("")),
-            (r#"{"s":{"time":null}}"#, "s.time", Value::from(NEVER)),
+            (r#"{"s":{"time":null}}"#, "s.time", Value::from(ZERO_TIME)),
             (r#"{"s":{}}"#, "s.unknown", Value::Null),
         ] {
             let source = column("", Cell::Path(path(member)));
             let object = parse(object.as_bytes()).unwrap();
-            assert_eq!(value(&source, &ty(), &object, 0, &mut 1_000), cell, "{member}");
+            assert_eq!(value(&source, &ty(), &object, 0, &mut 1_000), expected, "{member}");
         }
     }
 
     #[test]
     fn computed_texts_for_missing_values() {
         let now = Time::parse("2026-01-02T00:00:00Z").unwrap().unix();
-        for (source, member, cell) in [
+        for (source, member, expected) in [
             (Cell::Age as fn(Vec<Str>) -> Cell, r#""2026-01-01T23:58:30Z""#, Value::from("90s")),
             (Cell::Age, r#""2026-01-02T00:00:01Z""#, "0s".into()),
             (Cell::Age, r#""2026-01-02T00:00:09Z""#, "<invalid>".into()),
@@ -232,12 +236,13 @@ mod tests {
             let object = parse(format!(r#"{{"m":{member}}}"#).as_bytes()).unwrap();
             assert_eq!(
                 value(&column("", source(path("m"))), &ty(), &object, now, &mut 1_000),
-                cell,
+                expected,
                 "{member}"
             );
-            let nothing = Value::map();
+
+            let empty = Value::map();
             let null = parse(br#"{"m":null}"#).unwrap();
-            let absent = value(&column("", source(path("m"))), &ty(), &nothing, now, &mut 1_000);
+            let absent = value(&column("", source(path("m"))), &ty(), &empty, now, &mut 1_000);
             let null = value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000);
             assert_eq!(absent, null);
         }

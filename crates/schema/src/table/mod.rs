@@ -44,13 +44,14 @@ impl IncludeObject {
 /// table of a kind with default columns: defaultTableConvertor appends to a nil slice.
 pub fn table(version: &str, columns: Option<&[Column]>, list_meta: Value, rows: Vec<Value>) -> Value {
     let definitions = match columns {
-        Some(columns) => columns.iter().map(definition).collect::<Value>(),
+        Some(columns) => columns.iter().map(column_definition).collect::<Value>(),
         None => Value::Null,
     };
     let rows = match columns {
-        Some(columns) if rows.is_empty() && are_default(columns) => Value::Null,
+        Some(columns) if rows.is_empty() && are_default_columns(columns) => Value::Null,
         _ => Value::List(rows.into_iter().collect::<List>()),
     };
+
     Value::from([
         ("kind", "Table".into()),
         ("apiVersion", format!("meta.k8s.io/{version}").into()),
@@ -61,15 +62,15 @@ pub fn table(version: &str, columns: Option<&[Column]>, list_meta: Value, rows: 
 }
 
 /// Whether these are the default columns, the only ones that show the creation timestamp and not the age.
-fn are_default(columns: &[Column]) -> bool {
-    let created = ["metadata", "creationTimestamp"];
-    columns.iter().any(|column| matches!(&column.cell, Cell::Path(path) if path.iter().eq(created)))
+fn are_default_columns(columns: &[Column]) -> bool {
+    let timestamp_path = ["metadata", "creationTimestamp"];
+    columns.iter().any(|column| matches!(&column.cell, Cell::Path(path) if path.iter().eq(timestamp_path)))
 }
 
 /// Row of an object; `version` is that of the table.
 pub fn row(
     resource: &Resource,
-    shown: &Version,
+    served_version: &Version,
     object: &Value,
     include: IncludeObject,
     version: &str,
@@ -77,22 +78,27 @@ pub fn row(
 ) -> Value {
     let mut computed = resource.strategy.table_cells(object, now_unix_seconds).into_iter();
     let mut steps = cell::ROW_STEPS_MAX;
-    let columns = shown.columns.iter().map(|column| match &column.cell {
-        Cell::Computed => computed.next().unwrap_or(Value::Null),
-        _ => cell::value(column, &shown.schema, object, now_unix_seconds, &mut steps),
-    });
-    let mut cells: Vec<Value> = columns.collect();
+    let mut cells: Vec<Value> = served_version
+        .columns
+        .iter()
+        .map(|column| match &column.cell {
+            Cell::Computed => computed.next().unwrap_or(Value::Null),
+            _ => cell::value(column, &served_version.schema, object, now_unix_seconds, &mut steps),
+        })
+        .collect();
+
     // A kind can have more cells than columns.
     cells.extend(computed);
     let cells: Value = cells.into_iter().collect();
-    let included = included(object, include, version, resource.strategy.conversion_annotations());
-    match resource.strategy.row_conditions(object) {
-        none if none.is_empty() => Value::from([("cells", cells), ("object", included)]),
-        some => {
-            let conditions = some.into_iter().collect();
-            Value::from([("cells", cells), ("conditions", conditions), ("object", included)])
-        }
+
+    let included = included_object(object, include, version, resource.strategy.conversion_annotations());
+    let conditions = resource.strategy.row_conditions(object);
+    if conditions.is_empty() {
+        return Value::from([("cells", cells), ("object", included)]);
     }
+
+    let conditions: Value = conditions.into_iter().collect();
+    Value::from([("cells", cells), ("conditions", conditions), ("object", included)])
 }
 
 /// Row of a subresource's document of type `schema`, which has its own columns.
@@ -107,11 +113,11 @@ pub fn view_row(
     let mut steps = cell::ROW_STEPS_MAX;
     let cell = |column: &Column| cell::value(column, schema, document, now_unix_seconds, &mut steps);
     let cells: Value = columns.iter().map(cell).collect();
-    Value::from([("cells", cells), ("object", included(document, include, version, &[]))])
+    Value::from([("cells", cells), ("object", included_object(document, include, version, &[]))])
 }
 
 /// Part of the object that the row has.
-fn included(object: &Value, include: IncludeObject, version: &str, hidden: &[&str]) -> Value {
+fn included_object(object: &Value, include: IncludeObject, version: &str, hidden: &[&str]) -> Value {
     // A client that waits for the bookmark after the initial events recognizes it by its metadata.
     let ends_initial_events = || object.text_at(&["metadata", "annotations", INITIAL_EVENTS_END]) == "true";
     match include {
@@ -121,7 +127,7 @@ fn included(object: &Value, include: IncludeObject, version: &str, hidden: &[&st
     }
 }
 
-fn definition(column: &Column) -> Value {
+fn column_definition(column: &Column) -> Value {
     Value::from([
         ("name", column.name.clone().into()),
         ("type", column.ty.clone().into()),
@@ -140,7 +146,10 @@ mod tests {
     fn bookmark_after_the_initial_events_always_has_its_metadata() {
         let bookmark =
             parse(br#"{"metadata":{"annotations":{"k8s.io/initial-events-end":"true"}}}"#).unwrap();
-        assert_eq!(included(&bookmark, IncludeObject::None, "v1", &[])["metadata"], bookmark["metadata"]);
-        assert!(included(&Value::map(), IncludeObject::None, "v1", &[]).is_null());
+        assert_eq!(
+            included_object(&bookmark, IncludeObject::None, "v1", &[])["metadata"],
+            bookmark["metadata"]
+        );
+        assert!(included_object(&Value::map(), IncludeObject::None, "v1", &[]).is_null());
     }
 }

@@ -94,8 +94,9 @@ impl Struct {
     fn id(&self) -> u32 {
         static NEXT: AtomicU32 = AtomicU32::new(ID_STEP);
 
-        let take = || NEXT.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |id| id.checked_add(ID_STEP));
-        *self.id.get_or_init(|| take().unwrap_or(NO_ID))
+        let next_id =
+            || NEXT.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |id| id.checked_add(ID_STEP));
+        *self.id.get_or_init(|| next_id().unwrap_or(NO_ID))
     }
 }
 

@@ -281,17 +281,17 @@ impl Struct {
 
     /// Sets the fields in the order of Go's JSON. Only the first call has an effect.
     pub fn lay_out(&self, fields: Vec<Field>, inlines: Vec<Inline>) {
-        let names = Names::of(fields.len(), |at| fields[at].name.as_str());
+        let names = Names::of(fields.len(), |index| fields[index].name.as_str());
         let layout = Layout { fields: fields.into(), names, inlines: inlines.into() };
-        let first = self.layout.set(layout).is_ok();
-        debug_assert!(first, "{} has its fields already", self.openapi_name);
+        let is_first_call = self.layout.set(layout).is_ok();
+        debug_assert!(is_first_call, "{} has its fields already", self.openapi_name);
     }
 
     /// Sets the fields that errors show if they differ from those of the struct: Go names, and values of fields that no
     /// version has. Only the first call has an effect.
     pub fn print_as(&self, names: Vec<(Str, Option<Value>)>) {
-        let first = self.printed.set(names).is_ok();
-        debug_assert!(first, "{} has printed names already", self.openapi_name);
+        let is_first_call = self.printed.set(names).is_ok();
+        debug_assert!(is_first_call, "{} has printed names already", self.openapi_name);
     }
 
     /// Result of [`Struct::print_as`].
@@ -323,18 +323,18 @@ impl Struct {
     /// Index and field of this JSON name.
     pub fn field(&self, name: &str) -> Option<(usize, &Field)> {
         let layout = self.layout();
-        let at = layout.names.find(name, |at| layout.fields[at].name.as_str())?;
-        Some((at, &layout.fields[at]))
+        let index = layout.names.find(name, |index| layout.fields[index].name.as_str())?;
+        Some((index, &layout.fields[index]))
     }
 
     /// JSON of the struct without any field set; computed once.
-    pub(crate) fn zero_with(&self, make: impl FnOnce() -> Value) -> Value {
-        self.zero.get_or_init(make).clone()
+    pub(crate) fn zero_with(&self, init: impl FnOnce() -> Value) -> Value {
+        self.zero.get_or_init(init).clone()
     }
 
     /// Index and JSON of the fields that Go prints even if they are not set; computed once.
-    pub(crate) fn always_printed_with(&self, make: impl FnOnce() -> Box<[(u16, Value)]>) -> &[(u16, Value)] {
-        self.always_printed.get_or_init(make)
+    pub(crate) fn always_printed_with(&self, init: impl FnOnce() -> Box<[(u16, Value)]>) -> &[(u16, Value)] {
+        self.always_printed.get_or_init(init)
     }
 
     /// Whether the struct or a type below it has defaults.
@@ -345,19 +345,23 @@ impl Struct {
     /// Fields with defaults, or whose types have any; computed once.
     pub(crate) fn defaulted(&self) -> impl Iterator<Item = &Field> {
         let fields = self.fields();
-        let leading = || (0..fields.len()).filter(|at| fields[*at].leads_to_defaults()).collect();
-        self.defaulted.get_or_init(leading).iter().map(|at| &fields[*at])
+        let indexes = || (0..fields.len()).filter(|index| fields[*index].leads_to_defaults()).collect();
+        self.defaulted.get_or_init(indexes).iter().map(|index| &fields[*index])
     }
 
-    fn finds_default(&self, above: &mut Vec<*const Struct>) -> bool {
-        let me: *const Struct = self;
-        if above.contains(&me) {
+    fn finds_default(&self, ancestors: &mut Vec<*const Struct>) -> bool {
+        let this: *const Struct = self;
+        // Structs can refer to themselves.
+        if ancestors.contains(&this) {
             return false;
         }
-        above.push(me);
-        let found =
-            self.fields().iter().any(|field| field.is_defaulted() || type_finds_default(&field.ty, above));
-        above.pop();
+
+        ancestors.push(this);
+        let found = self
+            .fields()
+            .iter()
+            .any(|field| field.is_defaulted() || type_finds_default(&field.ty, ancestors));
+        ancestors.pop();
         found
     }
 
@@ -409,6 +413,7 @@ impl Field {
         if self.default.is_some() || self.pointer {
             return self.default.clone();
         }
+
         match (&self.ty, self.omit) {
             (Type::Struct(_), _) => Some(Value::map()),
             (Type::Bool, Omit::Never) => Some(Value::Bool(false)),
@@ -459,8 +464,8 @@ impl IntType {
 
     /// Whether `value` is in the range.
     pub fn fits(self, value: i64) -> bool {
-        let (least, most) = self.bounds();
-        (least..=most).contains(&value)
+        let (min, max) = self.bounds();
+        (min..=max).contains(&value)
     }
 
     /// Name in Go's reflection.
@@ -490,11 +495,11 @@ impl IntType {
     }
 }
 
-fn type_finds_default(ty: &Type, above: &mut Vec<*const Struct>) -> bool {
+fn type_finds_default(ty: &Type, ancestors: &mut Vec<*const Struct>) -> bool {
     match ty {
-        Type::Struct(ty) => ty.finds_default(above),
-        Type::List(list) => type_finds_default(&list.item, above),
-        Type::Map(map) => type_finds_default(&map.value, above),
+        Type::Struct(ty) => ty.finds_default(ancestors),
+        Type::List(list) => type_finds_default(&list.item, ancestors),
+        Type::Map(map) => type_finds_default(&map.value, ancestors),
         _ => false,
     }
 }

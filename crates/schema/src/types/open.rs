@@ -1,5 +1,5 @@
-//! Schema of custom objects. `apiVersion`, `kind` and `metadata` have types; all other members follow the OpenAPI schema
-//! of the CRD. It is read at first use, because most CRDs of a cluster are not used.
+//! Schema of custom objects. `apiVersion`, `kind` and `metadata` have types; all other members follow the OpenAPI
+//! schema of the CRD. It is read at first use, because most CRDs of a cluster are not used.
 
 use super::Struct;
 use super::open_api::{Unknown, struct_of};
@@ -21,7 +21,7 @@ pub struct OpenSchema {
     structural: OnceLock<Result<Option<Arc<Structural>>, String>>,
     rules: OnceLock<Option<ValidationRules>>,
     /// Type for server-side apply, with all members.
-    whole: OnceLock<Arc<Struct>>,
+    apply_type: OnceLock<Arc<Struct>>,
     /// Whether it was used since the last call of [`OpenSchema::is_idle`].
     is_used: AtomicBool,
 }
@@ -39,7 +39,7 @@ impl OpenSchema {
             metadata,
             structural: OnceLock::new(),
             rules: OnceLock::new(),
-            whole: OnceLock::new(),
+            apply_type: OnceLock::new(),
             is_used: AtomicBool::new(false),
         }
     }
@@ -52,13 +52,14 @@ impl OpenSchema {
 
     /// Whether something compiled is in memory.
     pub fn is_compiled(&self) -> bool {
-        self.structural.get().is_some() || self.whole.get().is_some()
+        self.structural.get().is_some() || self.apply_type.get().is_some()
     }
 
     /// The compiled schema; `None` if the CRD has none, or one that does not compile.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
         self.note_use();
-        self.structural.get_or_init(|| self.compile()).as_ref().ok()?.as_ref()
+        let compiled = self.structural.get_or_init(|| self.compile());
+        compiled.as_ref().ok()?.as_ref()
     }
 
     /// Why the schema does not compile. No object can be validated then.
@@ -66,7 +67,7 @@ impl OpenSchema {
         self.structural.get_or_init(|| self.compile()).as_ref().err().map(String::as_str)
     }
 
-    /// All threads read the schema, so it is only written if that changes something.
+    /// All threads read the schema, so the flag is only written if it changes.
     fn note_use(&self) {
         if !self.is_used.load(Ordering::Relaxed) {
             self.is_used.store(true, Ordering::Relaxed);
@@ -109,9 +110,9 @@ impl OpenSchema {
     }
 
     /// Type with the members of `ty` and those of the schema.
-    fn whole(&self, ty: &Struct) -> &Struct {
+    fn apply_type(&self, ty: &Struct) -> &Struct {
         self.note_use();
-        self.whole.get_or_init(|| {
+        self.apply_type.get_or_init(|| {
             let metadata = ty.field("metadata").map(|(_, field)| field.ty.clone());
             let unknown = if self.keeps_unknown { Unknown::Accepted } else { Unknown::Rejected };
             Arc::new(struct_of(&self.document(), metadata.as_ref(), true, unknown))
@@ -145,7 +146,7 @@ impl Struct {
 
     /// Type of all members, as server-side apply sees them.
     pub(crate) fn for_apply(&self) -> &Struct {
-        self.open.as_ref().map_or(self, |open| open.whole(self))
+        self.open.as_ref().map_or(self, |open| open.apply_type(self))
     }
 }
 
@@ -158,7 +159,9 @@ mod tests {
     fn schema_is_idle_when_it_was_compiled_and_not_used_since() {
         let metadata = Arc::new(Struct::new("", "", "", false));
         let schema = OpenSchema::new(false, metadata, || parse(br#"{"type":"object"}"#).unwrap());
+
         assert!(!schema.is_idle(), "nothing is compiled");
+
         assert!(schema.structural().is_some());
         assert!(!schema.is_idle(), "it was just used");
         assert!(schema.is_idle());

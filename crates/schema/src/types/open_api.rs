@@ -19,39 +19,52 @@ impl Unknown {
     }
 }
 
-/// Struct with the properties of an object schema. If `is_object`, it has kind, apiVersion, and `metadata`, which is the
-/// type of all metadata.
-pub(super) fn struct_of(schema: &Value, metadata: Option<&Type>, is_object: bool, above: Unknown) -> Struct {
-    let unknown = if schema.is_null() { Unknown::Accepted } else { above.below(schema) };
+/// Struct with the properties of an object schema. If `is_object`, it has kind, apiVersion, and `metadata`, which is
+/// the type of all metadata.
+pub(super) fn struct_of(
+    schema: &Value,
+    metadata: Option<&Type>,
+    is_object: bool,
+    inherited: Unknown,
+) -> Struct {
+    let unknown = if schema.is_null() { Unknown::Accepted } else { inherited.below(schema) };
     let empty = Map::new();
     let properties = schema.get("properties").and_then(Value::as_map).unwrap_or(&empty);
-    let own = |name: &str| is_object && matches!(name, "apiVersion" | "kind" | "metadata");
+
+    let is_built_in = |name: &str| is_object && matches!(name, "apiVersion" | "kind" | "metadata");
     let mut fields: Vec<Field> = properties
         .iter()
-        .filter(|(name, _)| !own(name))
+        .filter(|(name, _)| !is_built_in(name))
         .map(|(name, property)| field(name, type_of(property, metadata, unknown), property))
         .collect();
-    if let Some(metadata) = metadata.filter(|_| is_object) {
+    if is_object && let Some(metadata) = metadata {
         fields.extend(["apiVersion", "kind"].map(|name| field(&name.into(), Type::String, &Value::Null)));
         fields.push(field(&"metadata".into(), metadata.clone(), &Value::Null));
     }
+
     fields.sort_by(|a, b| a.name.cmp(&b.name));
-    let mut made = Struct::new("", "", "", is_atomic(schema));
-    made.additional = additional(schema, metadata, unknown, is_object || !properties.is_empty());
-    made.lay_out(fields, Vec::new());
-    made
+    let mut ty = Struct::new("", "", "", is_atomic(schema));
+    ty.additional =
+        additional_properties_type(schema, metadata, unknown, is_object || !properties.is_empty());
+    ty.lay_out(fields, Vec::new());
+    ty
 }
 
 /// Type of the members that are no properties; `None` if there can be none.
 ///
 /// Upstream: schemaconv.convert.parseObject
-fn additional(schema: &Value, metadata: Option<&Type>, unknown: Unknown, has_fields: bool) -> Option<Type> {
+fn additional_properties_type(
+    schema: &Value,
+    metadata: Option<&Type>,
+    unknown: Unknown,
+    has_fields: bool,
+) -> Option<Type> {
     let is_allowed = match schema.get("additionalProperties") {
         Some(values @ Value::Map(_)) => return Some(type_of(values, metadata, unknown)),
         Some(Value::Bool(is_allowed)) => *is_allowed,
         _ => unknown == Unknown::Accepted || !has_fields,
     };
-    is_allowed.then_some(Type::Special(Special::Json))
+    if is_allowed { Some(Type::Special(Special::Json)) } else { None }
 }
 
 fn field(name: &Str, ty: Type, property: &Value) -> Field {
@@ -70,10 +83,10 @@ fn field(name: &Str, ty: Type, property: &Value) -> Field {
 }
 
 /// Type of a value. `metadata` is the type of metadata, which embedded objects have, too.
-fn type_of(schema: &Value, metadata: Option<&Type>, above: Unknown) -> Type {
-    let unknown = above.below(schema);
+fn type_of(schema: &Value, metadata: Option<&Type>, inherited: Unknown) -> Type {
+    let unknown = inherited.below(schema);
     match schema.text_at(&["type"]) {
-        "object" => object(schema, metadata, unknown),
+        "object" => object_type(schema, metadata, unknown),
         "array" => {
             let items = schema.get("items");
             let item = items.map_or(Type::Special(Special::Json), |items| type_of(items, metadata, unknown));
@@ -90,12 +103,13 @@ fn type_of(schema: &Value, metadata: Option<&Type>, above: Unknown) -> Type {
     }
 }
 
-fn object(schema: &Value, metadata: Option<&Type>, unknown: Unknown) -> Type {
+fn object_type(schema: &Value, metadata: Option<&Type>, unknown: Unknown) -> Type {
     let is_embedded = is_set(schema, "x-kubernetes-embedded-resource");
     let has_properties = schema.get("properties").and_then(Value::as_map).is_some_and(|map| !map.is_empty());
+
     // Only a struct can be atomic as an item of a list or a value of a map.
     let needs_struct = has_properties || is_embedded || is_atomic(schema);
-    if !needs_struct && let Some(value) = additional(schema, metadata, unknown, false) {
+    if !needs_struct && let Some(value) = additional_properties_type(schema, metadata, unknown, false) {
         return Type::Map(Arc::new(MapType { value }));
     }
     Type::Struct(Arc::new(struct_of(schema, metadata, is_embedded, unknown)))
