@@ -67,6 +67,7 @@ impl CallMemory {
         if bytes <= self.memory.reserved(part) {
             return Ok(());
         }
+
         let flow = if bytes <= SMALL_MAX { &self.flows.small } else { &self.flows.large };
         self.memory.admit(flow, part, bytes)
     }

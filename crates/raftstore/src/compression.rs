@@ -66,10 +66,16 @@ impl Compression {
             return self.is_on();
         }
 
+        // The format is durable before the first compressed byte is written. A crash in between leaves plain data in a
+        // directory of the new format, which is valid.
         let mut has_failed = self.0.has_failed.lock();
         if let Err(error) = (self.0.record_format)() {
-            if !std::mem::replace(&mut *has_failed, true) {
-                tracing::warn!(%error, "can't record the new format of the data directory; data is not compressed until then");
+            if !*has_failed {
+                *has_failed = true;
+                tracing::warn!(
+                    %error,
+                    "can't record the new format of the data directory; data is not compressed until then"
+                );
             }
             return false;
         }
@@ -156,7 +162,7 @@ pub(crate) fn decompress(mut compressed: &[u8]) -> Option<Bytes> {
     // zstd writes no more than the capacity.
     let mut plain = Vec::with_capacity(length);
     DECOMPRESSOR.with_borrow_mut(|context| context.decompress(&mut plain, compressed)).ok()?;
-    (plain.len() == length).then(|| plain.into())
+    if plain.len() == length { Some(plain.into()) } else { None }
 }
 
 /// Converts between sizes before and after compression: `bytes` times `to`, divided by `from`.
@@ -199,9 +205,9 @@ mod tests {
         for at in 0..compressed.len() {
             assert_eq!(decompress(&compressed[..at]), None, "cut at {at}");
             for bit in 0..8 {
-                let mut other = compressed.clone();
-                other[at] ^= 1 << bit;
-                assert_eq!(decompress(&other), None, "bit {bit} of byte {at}");
+                let mut damaged = compressed.clone();
+                damaged[at] ^= 1 << bit;
+                assert_eq!(decompress(&damaged), None, "bit {bit} of byte {at}");
             }
         }
     }
@@ -237,6 +243,7 @@ mod tests {
         let compression = Compression::new(move || {
             if record.load(Ordering::Relaxed) { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
         });
+
         assert!(!compression.follow(CLUSTER_VERSION - 1));
 
         can_record.store(false, Ordering::Relaxed);

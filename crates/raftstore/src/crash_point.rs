@@ -1,4 +1,4 @@
-//! Named places between two steps of a long operation, at which a test can kill a member. A kill at a random
+//! Named points between two steps of a long operation, at which a test can kill a member. A kill at a random
 //! time almost never hits them. Without a handler, reaching one costs an atomic load.
 
 use std::fmt;
@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 static HANDLER: OnceLock<fn(CrashPoint)> = OnceLock::new();
 
-/// A place at which a member can be killed.
+/// A point at which a member can be killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CrashPoint {
     /// A new snapshot is synced under its temporary name.

@@ -14,6 +14,7 @@ pub(crate) fn request_span(path: &str, headers: &HeaderMap) -> Span {
     let sampling =
         if path.starts_with(CLIENT_SERVICES) { Sampling::new(headers) } else { Sampling::continued(headers) };
     let Some(sampling) = sampling else { return Span::none() };
+
     let (service, method) = trace::grpc_method(path);
     let span = tracing::info_span!(
         target: trace::REQUEST,
@@ -25,5 +26,6 @@ pub(crate) fn request_span(path: &str, headers: &HeaderMap) -> Span {
         rpc.service = service,
         rpc.method = method,
     );
+
     sampling.connect(span, headers, Caller::Trusted)
 }

@@ -54,13 +54,15 @@ impl MemoryFiles {
     /// Makes the disk fail permanently after `operations` more writes and syncs.
     pub fn fail_after(&self, operations: u64) {
         let mut disk = self.0.lock();
-        (disk.fails_after, disk.fails_once) = (Some(operations), false);
+        disk.fails_after = Some(operations);
+        disk.fails_once = false;
     }
 
     /// Makes one operation fail after `operations` more; later ones succeed.
     pub fn fail_once_after(&self, operations: u64) {
         let mut disk = self.0.lock();
-        (disk.fails_after, disk.fails_once) = (Some(operations), true);
+        disk.fails_after = Some(operations);
+        disk.fails_once = true;
     }
 
     /// Number of failed operations.
@@ -79,12 +81,14 @@ impl MemoryFiles {
         let mut disk = self.0.lock();
         disk.fails_after = None;
         disk.files = disk.durable.clone();
+
         for content in disk.files.values() {
             let mut content = content.lock();
             let Content { now, durable, unsynced } = &mut *content;
             unsynced.clear();
             durable.resize(now.len().max(durable.len()), 0);
             now.resize(durable.len(), 0);
+
             for (now, durable) in now.chunks_mut(SECTOR).zip(durable.chunks_mut(SECTOR)) {
                 if now != durable && keeps() {
                     durable.copy_from_slice(now);
@@ -97,15 +101,16 @@ impl MemoryFiles {
     /// A copy of this directory as it would be after a power loss now, see [`lose_power`](Self::lose_power).
     /// Later writes to the original don't change it.
     pub fn after_power_loss(&self, keeps: impl FnMut() -> bool) -> MemoryFiles {
-        let left = self.after_exit();
-        left.lose_power(keeps);
-        left
+        let copy = self.after_exit();
+        copy.lose_power(keeps);
+        copy
     }
 
     /// A copy of this directory as another process finds it after this one has exited: everything that was
     /// written. Bytes that were not synced can still be lost. Later writes to the original don't change it.
     pub fn after_exit(&self) -> MemoryFiles {
         let disk = self.0.lock();
+
         // A file with one name in the page cache and another on disk is still one file.
         let mut copies = BTreeMap::new();
         let mut copied = |files: &BTreeMap<String, Arc<Mutex<Content>>>| {
@@ -116,6 +121,7 @@ impl MemoryFiles {
             };
             files.iter().map(copy).collect()
         };
+
         let files = copied(&disk.files);
         let durable = copied(&disk.durable);
         MemoryFiles(Arc::new(Mutex::new(Disk { files, durable, ..Disk::default() })))
@@ -143,6 +149,7 @@ impl MemoryFiles {
         self.0.lock().files[name].lock().now.clone()
     }
 
+    /// Counts an operation, and fails if the disk is set to.
     fn operate(&self) -> io::Result<()> {
         let mut disk = self.0.lock();
         match &mut disk.fails_after {
@@ -154,8 +161,8 @@ impl MemoryFiles {
                 }
                 Err(io::Error::other("the disk failed"))
             }
-            Some(left) => {
-                *left -= 1;
+            Some(remaining) => {
+                *remaining -= 1;
                 Ok(())
             }
         }
@@ -173,6 +180,7 @@ impl Files for MemoryFiles {
         if disk.full {
             return Err(io::ErrorKind::StorageFull.into());
         }
+
         let now = vec![0; usize::try_from(size).map_err(|_| io::ErrorKind::StorageFull)?];
         let content = Arc::new(Mutex::new(Content { now, ..Content::default() }));
         disk.files.insert(name.to_owned(), Arc::clone(&content));
@@ -219,17 +227,19 @@ impl File for MemoryFile {
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let failed = self.disk.operate();
+        let outcome = self.disk.operate();
         let mut content = self.content.lock();
         let at = usize::try_from(offset).map_err(|_| io::ErrorKind::FileTooLarge)?;
+
         // A failed write may have written some of the bytes.
-        let bytes = if failed.is_err() { &bytes[..bytes.len() / 2] } else { bytes };
+        let bytes = if outcome.is_err() { &bytes[..bytes.len() / 2] } else { bytes };
         if content.now.len() < at + bytes.len() {
             content.now.resize(at + bytes.len(), 0);
         }
         content.now[at..at + bytes.len()].copy_from_slice(bytes);
+
         content.unsynced.extend(at / SECTOR..(at + bytes.len()).div_ceil(SECTOR));
-        failed
+        outcome
     }
 
     fn rewrite_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -237,11 +247,13 @@ impl File for MemoryFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        let failed = self.disk.operate();
+        let outcome = self.disk.operate();
         let mut content = self.content.lock();
         let Content { now, durable, unsynced } = &mut *content;
+        // Taken before the error is returned: as on Linux, a failed sync does not leave them for the next one.
         let unsynced = std::mem::take(unsynced);
-        failed?;
+        outcome?;
+
         durable.resize(now.len(), 0);
         for sector in unsynced {
             let bytes = sector * SECTOR..now.len().min((sector + 1) * SECTOR);
@@ -265,6 +277,7 @@ mod tests {
         let file = files.create("file", 1024).unwrap();
         file.sync().unwrap();
         files.sync().unwrap();
+
         file.write_at(&[1], 600).unwrap();
         assert_eq!((read(&files.after_exit()), read(&files.after_power_loss(|| false))), (1, 0));
         assert_eq!(read(&files.after_exit().after_power_loss(|| false)), 0, "an exit syncs nothing");

@@ -33,6 +33,7 @@ pub(crate) fn restrict(directory: &Path, names: &[&CStr]) -> io::Result<()> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let directory = openat(rustix::fs::CWD, directory, flags, Mode::empty())?;
     let is_shared = Mode::from_raw_mode(fstat(&directory)?.st_mode).contains(Mode::SVTX);
+
     let mut outcome = if is_shared { Ok(()) } else { set_mode(directory.as_fd(), DIRECTORY) };
     for name in names {
         outcome = outcome.and(restrict_entry(directory.as_fd(), name));
@@ -41,11 +42,12 @@ pub(crate) fn restrict(directory: &Path, names: &[&CStr]) -> io::Result<()> {
 }
 
 fn restrict_entry(parent: BorrowedFd<'_>, name: &CStr) -> rustix::io::Result<()> {
-    let found = match statat(parent, name, AtFlags::SYMLINK_NOFOLLOW) {
+    let file_type = match statat(parent, name, AtFlags::SYMLINK_NOFOLLOW) {
         Err(rustix::io::Errno::NOENT) => return Ok(()),
-        found => FileType::from_raw_mode(found?.st_mode),
+        stat => FileType::from_raw_mode(stat?.st_mode),
     };
-    match found {
+
+    match file_type {
         FileType::Directory => restrict_directory(open_entry(parent, name, OFlags::DIRECTORY)?),
         // `NONBLOCK`, because the file may have been replaced by a pipe.
         FileType::RegularFile => set_mode(open_entry(parent, name, OFlags::NONBLOCK)?.as_fd(), FILE),
@@ -91,7 +93,8 @@ mod tests {
         }
         symlink(outside.join("file"), directory.join("state/link")).unwrap();
         symlink(&outside, directory.join("log")).unwrap();
-        let all = [
+
+        let paths = [
             "member",
             "member/state",
             "member/state/1",
@@ -100,16 +103,17 @@ mod tests {
             "outside",
             "outside/file",
         ];
-        for path in all {
+        for path in paths {
             fs::set_permissions(root.join(path), Permissions::from_mode(0o777)).unwrap();
         }
+
         restrict(&directory, &[c"state", c"log", c"missing"]).unwrap();
-        let modes = all.map(|path| fs::metadata(root.join(path)).unwrap().permissions().mode() & 0o7777);
+        let modes = paths.map(|path| fs::metadata(root.join(path)).unwrap().permissions().mode() & 0o7777);
         assert_eq!(modes, [0o700, 0o700, 0o700, 0o600, 0o777, 0o777, 0o777]);
 
         fs::set_permissions(&outside, Permissions::from_mode(0o1777)).unwrap();
         restrict(&outside, &[c"file"]).unwrap();
-        let modes = all.map(|path| fs::metadata(root.join(path)).unwrap().permissions().mode() & 0o7777);
+        let modes = paths.map(|path| fs::metadata(root.join(path)).unwrap().permissions().mode() & 0o7777);
         assert_eq!(modes[5..], [0o1777, 0o600]);
         fs::remove_dir_all(&root).unwrap();
     }

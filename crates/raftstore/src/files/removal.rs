@@ -2,7 +2,8 @@
 //! system, the log's too, by hundreds of milliseconds. So a file loses its name at once, and a thread truncates it in
 //! steps once it is closed.
 //!
-//! Code that may use a file after its removal holds a `flock` on it: a shared one from `protect`, or sled's exclusive one.
+//! Code that may use a file after its removal holds a `flock` on it: a shared one from `protect`, or sled's exclusive
+//! one.
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock, fstatvfs};

@@ -24,6 +24,7 @@ impl SystemFiles {
     /// An I/O error.
     pub fn open(path: &Path) -> io::Result<SystemFiles> {
         permissions::create_directory(path)?;
+        // The name of a new directory is durable only when its parent is synced.
         if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             fs::File::open(parent)?.sync_all()?;
         }
@@ -46,6 +47,7 @@ impl Files for SystemFiles {
         if size == 0 {
             return Ok(Arc::new(SystemFile(file)));
         }
+
         // Space is allocated in advance, so that a later write neither fails for lack of it nor changes the file's
         // size.
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, size) {
@@ -53,7 +55,7 @@ impl Files for SystemFiles {
             // tmpfs gives up at a signal, and a CPU profile would interrupt each retry, too.
             Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::INTR) => file.set_len(size)?,
             Err(error) => {
-                // The file has allocated the remaining space.
+                // The failed call may have allocated all the remaining space.
                 fs::remove_file(path)?;
                 return Err(error.into());
             }
@@ -98,6 +100,7 @@ impl File for SystemFile {
     }
 
     fn sync(&self) -> io::Result<()> {
+        // fdatasync: it includes the size of the file, but not its times.
         self.0.sync_data()
     }
 }

@@ -34,6 +34,7 @@ impl Backlog {
     /// Waits until another command can be queued without blocking.
     pub async fn wait_for_capacity(&self) {
         loop {
+            // Created before the check, so that a command that completes in between ends the wait.
             let completed = self.completed.notified();
             if self.commands.load(Ordering::SeqCst) < self.capacity {
                 return;

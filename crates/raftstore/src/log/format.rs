@@ -27,6 +27,16 @@ pub(super) const GROUP_HEAD: usize = 1 + 4;
 /// Upper bound for log indexes: a million entries a second reach it after nine years.
 const INDEX_MAX: u64 = 1 << 48;
 const MAGIC: &[u8; 8] = b"PNTLLOG1";
+/// Bytes of a header's body before its operations: kind, magic, segment number.
+const HEADER: usize = KIND + MAGIC.len() + 8;
+
+// First byte of an operation.
+const TAG_ENTRY: u8 = 1;
+const TAG_VOTE: u8 = 2;
+const TAG_COMMITTED: u8 = 3;
+const TAG_TRUNCATE: u8 = 4;
+const TAG_PURGE: u8 = 5;
+const TAG_GROUP: u8 = 6;
 
 /// Kind of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +80,7 @@ impl RecordBuilder {
         let mut builder = RecordBuilder::new(RecordKind::Header);
         builder.bytes.extend_from_slice(MAGIC);
         builder.bytes.extend_from_slice(&segment.to_le_bytes());
+
         if let Some(vote) = &state.vote {
             builder.vote(vote);
         }
@@ -90,11 +101,13 @@ impl RecordBuilder {
     /// Adds an entry. Returns its position in the record.
     pub(super) fn entry(&mut self, entry: &Entry) -> Position {
         let crc = crc32c::crc32c(&entry.payload);
-        self.bytes.push(1);
+        self.bytes.push(TAG_ENTRY);
         self.bytes.extend_from_slice(&entry.index.to_le_bytes());
         self.bytes.extend_from_slice(&crc.to_le_bytes());
         self.blob(&entry.payload);
-        Position::new((self.bytes.len() - entry.payload.len()) as u64, &entry.payload, crc)
+
+        let offset = self.bytes.len() - entry.payload.len();
+        Position::new(offset as u64, &entry.payload, crc)
     }
 
     /// Replaces the operations from offset `from` on, which must all be entries, by a compressed group. Returns its
@@ -104,29 +117,29 @@ impl RecordBuilder {
         let length_before = self.bytes.len();
 
         self.bytes.truncate(from);
-        self.bytes.push(6);
+        self.bytes.push(TAG_GROUP);
         self.blob(&compressed);
         self.saved += length_before - self.bytes.len();
         Some(from as u64)
     }
 
     pub(super) fn vote(&mut self, vote: &[u8]) {
-        self.bytes.push(2);
+        self.bytes.push(TAG_VOTE);
         self.blob(vote);
     }
 
     pub(super) fn committed(&mut self, committed: &[u8]) {
-        self.bytes.push(3);
+        self.bytes.push(TAG_COMMITTED);
         self.blob(committed);
     }
 
     pub(super) fn truncate(&mut self, from: u64) {
-        self.bytes.push(4);
+        self.bytes.push(TAG_TRUNCATE);
         self.bytes.extend_from_slice(&from.to_le_bytes());
     }
 
     pub(super) fn purge(&mut self, purged: &Purged) {
-        self.bytes.push(5);
+        self.bytes.push(TAG_PURGE);
         self.bytes.extend_from_slice(&purged.index.to_le_bytes());
         self.blob(&purged.id);
     }
@@ -155,6 +168,7 @@ impl RecordBuilder {
     pub(super) fn finish(mut self, segment: u64, offset: u64) -> Vec<u8> {
         let length = u32::try_from(self.bytes.len() - FRAME).expect("batches are bounded far below 4 GiB");
         self.bytes[..4].copy_from_slice(&length.to_le_bytes());
+
         let crc = checksum(segment, offset, &self.bytes[FRAME..]);
         self.bytes[4..FRAME].copy_from_slice(&crc.to_le_bytes());
         self.bytes
@@ -190,12 +204,13 @@ pub(super) fn may_be_body(body: &[u8]) -> bool {
         length.is_some_and(|length| u32::from_le_bytes(length) as usize <= body.len() - length_at - 4)
     };
     let is_index = |at| number(at).is_some_and(|index| index < INDEX_MAX);
-    match (kind(body), body.get(KIND)) {
+
+    match (kind(body), body.get(KIND).copied()) {
         (Some(RecordKind::Seal), None) | (Some(RecordKind::Batch), None) => true,
-        (Some(RecordKind::Batch), Some(1)) => is_index(KIND + 1) && fits(KIND + 13),
-        (Some(RecordKind::Batch), Some(2 | 3 | 6)) => fits(KIND + 1),
-        (Some(RecordKind::Batch), Some(4)) => is_index(KIND + 1),
-        (Some(RecordKind::Batch), Some(5)) => is_index(KIND + 1) && fits(KIND + 9),
+        (Some(RecordKind::Batch), Some(TAG_ENTRY)) => is_index(KIND + 1) && fits(KIND + 13),
+        (Some(RecordKind::Batch), Some(TAG_VOTE | TAG_COMMITTED | TAG_GROUP)) => fits(KIND + 1),
+        (Some(RecordKind::Batch), Some(TAG_TRUNCATE)) => is_index(KIND + 1),
+        (Some(RecordKind::Batch), Some(TAG_PURGE)) => is_index(KIND + 1) && fits(KIND + 9),
         _ => false,
     }
 }
@@ -212,24 +227,25 @@ pub(super) fn kind(body: &[u8]) -> Option<RecordKind> {
 
 /// Operations in the header of `segment`; `None` when the body is not one.
 pub(super) fn read_header(body: &Bytes, segment: u64) -> Option<Vec<Operation>> {
-    let content = body.get(1..17)?;
-    let length = u64::from_le_bytes(content[8..].try_into().ok()?);
-    if &content[..8] != MAGIC || length != segment {
+    let (magic, number) = body.get(KIND..HEADER)?.split_at(MAGIC.len());
+    let number = u64::from_le_bytes(number.try_into().ok()?);
+    if magic != MAGIC || number != segment {
         return None;
     }
-    read_operations(body, 17)
+
+    read_operations(body, HEADER)
 }
 
 /// Operations of a batch; `None` when they can't be decoded. Offsets count from the start of `body`.
 pub(super) fn read_batch(body: &Bytes) -> Option<Vec<Operation>> {
-    read_operations(body, 1)
+    read_operations(body, KIND)
 }
 
 fn read_operations(body: &Bytes, from: usize) -> Option<Vec<Operation>> {
     let mut reader = Reader { body, at: from };
     let mut operations = Vec::new();
     while reader.at < body.len() {
-        if body[reader.at] == 6 {
+        if body[reader.at] == TAG_GROUP {
             operations.extend(reader.group()?);
         } else {
             operations.push(reader.operation()?);
@@ -240,7 +256,7 @@ fn read_operations(body: &Bytes, from: usize) -> Option<Vec<Operation>> {
 
 /// Length of the compressed bytes that follow the head of a group; `None` when the head is damaged.
 pub(super) fn read_group_head(head: [u8; GROUP_HEAD]) -> Option<usize> {
-    let [6, length @ ..] = head else { return None };
+    let [TAG_GROUP, length @ ..] = head else { return None };
     usize::try_from(u32::from_le_bytes(length)).ok().filter(|length| *length <= compression::PLAIN_MAX)
 }
 
@@ -255,6 +271,7 @@ impl Group {
     /// Decompresses and verifies a group; `None` when it is damaged.
     pub(super) fn read(compressed: &[u8]) -> Option<Group> {
         let plain = compression::decompress(compressed)?;
+
         let mut reader = Reader { body: &plain, at: 0 };
         let mut entries = Vec::new();
         while reader.at < plain.len() {
@@ -267,11 +284,14 @@ impl Group {
     /// Payload of the entry with this log index and checksum.
     pub(super) fn payload(&self, index: u64, crc: u32) -> Option<Bytes> {
         let (first, _) = self.entries.first()?;
-        let (found, position) = self.entries.get(usize::try_from(index.checked_sub(*first)?).ok()?)?;
+        let from_first = usize::try_from(index.checked_sub(*first)?).ok()?;
+        let (found, position) = self.entries.get(from_first)?;
+        if *found != index || position.crc != crc {
+            return None;
+        }
 
         let start = usize::try_from(position.offset).ok()?;
-        (*found == index && position.crc == crc)
-            .then(|| self.plain.slice(start..start + position.length as usize))
+        Some(self.plain.slice(start..start + position.length as usize))
     }
 }
 
@@ -297,22 +317,21 @@ impl Reader<'_> {
     fn operation(&mut self) -> Option<Operation> {
         let tag = self.take::<1>()?[0];
         Some(match tag {
-            1 => {
+            TAG_ENTRY => {
                 let index = u64::from_le_bytes(self.take()?);
                 let crc = u32::from_le_bytes(self.take()?);
                 let payload = self.blob()?;
                 if crc32c::crc32c(&payload) != crc {
                     return None;
                 }
-                Operation::Entry {
-                    index,
-                    position: Position::new((self.at - payload.len()) as u64, &payload, crc),
-                }
+
+                let offset = (self.at - payload.len()) as u64;
+                Operation::Entry { index, position: Position::new(offset, &payload, crc) }
             }
-            2 => Operation::Vote(self.blob()?),
-            3 => Operation::Committed(self.blob()?),
-            4 => Operation::Truncate(u64::from_le_bytes(self.take()?)),
-            5 => {
+            TAG_VOTE => Operation::Vote(self.blob()?),
+            TAG_COMMITTED => Operation::Committed(self.blob()?),
+            TAG_TRUNCATE => Operation::Truncate(u64::from_le_bytes(self.take()?)),
+            TAG_PURGE => {
                 let index = u64::from_le_bytes(self.take()?);
                 Operation::Purge(Purged { index, id: self.blob()? })
             }
@@ -332,6 +351,7 @@ impl Reader<'_> {
         if end > self.body.len() {
             return None;
         }
+
         let blob = self.body.slice(self.at..end);
         self.at = end;
         Some(blob)
@@ -346,6 +366,7 @@ mod tests {
     fn operations_round_trip_and_the_checksum_covers_their_offset() {
         let entry = Entry { index: 7, payload: Bytes::from_static(b"seven") };
         let purged = Purged { index: 3, id: Bytes::from_static(b"t1-3") };
+
         let mut builder = RecordBuilder::new(RecordKind::Batch);
         let position = builder.entry(&entry);
         let offset = position.offset as usize;
@@ -354,23 +375,26 @@ mod tests {
         builder.truncate(9);
         builder.purge(&purged);
         let record = builder.finish(1, 64);
+
         let body = Bytes::copy_from_slice(&record[FRAME..]);
         assert_eq!(record[4..8], checksum(1, 64, &body).to_le_bytes());
         assert_ne!(record[4..8], checksum(1, 65, &body).to_le_bytes());
         assert_eq!(&record[offset..offset + 5], b"seven");
+
         let read = read_batch(&body).unwrap();
-        let wanted = [
+        let expected = [
             Operation::Entry { index: 7, position: Position { offset: (offset - FRAME) as u64, ..position } },
             Operation::Vote(Bytes::from_static(b"v")),
             Operation::Committed(Bytes::from_static(b"c")),
             Operation::Truncate(9),
             Operation::Purge(purged),
         ];
-        assert_eq!(read, wanted);
+        assert_eq!(read, expected);
+
         for end in 1..body.len() {
             // A truncated body decodes to a prefix of its operations or to nothing.
-            if let Some(fewer) = read_batch(&body.slice(..end)) {
-                assert!(wanted.starts_with(&fewer));
+            if let Some(prefix) = read_batch(&body.slice(..end)) {
+                assert!(expected.starts_with(&prefix));
             }
         }
     }

@@ -25,11 +25,11 @@ pub(super) struct Index {
     first: u64,
     /// Log index after the last entry.
     end: u64,
-    /// Of the first entries.
+    /// Positions on disk of the durable entries, from `first` on.
     positions: VecDeque<Position>,
     /// The segments that `positions` refer to, in order.
     segments: VecDeque<IndexedSegment>,
-    /// Of the last entries.
+    /// Payloads of the newest entries, up to `end`.
     payloads: VecDeque<CachedPayload>,
     next_number: u64,
     /// Size of `payloads` in bytes.
@@ -40,7 +40,7 @@ pub(super) struct Index {
 /// Position of an entry's payload in its segment. A log has up to millions of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Position {
-    /// Of the payload or, with [`IN_GROUP`], of the compressed group that has it.
+    /// Offset of the payload or, with [`IN_GROUP`], of the compressed group that has it.
     pub(super) offset: u64,
     pub(super) length: u32,
     pub(super) crc: u32,
@@ -86,7 +86,7 @@ impl Position {
 
     /// Offset of its compressed group; `None` if the payload is not compressed.
     pub(super) fn group(self) -> Option<u64> {
-        (self.offset & IN_GROUP != 0).then_some(self.offset & !IN_GROUP)
+        if self.offset & IN_GROUP == 0 { None } else { Some(self.offset & !IN_GROUP) }
     }
 
     /// The position in the segment, if this one counts from `start`.
@@ -120,7 +120,7 @@ impl Index {
 
     /// First and last log index.
     pub(super) fn range(&self) -> Option<(u64, u64)> {
-        (self.first < self.end).then(|| (self.first, self.end - 1))
+        if self.first < self.end { Some((self.first, self.end - 1)) } else { None }
     }
 
     /// Adds entries. Returns the number of the first; the others follow it.
@@ -201,11 +201,13 @@ impl Index {
         if self.state.purged.as_ref().is_some_and(|before| before.index >= purged.index) {
             return;
         }
+
         let first = purged.index.saturating_add(1).clamp(self.first, self.end);
 
         while self.first_cached() < first {
             self.drop_oldest_payload();
         }
+
         let removed = first.min(self.durable_end()) - self.first;
         self.positions.drain(..removed as usize);
         self.first = first;
@@ -253,11 +255,13 @@ impl Index {
     }
 
     fn position(&self, index: u64) -> Option<Position> {
-        self.positions.get(usize::try_from(index.checked_sub(self.first)?).ok()?).copied()
+        let from_first = usize::try_from(index.checked_sub(self.first)?).ok()?;
+        self.positions.get(from_first).copied()
     }
 
     fn payload(&self, index: u64) -> Option<&CachedPayload> {
-        self.payloads.get(usize::try_from(index.checked_sub(self.first_cached())?).ok()?)
+        let from_first_cached = usize::try_from(index.checked_sub(self.first_cached())?).ok()?;
+        self.payloads.get(from_first_cached)
     }
 
     /// Log index after the last durable entry.
@@ -280,10 +284,10 @@ mod tests {
         range.map(|index| Entry { index, payload: Bytes::from(vec![0; 10]) }).collect()
     }
 
-    /// Marks entries as durable in a segment. `numbered` is what their append has returned.
-    fn write(index: &mut Index, range: Range<u64>, numbered: u64, segment: u64) {
+    /// Marks entries as durable in a segment. `first_number` is what their append has returned.
+    fn write(index: &mut Index, range: Range<u64>, first_number: u64, segment: u64) {
         let segment = SegmentFile { number: segment, file: MemoryFiles::new().create("segment", 0).unwrap() };
-        for (number, entry) in (numbered..).zip(range) {
+        for (number, entry) in (first_number..).zip(range) {
             index.set_position(entry, number, &segment, Position::new(entry, &[0; 10], 0));
         }
         index.trim();
@@ -303,15 +307,19 @@ mod tests {
     fn entries_are_truncated_and_purged() {
         let mut index = Index::new(usize::MAX);
         assert_eq!(index.range(), None);
+
         index.append(&entries(5..10));
         index.truncate(8);
         assert_eq!(index.range(), Some((5, 7)));
+
         index.append(&entries(8..12));
         index.purge(Purged { index: 6, id: Bytes::new() });
         assert_eq!((index.range(), index.cached), (Some((7, 11)), 50));
         assert!(index.find(6).is_none() && index.find(12).is_none() && index.find(7).is_some());
+
         index.purge(Purged { index: 20, id: Bytes::new() });
         assert_eq!((index.range(), index.cached), (None, 0));
+
         index.append(&entries(21..22));
         assert_eq!(index.range(), Some((21, 21)));
     }

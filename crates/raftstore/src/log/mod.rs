@@ -182,6 +182,7 @@ impl Log {
         let index = Arc::new(RwLock::new(recovered.index));
         let reader = LogReader::new(Arc::clone(&index));
         let rotation = Arc::clone(&recovered.segments.rotation);
+
         let writer = Writer::start(files, options, Arc::clone(&index), recovered.segments, compression);
         Ok(Log { index, reader, rotation, writer })
     }
@@ -231,31 +232,32 @@ impl Log {
     /// # Panics
     /// When the entries leave a gap: the caller's state is inconsistent then, and must not be written.
     pub fn append(&mut self, entries: Vec<Entry>, callback: Callback) {
-        let numbered = self.index.write().append(&entries);
-        self.writer.send(Command::Append { entries, numbered }, callback);
+        let first_number = self.index.write().append(&entries);
+        self.writer.send(Command::Append { entries, first_number }, callback);
     }
 
     /// Saves a vote.
-    pub fn save_vote(&mut self, vote: Bytes, done: Callback) {
+    pub fn save_vote(&mut self, vote: Bytes, callback: Callback) {
         self.index.write().state_mut().vote = Some(vote.clone());
-        self.writer.send(Command::Vote(vote), done);
+        self.writer.send(Command::Vote(vote), callback);
     }
 
-    /// Saves the committed entry id, with the next record that is written.
+    /// Saves the committed entry id with the next record that is written. It gets no sync of its own: if it is lost,
+    /// consensus finds out again what is committed.
     pub fn save_committed(&mut self, committed: Bytes) {
         self.index.write().state_mut().committed = Some(committed.clone());
         self.writer.save_committed(committed);
     }
 
     /// Removes the entries from index `from` on.
-    pub fn truncate(&mut self, from: u64, done: Callback) {
+    pub fn truncate(&mut self, from: u64, callback: Callback) {
         self.index.write().truncate(from);
-        self.writer.send(Command::Truncate(from), done);
+        self.writer.send(Command::Truncate(from), callback);
     }
 
     /// Removes the entries up to `purged`. The entry after it must exist, unless the log becomes empty.
-    pub fn purge(&mut self, purged: Purged, done: Callback) {
+    pub fn purge(&mut self, purged: Purged, callback: Callback) {
         self.index.write().purge(purged.clone());
-        self.writer.send(Command::Purge(purged), done);
+        self.writer.send(Command::Purge(purged), callback);
     }
 }

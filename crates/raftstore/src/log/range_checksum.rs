@@ -29,10 +29,11 @@ impl<'a> RangeChecksum<'a> {
             crc = crc32c::crc32c_append(crc, step);
             prefixes.push(crc);
         }
+
         let one_zero: Map = std::array::from_fn(|bit| crc32c::crc32c_combine(1 << bit, 0, 1));
-        let twice = |map: &Map| Some(map.map(|crc| image(map, crc)));
+        let doubled = |map: &Map| Some(map.map(|crc| image(map, crc)));
         let powers = usize::BITS - bytes.len().leading_zeros();
-        let zeros = std::iter::successors(Some(one_zero), twice).take(powers as usize).collect();
+        let zeros = std::iter::successors(Some(one_zero), doubled).take(powers as usize).collect();
         RangeChecksum { bytes, prefixes, zeros }
     }
 
@@ -72,6 +73,7 @@ mod tests {
     fn a_range_has_the_checksum_of_its_bytes() {
         let bytes: Vec<u8> = (0..5000u32).map(|n| ((n * n) >> 3) as u8).collect();
         let checksums = RangeChecksum::new(&bytes);
+
         for (start, end) in
             [(0, 0), (0, 1), (0, 5000), (255, 257), (256, 512), (300, 310), (17, 4999), (5000, 5000)]
         {

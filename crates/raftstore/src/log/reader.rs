@@ -46,6 +46,7 @@ impl LogReader {
         let index = self.index.read();
         let mut purgeable = last;
         let mut kept = 0;
+
         while kept < bytes
             && purgeable > 0
             && let Some(length) = index.length(purgeable)
@@ -70,6 +71,7 @@ impl LogReader {
         {
             let index = self.index.read();
             let Some((first, last)) = index.range() else { return Ok(Vec::new()) };
+
             let mut bytes = 0;
             for at in range.start.max(first)..range.end.min(last + 1) {
                 let Some(entry) = index.find(at) else { break };
@@ -82,6 +84,7 @@ impl LogReader {
             }
         }
 
+        // The disk is read without the lock. A segment that is purged meanwhile stays readable, because it is open.
         let mut fetcher = Fetcher::default();
         found
             .into_iter()
@@ -110,7 +113,7 @@ impl Fetcher {
             }
             None => {
                 let payload = read(&segment, position.offset, position.length as usize)?;
-                (crc32c::crc32c(&payload) == position.crc).then(|| payload.into())
+                if crc32c::crc32c(&payload) == position.crc { Some(payload.into()) } else { None }
             }
         };
 
@@ -123,14 +126,14 @@ impl Fetcher {
 
     /// The group at `offset`; `None` when it is damaged.
     fn group(&mut self, segment: &SegmentFile, offset: u64) -> io::Result<Option<&Group>> {
-        let place = (segment.number, offset);
-        if self.group.as_ref().is_none_or(|(last, _)| *last != place) {
+        let location = (segment.number, offset);
+        if self.group.as_ref().is_none_or(|(last, _)| *last != location) {
             let mut head = [0; GROUP_HEAD];
             segment.file.read_at(&mut head, offset)?;
             let Some(length) = format::read_group_head(head) else { return Ok(None) };
 
             let compressed = read(segment, offset + GROUP_HEAD as u64, length)?;
-            self.group = Group::read(&compressed).map(|group| (place, group));
+            self.group = Group::read(&compressed).map(|group| (location, group));
         }
         Ok(self.group.as_ref().map(|(_, group)| group))
     }

@@ -38,17 +38,19 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
     let mut index = Index::new(options.cached_bytes);
     let mut sealed_segments = VecDeque::new();
     let mut open = None;
-    let mut total = 0;
+    let mut total_size = 0;
 
     // All segments use one buffer: allocating memory for each takes longer than reading it.
     let mut buffer = BytesMut::new();
     let mut progress = Progress::begin();
     for (at, number) in numbers.iter().copied().enumerate() {
-        let newest = at + 1 == numbers.len();
+        let is_newest = at + 1 == numbers.len();
         if progress.is_due() {
             tracing::info!(segment = number, read = at, total = numbers.len(), "recovering the log");
         }
-        let found = read_segment(files, number, newest, buffer, &mut progress)?;
+
+        let found = read_segment(files, number, is_newest, buffer, &mut progress)?;
+
         // All checks come before the first change, so a log that is rejected stays as it was.
         let Some(found) = found else {
             check_beginning(&index, numbers[0])?;
@@ -57,8 +59,8 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
         };
 
         let last = replay(&mut index, &found)?;
-        total += found.size;
-        if newest {
+        total_size += found.size;
+        if is_newest {
             check_beginning(&index, numbers[0])?;
             make_end_durable(&found, last)?;
         }
@@ -68,12 +70,16 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
         } else {
             open = Some(OpenSegment { number, file: found.file, size: found.size, at: found.end, last });
         }
+
+        // The records refer to the buffer, which can be reused only when nothing else does.
         drop(found.records);
         buffer = found.bytes.try_into_mut().unwrap_or_default();
     }
+
+    // The last process may have created or removed a segment and ended before it synced the directory.
     files.sync().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
 
-    let size = Arc::new(AtomicU64::new(total));
+    let size = Arc::new(AtomicU64::new(total_size));
     let sync_seconds = metrics::histogram!(LOG_SYNC);
     let newest = open.as_ref().map(|open| open.number).or(sealed_segments.back().map(|sealed| sealed.number));
     let rotation = Arc::new(Rotation::new(newest.unwrap_or_default()));
@@ -98,6 +104,8 @@ fn numbers(files: &dyn Files) -> Result<Vec<u64>, OpenError> {
     let names = files.list().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment::number(name)).collect();
     numbers.sort_unstable();
+
+    // Segments are created and removed one at a time, each with a sync of the directory. So no crash leaves a gap.
     match numbers.windows(2).find(|pair| pair[1] != pair[0] + 1) {
         Some(gap) => Err(damaged(gap[0] + 1, 0, "the segment is missing, but there are newer ones")),
         None => Ok(numbers),
@@ -108,7 +116,7 @@ fn numbers(files: &dyn Files) -> Result<Vec<u64>, OpenError> {
 fn read_segment(
     files: &dyn Files,
     number: u64,
-    newest: bool,
+    is_newest: bool,
     buffer: BytesMut,
     progress: &mut Progress,
 ) -> Result<Option<FoundSegment>, OpenError> {
@@ -117,6 +125,7 @@ fn read_segment(
     let bytes = read_all(&*file, buffer).map_err(failed)?;
     let size = bytes.len() as u64;
     let mut found = FoundSegment { number, file, size, bytes, records: Vec::new(), sealed: false, end: 0 };
+
     loop {
         let offset = found.end;
         let Some(body) = record(&found.bytes, number, offset) else { break };
@@ -127,6 +136,7 @@ fn read_segment(
             _ => None,
         };
         let operations = operations.ok_or_else(|| damaged(number, offset, "the record can't be decoded"))?;
+
         found.records.push((offset + FRAME as u64, operations));
         found.end = offset + (FRAME + body.len()) as u64;
         if format::kind(&body) == Some(RecordKind::Seal) {
@@ -134,12 +144,14 @@ fn read_segment(
             return Ok(Some(found));
         }
     }
-    if !newest {
+
+    if !is_newest {
         return Err(damaged(number, found.end, "the record's checksum is wrong, and newer segments exist"));
     }
+
     // Nothing was ever written after the last byte that is not zero.
     let bad = usize::try_from(found.end).expect("it is within what was read into memory");
-    let end = bad + written(&found.bytes, found.end);
+    let end = bad + written_len(&found.bytes, found.end);
     if let Some(good) = find_record(&found.bytes, number, bad + 1..end.max(bad + 1), progress) {
         tracing::error!(
             segment = number,
@@ -149,12 +161,13 @@ fn read_segment(
         );
         return Err(damaged(number, found.end, "the record's checksum is wrong, and a good one follows it"));
     }
-    Ok(Some(found).filter(|found| !found.records.is_empty()))
+
+    if found.records.is_empty() { Ok(None) } else { Ok(Some(found)) }
 }
 
 /// Number of bytes from `offset` up to the last one that is not zero. Compares whole blocks, because a segment is
 /// mostly zeros.
-fn written(bytes: &Bytes, offset: u64) -> usize {
+fn written_len(bytes: &Bytes, offset: u64) -> usize {
     const ZEROS: [u8; 4096] = [0; 4096];
     let at = usize::try_from(offset).expect("it is within what was read into memory");
     let mut rest = &bytes[at..];
@@ -179,13 +192,15 @@ fn record(bytes: &Bytes, segment: u64, offset: u64) -> Option<Bytes> {
     let at = usize::try_from(offset).ok()?;
     let frame = bytes.get(at..at + FRAME)?;
     let length = usize::try_from(u32::from_le_bytes(frame[..4].try_into().ok()?)).ok()?;
+    // The unused part of a segment is zeros.
     if length == 0 {
         return None;
     }
+
     let body = bytes.get(at + FRAME..at + FRAME + length)?;
     format::kind(body)?;
     let crc = u32::from_le_bytes(frame[4..].try_into().ok()?);
-    (format::checksum(segment, offset, body) == crc).then(|| bytes.slice_ref(body))
+    if format::checksum(segment, offset, body) == crc { Some(bytes.slice_ref(body)) } else { None }
 }
 
 /// Applies the operations of a segment to the index. Returns the index of its last entry.
@@ -222,31 +237,42 @@ fn copied(bytes: &Bytes) -> Bytes {
 /// Checks that only purged entries are missing.
 fn check_beginning(index: &Index, oldest: u64) -> Result<(), OpenError> {
     let Some((first, _)) = index.range() else { return Ok(()) };
-    let begins = index.state().purged.as_ref().map_or(0, |purged| purged.index + 1);
-    let fits = first == begins || (index.state().purged.is_none() && first <= 1);
-    if fits { Ok(()) } else { Err(damaged(oldest, 0, "entries before its first one are missing")) }
+    let purged = index.state().purged.as_ref();
+    let is_complete = match purged {
+        Some(purged) => first == purged.index + 1,
+        None => first <= 1,
+    };
+
+    if is_complete { Ok(()) } else { Err(damaged(oldest, 0, "entries before its first one are missing")) }
 }
 
 /// Makes the end of the newest segment durable: its last intact record, and zeros in place of an incomplete one.
 fn make_end_durable(found: &FoundSegment, last: u64) -> Result<(), OpenError> {
     let failed = |source| OpenError::Io { file: segment::name(found.number), source };
-    let torn = if found.sealed { 0 } else { written(&found.bytes, found.end) };
-    if torn > 0 {
+
+    // An incomplete record is erased, because a shorter one would overwrite only its beginning. The next recovery
+    // would find the rest.
+    let torn_bytes = if found.sealed { 0 } else { written_len(&found.bytes, found.end) };
+    if torn_bytes > 0 {
         tracing::warn!(
             segment = found.number,
             at = found.end,
-            bytes = torn,
+            bytes = torn_bytes,
             last,
             "dropped an incomplete record at the end of the log; it was never acknowledged"
         );
-        found.file.write_at(&vec![0; torn], found.end).map_err(failed)?;
+        found.file.write_at(&vec![0; torn_bytes], found.end).map_err(failed)?;
     }
-    let body = found.records.last().map_or(found.end, |(body, _)| *body);
-    let record = body.saturating_sub(FRAME as u64);
-    found.file.rewrite_at(&found.bytes[record as usize..found.end as usize], record).map_err(failed)?;
+
+    // The last record may be intact only in the page cache, and this member is about to rely on it.
+    let body_offset = found.records.last().map_or(found.end, |(offset, _)| *offset);
+    let record_offset = body_offset.saturating_sub(FRAME as u64);
+    let last_record = &found.bytes[record_offset as usize..found.end as usize];
+    found.file.rewrite_at(last_record, record_offset).map_err(failed)?;
     found.file.sync().map_err(failed)
 }
 
+/// Removes the newest segment, whose creation was interrupted.
 fn discard(files: &dyn Files, number: u64) -> Result<(), OpenError> {
     let removed = files.remove(&segment::name(number)).and_then(|()| files.sync());
     removed.map_err(|source| OpenError::Io { file: segment::name(number), source })

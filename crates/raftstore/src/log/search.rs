@@ -23,16 +23,18 @@ pub(super) fn find_record(
     let checksums = LazyCell::new(|| RangeChecksum::new(bytes));
     let first = range.start;
     let total = range.len();
+
     for start in range {
         if (start - first).is_multiple_of(REPORT_EVERY) && progress.is_due() {
             let searched = start - first;
             tracing::info!(segment, searched, total, "searching for intact records behind an incomplete one");
         }
+
         let Some((length, crc)) = frame(&bytes[start..]) else { continue };
         let body = start + FRAME..start + FRAME + length;
         let position_crc = format::position_checksum(segment, start as u64, length);
-        if checksums.append(position_crc, body.start, body.end) == crc && is_batch_or_seal(&bytes.slice(body))
-        {
+        let is_intact = checksums.append(position_crc, body.start, body.end) == crc;
+        if is_intact && is_batch_or_seal(&bytes.slice(body)) {
             return Some(start);
         }
     }
@@ -43,8 +45,10 @@ pub(super) fn find_record(
 fn frame(bytes: &[u8]) -> Option<(usize, u32)> {
     let (frame, rest) = bytes.split_at_checked(FRAME)?;
     let length = usize::try_from(u32::from_le_bytes(frame[..4].try_into().ok()?)).ok()?;
+    let crc = u32::from_le_bytes(frame[4..].try_into().ok()?);
+
     let body = rest.get(..length)?;
-    format::may_be_body(body).then_some((length, u32::from_le_bytes(frame[4..].try_into().ok()?)))
+    if format::may_be_body(body) { Some((length, crc)) } else { None }
 }
 
 fn is_batch_or_seal(body: &Bytes) -> bool {

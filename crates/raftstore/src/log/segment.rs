@@ -65,8 +65,8 @@ pub(super) fn number(name: &str) -> Option<u64> {
 }
 
 impl Segments {
-    /// Writes a record and syncs it; begins a new segment when the open one is full or ended. `last` is the index of the last
-    /// entry in the record, 0 when it has none; `before` is the hard state before it.
+    /// Writes a record and syncs it; begins a new segment when the open one is full or ended. `last` is the index of
+    /// the last entry in the record, 0 when it has none; `before` is the hard state before it.
     pub(super) fn write(
         &mut self,
         files: &dyn Files,
@@ -77,15 +77,20 @@ impl Segments {
         backlog: &Backlog,
     ) -> io::Result<Written> {
         let length = record.len() as u64;
+        // The space of the seal stays free, so that a segment can be sealed on a full disk.
         let is_full = |open: &OpenSegment| open.at + length + SEAL > open.size;
         if self.open.as_ref().is_none_or(|open| is_full(open) || self.rotation.is_ended(open.number)) {
             self.begin_next(files, options, length, before, backlog)?;
         }
+
+        // Each record is synced before the next one is written. So only the last one can be incomplete after a
+        // crash, which is how recovery tells a crash from damage.
         let open = self.open.as_mut().expect("a segment is open");
         let offset = open.at;
         open.file.write_at(&record.finish(open.number, offset), offset)?;
         timed(&self.sync_seconds, || open.file.sync())?;
         backlog.note_sync();
+
         open.at += length;
         open.last = open.last.max(last);
         Ok(Written { segment: SegmentFile { number: open.number, file: Arc::clone(&open.file) }, offset })
@@ -99,24 +104,32 @@ impl Segments {
         before: &HardState,
         backlog: &Backlog,
     ) -> io::Result<()> {
+        // The seal is durable before the next segment exists: recovery takes an older segment without one for damage.
         if let Some(open) = &self.open {
             open.file
                 .write_at(&RecordBuilder::new(RecordKind::Seal).finish(open.number, open.at), open.at)?;
             open.file.sync()?;
             backlog.note_sync();
         }
+
         if let Some(open) = self.open.take() {
             self.sealed.push_back(SealedSegment { number: open.number, size: open.size, last: open.last });
         }
-        let number = self.sealed.back().map_or(1, |full| full.number + 1);
+
+        let number = self.sealed.back().map_or(1, |sealed| sealed.number + 1);
+        // The header repeats the hard state, so that it survives the removal of the older segments.
         let header = RecordBuilder::header(number, before).finish(number, 0);
         let at = header.len() as u64;
+
+        // A crash here can leave a segment without a header, which recovery removes. The directory is synced before
+        // the first batch is written: a power loss would otherwise lose the file with acknowledged entries in it.
         let (size, file) = create(files, &name(number), options.segment_bytes, at + length + SEAL)?;
         file.write_at(&header, 0)?;
         file.sync()?;
         backlog.note_sync();
         files.sync()?;
         backlog.note_sync();
+
         self.size.fetch_add(size, Ordering::Relaxed);
         self.open = Some(OpenSegment { number, file, size, at, last: 0 });
         self.rotation.note_created(number);
@@ -131,13 +144,14 @@ impl Segments {
         purged: u64,
         backlog: &Backlog,
     ) -> io::Result<()> {
-        while let Some(full) = self.sealed.front().filter(|full| full.last <= purged) {
-            files.remove(&name(full.number))?;
+        while let Some(oldest) = self.sealed.front().filter(|oldest| oldest.last <= purged) {
+            files.remove(&name(oldest.number))?;
             CrashPoint::LogSegmentRemoved.reach();
             files.sync()?;
             backlog.note_sync();
-            self.size.fetch_sub(full.size, Ordering::Relaxed);
-            self.rotation.note_removed(full.number);
+
+            self.size.fetch_sub(oldest.size, Ordering::Relaxed);
+            self.rotation.note_removed(oldest.number);
             self.sealed.pop_front();
         }
         Ok(())
@@ -150,7 +164,7 @@ fn create(files: &dyn Files, name: &str, size: u64, needed: u64) -> io::Result<(
     let mut size = size.max(needed);
     loop {
         match files.create(name, size) {
-            Err(error) if is_full(&error) && size > needed => {
+            Err(error) if is_disk_full(&error) && size > needed => {
                 size = needed.max(size / 4);
             }
             created => return Ok((size, created?)),
@@ -158,6 +172,6 @@ fn create(files: &dyn Files, name: &str, size: u64, needed: u64) -> io::Result<(
     }
 }
 
-fn is_full(error: &io::Error) -> bool {
+fn is_disk_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

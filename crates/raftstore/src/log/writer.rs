@@ -30,7 +30,7 @@ pub(super) enum Command {
     /// Entries, and the number of the first in the index.
     Append {
         entries: Vec<Entry>,
-        numbered: u64,
+        first_number: u64,
     },
     Vote(Bytes),
     Truncate(u64),
@@ -77,7 +77,8 @@ impl Writer {
         let size = Arc::clone(&segments.size);
         let durable = index.read().state().clone();
         let backlog = Arc::new(Backlog::new(options.queue));
-        let work = WriterState {
+
+        let state = WriterState {
             files,
             options,
             index,
@@ -89,29 +90,34 @@ impl Writer {
             compressor: Compressor::default(),
             backlog: Arc::clone(&backlog),
         };
+
         let driver = if executor::is_simulated() {
-            SimulatedWriter { work, waiting }.start()
+            SimulatedWriter { state, waiting }.start()
         } else {
-            let run = move || work.run(&waiting);
+            let run = move || state.run(&waiting);
             let thread = std::thread::Builder::new().name("log".to_owned()).spawn(run);
             let thread = thread.expect("a process that can't start its log's thread can't do anything");
             Driver::Thread(Some(thread))
         };
+
         Writer { commands: Some(commands), committed: None, driver, size, backlog }
     }
 
     /// Queues a command; blocks while the queue is full.
     pub(super) fn send(&mut self, command: Command, callback: Callback) {
+        // Counted first: the writer may complete the command as soon as it is queued.
         self.backlog.add();
         let waiting = Waiting { committed: self.committed.take(), command, callback };
         let unsent = match &self.commands {
             Some(commands) => commands.send(waiting).err().map(|unsent| unsent.0),
             None => Some(waiting),
         };
+
         if let Some(unsent) = unsent {
             self.backlog.complete(1);
             (unsent.callback)(Err(LogError::Closed));
         }
+
         if let Driver::Task { notifier, .. } = &self.driver {
             notifier.notify_one();
         }
@@ -133,7 +139,9 @@ impl Writer {
 
 impl Drop for Writer {
     fn drop(&mut self) {
+        // This closes the channel. The thread ends when it has written what is in it.
         self.commands = None;
+
         match &mut self.driver {
             Driver::Thread(thread) => {
                 if thread.take().is_some_and(|thread| thread.join().is_err()) {
@@ -153,7 +161,7 @@ impl std::fmt::Debug for Writer {
 
 /// The writer of a simulation.
 struct SimulatedWriter {
-    work: WriterState,
+    state: WriterState,
     waiting: Receiver<Waiting>,
 }
 
@@ -178,7 +186,7 @@ impl SimulatedWriter {
 
     fn take_all(&mut self) {
         while let Ok(first) = self.waiting.try_recv() {
-            self.work.record(first, &self.waiting);
+            self.state.write_queued(first, &self.waiting);
         }
     }
 }
@@ -227,15 +235,16 @@ struct BatchEntry {
 impl WriterState {
     fn run(mut self, waiting: &Receiver<Waiting>) {
         while let Ok(first) = waiting.recv() {
-            self.record(first, waiting);
+            self.write_queued(first, waiting);
         }
     }
 
     /// Writes queued commands in order until a record is full or the queue is empty.
-    fn record(&mut self, first: Waiting, waiting: &Receiver<Waiting>) {
+    fn write_queued(&mut self, first: Waiting, waiting: &Receiver<Waiting>) {
         let mut batch = Batch::new(&self.durable);
         let mut next = Some(first);
         let mut commands = 0;
+
         while let Some(Waiting { committed, command, callback }) = next {
             commands += 1;
             if committed.is_some() {
@@ -261,7 +270,7 @@ impl WriterState {
         }
 
         match command {
-            Command::Append { entries, numbered } => return self.append(batch, &entries, numbered),
+            Command::Append { entries, first_number } => return self.append(batch, &entries, first_number),
             Command::Vote(vote) => {
                 batch.record.vote(&vote);
                 batch.after.vote = Some(vote);
@@ -279,12 +288,12 @@ impl WriterState {
 
     /// Adds entries, in as many records as they need. Each full record is synced before the next one is written,
     /// because recovery takes an invalid record before a valid one for damage.
-    fn append(&mut self, mut batch: Batch, entries: &[Entry], numbered: u64) -> Batch {
+    fn append(&mut self, mut batch: Batch, entries: &[Entry], first_number: u64) -> Batch {
         let bytes: usize = entries.iter().map(RecordBuilder::entry_len).sum();
         batch.record.reserve(bytes.min(self.options.batch_bytes) + COMMITTED_BYTES);
         batch.entries.reserve(entries.len());
 
-        for (number, entry) in (numbered..).zip(entries) {
+        for (number, entry) in (first_number..).zip(entries) {
             if !batch.has_space(entry, self.options.batch_bytes) {
                 self.finish(batch);
                 batch = Batch::new(&self.durable);
@@ -314,11 +323,15 @@ impl WriterState {
         }
     }
 
+    /// Writes and syncs a batch, then calls its callbacks.
     fn finish(&mut self, mut batch: Batch) {
         self.end_group(&mut batch);
 
         let callbacks = std::mem::take(&mut batch.callbacks);
         let first = batch.entries.first().map(|entry| entry.index);
+
+        // A failure is final. After a failed sync Linux may have dropped the bytes, and would report success for the
+        // next one: a later entry would be acknowledged although an earlier one is lost.
         let outcome = match &self.failed {
             Some(error) => Err(LogError::Failed(Arc::clone(error))),
             None => self.write(batch).map_err(|error| {
@@ -328,8 +341,9 @@ impl WriterState {
                 LogError::Failed(error)
             }),
         };
-        for done in callbacks {
-            done(outcome.clone());
+
+        for callback in callbacks {
+            callback(outcome.clone());
         }
     }
 
@@ -338,6 +352,7 @@ impl WriterState {
             batch.record.committed(&committed);
             batch.after.committed = Some(committed);
         }
+
         let last = batch.entries.iter().map(|entry| entry.index).max().unwrap_or_default();
         let written = self.segments.write(
             &*self.files,
@@ -347,6 +362,8 @@ impl WriterState {
             &self.durable,
             &self.backlog,
         )?;
+
+        // Only now may the cache drop these payloads: until the sync, readers have no other copy.
         let mut index = self.index.write();
         for entry in batch.entries {
             let position = entry.position.after(written.offset);
@@ -354,10 +371,14 @@ impl WriterState {
         }
         index.trim();
         drop(index);
+
         if self.durable.purged != batch.after.purged {
             CrashPoint::LogPurgeRecorded.reach();
         }
         self.durable = batch.after;
+
+        // Segments are removed only after their purge is durable. Otherwise recovery would miss their entries, and
+        // take that for damage. Those that a crash leaves behind are removed after the next write.
         match &self.durable.purged {
             Some(purged) => self.segments.remove_up_to(&*self.files, purged.index, &self.backlog),
             None => Ok(()),
