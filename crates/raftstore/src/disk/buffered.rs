@@ -59,6 +59,7 @@ impl BufferedDisk {
             pending.add(batch, false);
             return Ok(());
         };
+
         let bytes = pending.bytes + size(&batch);
         let free = free().map_err(|error| DiskError::system("can't be measured", error.to_string()))?;
         if free < FREE_MIN + FREE_PER_BYTE * bytes && bytes <= PENDING_MAX {
@@ -71,9 +72,13 @@ impl BufferedDisk {
             pending.add(batch, true);
             return Ok(());
         }
+
         if self.is_written.load(Ordering::Acquire) {
             return disk.write(batch);
         }
+
+        // One batch, so that the disk never has a later change without the pending ones. The lock is held until it is
+        // written, so that readers find each change in one of the two places.
         let changes = std::mem::take(&mut pending.changes).into_iter().chain(batch.changes).collect();
         pending.bytes = 0;
         disk.write(Batch { changes, ..batch })?;
@@ -126,16 +131,20 @@ impl Disk for BufferedDisk {
         if from >= to {
             return Ok(());
         }
+
         let mut pending = self.pending_in(from, to).into_iter().peekable();
         let mut ended = false;
         if let Some(disk) = self.disk() {
             disk.scan(from, to, &mut |key, value| {
-                while let Some((earlier, change)) = pending.next_if(|(changed, _)| changed.as_slice() < key) {
-                    if change.is_some_and(|value| visit(&earlier, &value).is_break()) {
+                while let Some((changed_key, change)) =
+                    pending.next_if(|(changed, _)| changed.as_slice() < key)
+                {
+                    if change.is_some_and(|value| visit(&changed_key, &value).is_break()) {
                         ended = true;
                         return ControlFlow::Break(());
                     }
                 }
+
                 let visited = match pending.next_if(|(changed, _)| changed.as_slice() == key) {
                     Some((_, Some(value))) => visit(key, &value),
                     Some((_, None)) => ControlFlow::Continue(()),
@@ -145,6 +154,7 @@ impl Disk for BufferedDisk {
                 visited
             })?;
         }
+
         if !ended {
             for (key, value) in pending {
                 if value.is_some_and(|value| visit(&key, &value).is_break()) {
@@ -215,13 +225,13 @@ mod tests {
         Batch { changes: changes.iter().map(change).collect(), ..Batch::default() }
     }
 
-    fn content(disk: &dyn Disk, most: usize) -> String {
+    fn content(disk: &dyn Disk, limit: usize) -> String {
         let mut found = Vec::new();
         disk.scan(b"a", b"z", &mut |key, value| {
             let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
             assert_eq!(disk.get(key).unwrap().as_deref(), Some(value));
             found.push(format!("{}={}", text(key), text(value)));
-            if found.len() == most { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if found.len() == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })
         .unwrap();
         found.join(" ")
@@ -229,25 +239,28 @@ mod tests {
 
     #[test]
     fn pending_changes_are_readable_and_written_once_there_is_space() {
-        let below = MemoryDisk::default();
+        let inner_disk = MemoryDisk::default();
         let free = Arc::new(AtomicU64::new(u64::MAX >> 1));
         let measured = Arc::clone(&free);
         let disk = BufferedDisk::new(
-            Box::new(below.clone()),
+            Box::new(inner_disk.clone()),
             Box::new(move || Ok(measured.load(Ordering::Relaxed))),
         );
         disk.write(batch(&[("b", Some("1")), ("d", Some("1")), ("f", Some("1"))])).unwrap();
+
         free.store(FREE_MIN - 1, Ordering::Relaxed);
         disk.write(batch(&[("a", Some("2")), ("b", None), ("d", Some("2")), ("g", Some("2"))])).unwrap();
         disk.write(batch(&[("g", None), ("e", Some("3"))])).unwrap();
         disk.flush().unwrap();
+
         assert_eq!(content(&disk, 9), "a=2 d=2 e=3 f=1");
         assert_eq!((content(&disk, 1), content(&disk, 3)), ("a=2".to_owned(), "a=2 d=2 e=3".to_owned()));
         assert_eq!(disk.get(b"b").unwrap(), None);
-        assert_eq!(content(&below, 9), "b=1 d=1 f=1", "nothing is written to a full disk");
+        assert_eq!(content(&inner_disk, 9), "b=1 d=1 f=1", "nothing is written to a full disk");
+
         free.store(u64::MAX >> 1, Ordering::Relaxed);
         disk.write(batch(&[("h", Some("4"))])).unwrap();
-        for disk in [&disk as &dyn Disk, &below] {
+        for disk in [&disk as &dyn Disk, &inner_disk] {
             assert_eq!(content(disk, 9), "a=2 d=2 e=3 f=1 h=4");
         }
     }
@@ -256,6 +269,7 @@ mod tests {
     fn an_in_memory_disk_keeps_no_removed_keys() {
         let disk = BufferedDisk::in_memory();
         disk.write(batch(&[("b", Some("1")), ("c", Some("12"))])).unwrap();
+
         disk.write(batch(&[("b", None), ("c", Some("1"))])).unwrap();
         assert_eq!((content(&disk, 9), disk.size().unwrap()), ("c=1".to_owned(), 2));
         assert!(disk.is_temporary());

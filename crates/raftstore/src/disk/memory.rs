@@ -51,7 +51,7 @@ impl MemoryVolume {
         self.0.lock().aside.clone()
     }
 
-    /// A copy as another process finds it or, with `keeps`, as it is after a power loss, see
+    /// A copy as another process finds it or, with `keep`, as it is after a power loss, see
     /// [`MemoryDisk::lose_power`]. Later writes to the original don't change it. Disks that were set aside are not
     /// copied.
     pub fn left_behind(&self, keep: Option<&mut dyn FnMut() -> bool>) -> MemoryVolume {
@@ -65,10 +65,14 @@ impl MemoryVolume {
             };
             MemoryDisk(Arc::new(Mutex::new(copy)))
         };
+
         let disks: Vec<MemoryDisk> = self.0.lock().disks.iter().map(copy).collect();
         if let Some(keeps) = keep {
-            disks.iter().for_each(|disk| disk.lose_power(&mut *keeps));
+            for disk in &disks {
+                disk.lose_power(&mut *keeps);
+            }
         }
+
         MemoryVolume(Arc::new(Mutex::new(Disks { disks, aside: None, is_full: self.0.lock().is_full })))
     }
 
@@ -88,12 +92,14 @@ impl MemoryDisk {
     pub fn lose_power(&self, mut keeps: impl FnMut() -> bool) {
         let mut content = self.0.lock();
         content.fails_after = None;
+
         let mut now = std::mem::take(&mut content.flushed);
         for batch in std::mem::take(&mut content.unflushed) {
             if keeps() {
                 apply(&mut now, batch);
             }
         }
+
         content.flushed = now.clone();
         content.now = now;
     }
@@ -121,12 +127,14 @@ impl Disk for MemoryDisk {
         if from >= to {
             return Ok(());
         }
+
         // Copied, so that the visitor can use the disk.
         let found: Vec<(Vec<u8>, Vec<u8>)> = {
             let content = self.0.lock();
             let range = content.now.range(from.to_vec()..to.to_vec());
             range.map(|(key, value)| (key.clone(), value.clone())).collect()
         };
+
         for (key, value) in found {
             if visit(&key, &value).is_break() {
                 break;
@@ -141,9 +149,10 @@ impl Disk for MemoryDisk {
             Some(0) => {
                 return Err(DiskError::system("can't be written", "the disk failed"));
             }
-            Some(left) => *left -= 1,
+            Some(remaining) => *remaining -= 1,
             None => {}
         }
+
         content.unflushed.push(batch.clone());
         apply(&mut content.now, batch);
         Ok(())
@@ -189,7 +198,7 @@ impl Volume for MemoryVolume {
     }
 
     fn free(&self) -> Result<Option<u64>, DiskError> {
-        Ok(self.0.lock().is_full.then_some(0))
+        if self.0.lock().is_full { Ok(Some(0)) } else { Ok(None) }
     }
 
     fn retire(&self) -> Result<(), DiskError> {
@@ -208,9 +217,10 @@ impl Volume for MemoryVolume {
 
 fn apply(map: &mut Map, batch: Batch) {
     for (key, value) in batch.changes {
-        match value {
-            Some(value) => drop(map.insert(key, value)),
-            None => drop(map.remove(&key)),
+        if let Some(value) = value {
+            map.insert(key, value);
+        } else {
+            map.remove(&key);
         }
     }
 }

@@ -34,14 +34,14 @@ impl Span {
             Span::Between(_, end) => Span::Between(start, end.clone()),
             Span::From(_) => Span::From(start),
             // An empty span.
-            Span::Key(one) => Span::Between(start, one.clone()),
+            Span::Key(only_key) => Span::Between(start, only_key.clone()),
         }
     }
 
     /// Whether the span contains `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         match self {
-            Span::Key(one) => one == key,
+            Span::Key(only_key) => only_key == key,
             Span::Between(start, end) => start.as_ref() <= key && key < end.as_ref(),
             Span::From(start) => start.as_ref() <= key,
         }
@@ -51,9 +51,10 @@ impl Span {
     pub fn overlaps(&self, other: &Span) -> bool {
         let (start, end) = self.ends();
         let (other_start, other_end) = other.ends();
-        let before =
+
+        let ends_before =
             |end: &Option<Vec<u8>>, start: &[u8]| end.as_ref().is_some_and(|end| end.as_slice() <= start);
-        !before(&end, other_start) && !before(&other_end, start)
+        !ends_before(&end, other_start) && !ends_before(&other_end, start)
     }
 
     /// First key, and the key after the last; `None` without an end.
@@ -100,6 +101,7 @@ impl<'a> IndexedKey<'a> {
             None => *versions.live()?,
             Some(revision) => *versions.live_at(revision)?,
         };
+
         let is_newest = version.at == versions.latest().at;
         let value = if is_newest { entry.value() } else { None };
 
@@ -135,10 +137,13 @@ impl KeyIndex {
         self.keys.get(key)?.versions().before(revision).copied()
     }
 
-    /// Visits the versions of up to `steps` keys from `from` on. Returns the key to continue with, or `None` at the end.
+    /// Visits the versions of up to `steps` keys from `from` on. Returns the key to continue with, or `None` at the
+    /// end.
     pub fn walk(&self, from: &[u8], steps: usize, mut visit: impl FnMut(&KeyVersions)) -> Option<Bytes> {
         let mut keys = self.keys.range(from, Bound::Unbounded);
-        keys.by_ref().take(steps).for_each(|(_, entry)| visit(&entry.versions()));
+        for (_, entry) in keys.by_ref().take(steps) {
+            visit(&entry.versions());
+        }
         keys.next().map(|(key, _)| key.to_bytes())
     }
 
@@ -151,12 +156,12 @@ impl KeyIndex {
         let is_shared = self.keeps_values && !version.is_deletion();
         let value = if is_shared { Bytes::copy_from_slice(&record.value) } else { record.value.clone() };
         // Keys with a lease are Events, which no watch cache takes. A start would load all of them for a minute.
-        let kept = if is_shared && version.lease == 0 { Some(value.clone()) } else { None };
+        let kept_value = if is_shared && version.lease == 0 { Some(value.clone()) } else { None };
 
         match self.keys.get_mut(&record.key) {
             Some(entry) if entry.versions().latest().at.revision >= version.at.revision => return None,
-            Some(entry) => entry.push(version, bytes, kept),
-            None => self.keys.insert(&record.key, IndexEntry::new(version, bytes, kept)),
+            Some(entry) => entry.push(version, bytes, kept_value),
+            None => self.keys.insert(&record.key, IndexEntry::new(version, bytes, kept_value)),
         }
 
         Some(Record { key: Bytes::copy_from_slice(&record.key), value, version })
@@ -169,11 +174,11 @@ impl KeyIndex {
         revision: u64,
         from: &[u8],
         steps: usize,
-        mut forgotten: impl FnMut(SizedChange),
+        mut on_removed: impl FnMut(SizedChange),
     ) -> Option<Bytes> {
         let mut removed = Vec::new();
         let next = self.walk_mut(from, steps, |key, entry| {
-            if entry.versions.compact(revision, &mut forgotten) {
+            if entry.versions.compact(revision, &mut on_removed) {
                 removed.push(key.to_bytes());
             }
         });
@@ -233,12 +238,15 @@ mod tests {
     fn spans_with_common_keys_overlap() {
         let key = |text| Span::Key(bytes(text));
         let between = |start, end| Span::Between(bytes(start), bytes(end));
-        assert!(key("a").overlaps(&key("a")) && !key("a").overlaps(&key("b")));
-        assert!(between("a", "c").overlaps(&key("b")) && !between("a", "c").overlaps(&key("c")));
-        assert!(
-            !between("a", "c").overlaps(&between("c", "d")) && between("a", "d").overlaps(&between("c", "e"))
-        );
-        assert!(Span::From(bytes("m")).overlaps(&key("z")) && !Span::From(bytes("m")).overlaps(&key("a")));
+
+        assert!(key("a").overlaps(&key("a")));
+        assert!(!key("a").overlaps(&key("b")));
+        assert!(between("a", "c").overlaps(&key("b")));
+        assert!(!between("a", "c").overlaps(&key("c")));
+        assert!(!between("a", "c").overlaps(&between("c", "d")));
+        assert!(between("a", "d").overlaps(&between("c", "e")));
+        assert!(Span::From(bytes("m")).overlaps(&key("z")));
+        assert!(!Span::From(bytes("m")).overlaps(&key("a")));
         assert!(Span::of(&bytes("k"), &bytes("\0")).contains(b"z"));
     }
 
@@ -266,14 +274,16 @@ mod tests {
             };
             index.push(&Record { key: bytes(key), value: Bytes::new(), version }).unwrap();
         }
-        let mut forgotten = Vec::new();
+
+        let mut removed = Vec::new();
         let mut from = Some(Bytes::new());
         while let Some(key) = from {
-            from = index.compact(7, &key, 1, |change| forgotten.push(change.at.revision));
+            from = index.compact(7, &key, 1, |change| removed.push(change.at.revision));
         }
-        assert_eq!(forgotten, [2, 3, 6]);
-        let left: Vec<_> =
+
+        assert_eq!(removed, [2, 3, 6]);
+        let remaining: Vec<_> =
             index.range(&Span::From(bytes("a")), None).map(|found| found.key.to_bytes()).collect();
-        assert_eq!(left, [bytes("a"), bytes("c")]);
+        assert_eq!(remaining, [bytes("a"), bytes("c")]);
     }
 }

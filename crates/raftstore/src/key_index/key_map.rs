@@ -1,8 +1,8 @@
-//! Sorted map for millions of keys that have long common prefixes, as an hour of Events has. With a `BTreeMap` of single
-//! keys, pointers, allocations and prefixes would take four times the memory of what differs between them.
+//! Sorted map for millions of keys that have long common prefixes, as an hour of Events has. With a `BTreeMap` of
+//! single keys, pointers, allocations and prefixes would take four times the memory of what differs between them.
 //!
-//! Leaves are split when they are full, and removed when they are empty. They are never merged: a leaf with a single key
-//! costs about as much as that key would in a `BTreeMap`.
+//! Leaves are split when they are full, and removed when they are empty. They are never merged: a leaf with a single
+//! key costs about as much as that key would in a `BTreeMap`.
 
 use super::packed_keys::{PackedKey, PackedKeys, release, reserve};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ const LEAF_BYTES: usize = 16 << 10;
 /// Values by key, in the order of the keys.
 #[derive(Clone, Debug)]
 pub struct KeyMap<V> {
-    /// A leaf has the keys from its lower bound to that of the next one. None is empty.
+    /// A leaf has the keys from its lower bound to that of the next one. No leaf is empty.
     leaves: BTreeMap<Box<[u8]>, Box<Leaf<V>>>,
     len: usize,
 }
@@ -73,7 +73,9 @@ impl<V> KeyMap<V> {
             Included(end) | Excluded(end) => start < end,
             Unbounded => true,
         };
-        let later = has_later_keys.then(|| self.leaves.range::<[u8], _>((Excluded(start), end)));
+        // `BTreeMap::range` panics if the range is reversed.
+        let later =
+            if has_later_keys { Some(self.leaves.range::<[u8], _>((Excluded(start), end))) } else { None };
         let leaves = self.leaf(start).into_iter().chain(later.into_iter().flatten().map(|(_, leaf)| &**leaf));
 
         leaves.flat_map(move |leaf| {
@@ -97,9 +99,11 @@ impl<V> KeyMap<V> {
     /// Adds a key, or replaces its value.
     pub fn insert(&mut self, key: &[u8], value: V) {
         let Some((_, leaf)) = self.leaf_mut(key) else {
+            // No leaf begins at or before the key. The empty bound is before all keys.
             let first = Leaf { keys: PackedKeys::default(), values: Vec::new() };
             self.leaves.insert(Box::default(), Box::new(first));
-            return self.insert(key, value);
+            self.insert(key, value);
+            return;
         };
 
         let position = match leaf.keys.search(key) {
@@ -109,6 +113,7 @@ impl<V> KeyMap<V> {
             }
             Err(position) => position,
         };
+
         leaf.keys.insert(position, key);
         reserve(&mut leaf.values, 1);
         leaf.values.insert(position, value);
@@ -214,6 +219,7 @@ mod tests {
                     model.remove(removed);
                 }
             }
+
             assert_eq!((map.len(), map.get(&end)), (model.len(), model.get(&end)), "step {step}");
             assert_eq!(map.get_mut(&start), model.get_mut(&start), "step {step}");
             most_leaves = most_leaves.max(map.leaves.len());
@@ -238,6 +244,7 @@ mod tests {
                 map.range(start, end).map(|(key, value)| (key.to_bytes().to_vec(), *value)).collect();
             assert_eq!(found, expected(end));
         }
+
         let found: Vec<_> =
             map.range_mut(start).map(|(key, value)| (key.to_bytes().to_vec(), *value)).collect();
         assert_eq!(found, expected(Unbounded));
@@ -249,6 +256,7 @@ mod tests {
         for number in 0..100 {
             map.insert(&[vec![b'k'; LEAF_BYTES], vec![number]].concat(), ());
         }
+
         assert_eq!(map.leaves.len(), 100);
     }
 }

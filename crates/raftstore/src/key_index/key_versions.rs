@@ -86,6 +86,7 @@ impl KeyVersions {
     /// When the version is not newer than all others.
     pub fn push(&mut self, version: Version, bytes: u32) {
         assert!(self.latest.revision() < version.at.revision, "a key changes at most once in a revision");
+
         let before = std::mem::replace(&mut self.latest, SizedVersion { version, bytes });
         match &mut self.older {
             Some(older) => older.push(before),
@@ -94,10 +95,10 @@ impl KeyVersions {
         }
     }
 
-    /// Removes the versions that neither a read nor a watch at `revision` or later can see, and calls `forgotten` for
+    /// Removes the versions that neither a read nor a watch at `revision` or later can see, and calls `on_removed` for
     /// each. Returns whether no version is left.
-    pub fn compact(&mut self, revision: u64, forgotten: impl FnMut(SizedChange)) -> bool {
-        self.compacted(revision).for_each(forgotten);
+    pub fn compact(&mut self, revision: u64, on_removed: impl FnMut(SizedChange)) -> bool {
+        self.compacted(revision).for_each(on_removed);
 
         let count = self.compacted_count(revision);
         if count > self.older().len() {
@@ -185,7 +186,9 @@ mod tests {
 
     fn chain(versions: &[Version]) -> KeyVersions {
         let mut chain = KeyVersions::new(versions[0], 1);
-        versions[1..].iter().for_each(|version| chain.push(*version, 1));
+        for version in &versions[1..] {
+            chain.push(*version, 1);
+        }
         chain
     }
 
@@ -202,16 +205,20 @@ mod tests {
         for revision in 1..=10 {
             let whole = chain(&[put(2), put(4), deleted(6), put(8), deleted(9)]);
             let mut compacted = whole.clone();
-            let mut forgotten = Vec::new();
-            let gone = compacted.compact(revision, |change| forgotten.push(change.at.revision));
-            assert_eq!(gone, revision > 9, "{revision}");
+            let mut removed = Vec::new();
+
+            let is_empty = compacted.compact(revision, |change| removed.push(change.at.revision));
+            assert_eq!(is_empty, revision > 9, "{revision}");
+
             for at in revision..12 {
-                let left = if gone { None } else { compacted.live_at(at) };
-                assert_eq!(left, whole.live_at(at), "compacted at {revision}, read at {at}");
+                let remaining = if is_empty { None } else { compacted.live_at(at) };
+                assert_eq!(remaining, whole.live_at(at), "compacted at {revision}, read at {at}");
             }
-            let kept: Vec<Version> = if gone { Vec::new() } else { compacted.iter().copied().collect() };
-            assert_eq!(forgotten.len() + kept.len(), 5);
+
+            let kept: Vec<Version> = if is_empty { Vec::new() } else { compacted.iter().copied().collect() };
+            assert_eq!(removed.len() + kept.len(), 5);
             assert!(whole.visible(revision).eq(&kept), "{revision}");
+
             // A change at the compacted revision itself can still be watched.
             let changed = whole.iter().find(|version| version.at.revision == revision);
             assert!(changed.is_none_or(|version| kept.contains(version)), "{revision}");

@@ -29,7 +29,7 @@ struct Difference<'a> {
     rest: &'a [u8],
 }
 
-/// A place between two keys.
+/// A position between two keys.
 #[derive(Clone, Default)]
 struct Cursor {
     /// The key before it; empty at the beginning.
@@ -118,7 +118,7 @@ impl PackedKeys {
         (separator.into(), PackedKeys(upper))
     }
 
-    /// The place after `count` keys.
+    /// The cursor after `count` keys.
     fn cursor(&self, count: usize) -> Cursor {
         let mut cursor = Cursor::default();
         for _ in 0..count {
@@ -171,8 +171,8 @@ fn pack(previous: &[u8], key: &[u8]) -> Vec<u8> {
     packed
 }
 
-fn common_prefix_len(one: &[u8], other: &[u8]) -> usize {
-    one.iter().zip(other).take_while(|(one, other)| one == other).count()
+fn common_prefix_len(left: &[u8], right: &[u8]) -> usize {
+    left.iter().zip(right).take_while(|(left, right)| left == right).count()
 }
 
 /// Makes room for more items. A vector would double its capacity, and leave a third of the index empty.

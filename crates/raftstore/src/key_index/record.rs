@@ -51,10 +51,12 @@ impl Record {
         bytes.extend_from_slice(&self.version.created.to_le_bytes());
         bytes.extend_from_slice(&self.version.version.to_le_bytes());
         bytes.extend_from_slice(&self.version.lease.to_le_bytes());
-        let length = u32::try_from(self.key.len()).expect("keys are bounded by the size of a request");
-        bytes.extend_from_slice(&length.to_le_bytes());
+
+        let key_length = u32::try_from(self.key.len()).expect("keys are bounded by the size of a request");
+        bytes.extend_from_slice(&key_length.to_le_bytes());
         bytes.extend_from_slice(&self.key);
         bytes.extend_from_slice(&self.value);
+
         let crc = checksum(self.version.at, &bytes[start..]);
         bytes.extend_from_slice(&crc.to_le_bytes());
     }
@@ -64,20 +66,23 @@ impl Record {
         if bytes.len() < FRAME {
             return None;
         }
+
         let mut content = bytes.slice(..bytes.len() - 4);
         let mut crc = bytes.slice(bytes.len() - 4..);
         if checksum(at, &content) != crc.get_u32_le() {
             return None;
         }
+
         let is_deletion = content.get_u8() == 1;
         let created = content.get_u64_le();
         let version = content.get_u64_le();
         let lease = content.get_i64_le();
-        let length = usize::try_from(content.get_u32_le()).ok()?;
-        if length > content.len() || is_deletion != (version == 0) {
+        let key_length = usize::try_from(content.get_u32_le()).ok()?;
+        if key_length > content.len() || is_deletion != (version == 0) {
             return None;
         }
-        let key = content.split_to(length);
+
+        let key = content.split_to(key_length);
         Some(Record { key, value: content, version: Version { at, created, version, lease } })
     }
 }
@@ -99,12 +104,14 @@ mod tests {
         let version = Version { at, created: 3, version: 2, lease: -5 };
         let record = Record { key: Bytes::from_static(b"k"), value: Bytes::from_static(b"value"), version };
         let bytes = Bytes::from(record.encode());
+
         assert_eq!(Record::decode(at, &bytes), Some(record));
         assert_eq!(Record::decode(ChangeId { revision: 8, sub: 1 }, &bytes), None);
+
         for at_byte in 0..bytes.len() {
-            let mut other = bytes.to_vec();
-            other[at_byte] ^= 1;
-            assert_eq!(Record::decode(at, &Bytes::from(other)), None, "byte {at_byte}");
+            let mut damaged = bytes.to_vec();
+            damaged[at_byte] ^= 1;
+            assert_eq!(Record::decode(at, &Bytes::from(damaged)), None, "byte {at_byte}");
             assert_eq!(Record::decode(at, &bytes.slice(..at_byte)), None);
         }
     }

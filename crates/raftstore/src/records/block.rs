@@ -3,7 +3,7 @@
 //! little-endian.
 //!
 //! ```text
-//! "b" | ChangeId of the first record | piece u16   block: length u32 (in the first piece), content; long ones in pieces
+//! "b" | ChangeId of the first record | piece u16   block: length u32 (in the first piece), content; in pieces if long
 //! "d" | ChangeId of the first record               removed records of the block: ChangeIds | crc32c u32
 //! "l", "c"                                         leases, see lease_set.rs
 //! "m"                                              metadata, with counts and checksums of everything else
@@ -42,16 +42,16 @@ pub(super) const BLOCK_KEYS: Range<&[u8]> = b"b".as_slice()..b"c".as_slice();
 pub(super) const DEAD_KEYS: Range<&[u8]> = b"d".as_slice()..b"e".as_slice();
 
 pub(super) fn block_key(first: ChangeId, piece: u16) -> Vec<u8> {
-    let mut key = at_key(b'b', first);
+    let mut key = change_key(b'b', first);
     key.put_u16(piece);
     key
 }
 
 pub(super) fn dead_key(first: ChangeId) -> Vec<u8> {
-    at_key(b'd', first)
+    change_key(b'd', first)
 }
 
-fn at_key(kind: u8, at: ChangeId) -> Vec<u8> {
+fn change_key(kind: u8, at: ChangeId) -> Vec<u8> {
     let mut key = Vec::with_capacity(15);
     key.put_u8(kind);
     key.put_u64(at.revision);
@@ -61,20 +61,21 @@ fn at_key(kind: u8, at: ChangeId) -> Vec<u8> {
 
 /// First record of the block, and number of the piece, from the key of a piece.
 pub(super) fn read_block_key(key: &[u8]) -> Option<(ChangeId, u16)> {
-    let at = read_at_key(b'b', key.get(..13)?)?;
+    let at = read_change_key(b'b', key.get(..13)?)?;
     let mut piece = key.get(13..)?;
-    Some((at, piece.try_get_u16().ok().filter(|_| piece.is_empty())?))
+    let number = piece.try_get_u16().ok()?;
+    if piece.is_empty() { Some((at, number)) } else { None }
 }
 
 /// First record of the block, from the key of a list of removed records.
 pub(super) fn read_dead_key(key: &[u8]) -> Option<ChangeId> {
-    read_at_key(b'd', key)
+    read_change_key(b'd', key)
 }
 
-fn read_at_key(kind: u8, key: &[u8]) -> Option<ChangeId> {
+fn read_change_key(kind: u8, key: &[u8]) -> Option<ChangeId> {
     let mut numbers = key.strip_prefix(&[kind])?;
     let at = ChangeId { revision: numbers.try_get_u64().ok()?, sub: numbers.try_get_u32().ok()? };
-    Some(at).filter(|_| numbers.is_empty())
+    if numbers.is_empty() { Some(at) } else { None }
 }
 
 pub(super) fn dead_value(dead: &[ChangeId]) -> Vec<u8> {
@@ -83,6 +84,7 @@ pub(super) fn dead_value(dead: &[ChangeId]) -> Vec<u8> {
         value.put_u64_le(at.revision);
         value.put_u32_le(at.sub);
     }
+
     let crc = crc32c::crc32c(&value);
     value.put_u32_le(crc);
     value
@@ -94,8 +96,10 @@ pub(super) fn read_dead_value(value: &[u8]) -> Option<Vec<ChangeId>> {
     if content.len() % 12 != 0 || crc32c::crc32c(content) != crc.get_u32_le() {
         return None;
     }
-    let at = |mut numbers: &[u8]| ChangeId { revision: numbers.get_u64_le(), sub: numbers.get_u32_le() };
-    Some(content.chunks_exact(12).map(at).collect())
+
+    let change_id =
+        |mut numbers: &[u8]| ChangeId { revision: numbers.get_u64_le(), sub: numbers.get_u32_le() };
+    Some(content.chunks_exact(12).map(change_id).collect())
 }
 
 /// A block that is being filled.
@@ -215,12 +219,14 @@ impl BlockHead {
 
 /// Head of a block, and the content in its first piece; `None` when the piece is damaged.
 pub(super) fn read_first_piece(mut piece: Bytes) -> Option<(BlockHead, Bytes)> {
-    let head = piece.try_get_u32_le().ok()?;
+    let tagged_length = piece.try_get_u32_le().ok()?;
     let head = BlockHead {
-        length: usize::try_from(head & !COMPRESSED).ok()?,
-        is_compressed: head & COMPRESSED != 0,
+        length: usize::try_from(tagged_length & !COMPRESSED).ok()?,
+        is_compressed: tagged_length & COMPRESSED != 0,
     };
-    (piece.len() == head.length.min(VALUE_MAX - 4)).then_some((head, piece))
+
+    let expected_length = head.length.min(VALUE_MAX - 4);
+    if piece.len() == expected_length { Some((head, piece)) } else { None }
 }
 
 /// The encoded records of a block.
@@ -234,6 +240,7 @@ impl Iterator for Frames {
         if self.0.is_empty() {
             return None;
         }
+
         let frame = self.frame();
         if frame.is_none() {
             self.0.clear();
@@ -246,6 +253,6 @@ impl Frames {
     fn frame(&mut self) -> Option<(ChangeId, Bytes)> {
         let at = ChangeId { revision: self.0.try_get_u64_le().ok()?, sub: self.0.try_get_u32_le().ok()? };
         let length = usize::try_from(self.0.try_get_u32_le().ok()?).ok()?;
-        (length <= self.0.len()).then(|| (at, self.0.split_to(length)))
+        if length <= self.0.len() { Some((at, self.0.split_to(length))) } else { None }
     }
 }

@@ -36,7 +36,7 @@ impl BlockEntry {
         (0..block::pieces(self.stored_bytes)).map(move |piece| block::block_key(first, piece))
     }
 
-    /// The share of its content on disk that frames of this length have.
+    /// Bytes of its content on disk that frames of this length account for.
     pub(super) fn stored_share(&self, bytes: u64) -> u64 {
         self.stored_bytes * bytes / self.bytes.max(1)
     }
@@ -55,6 +55,7 @@ impl BlockIndex {
         if start >= to {
             return Vec::new();
         }
+
         let blocks = self.blocks.range((Bound::Included(start), Bound::Excluded(to)));
         blocks.take(limit).map(|(first, entry)| (*first, entry.clone())).collect()
     }

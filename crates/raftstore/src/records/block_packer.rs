@@ -25,8 +25,8 @@ pub(super) struct BlockPacker {
 impl BlockPacker {
     /// Begins an empty batch.
     pub(super) fn new(compresses: bool) -> BlockPacker {
-        let compressor = compresses.then(Compressor::default);
-        // Both came with the same cluster version.
+        let compressor = if compresses { Some(Compressor::default()) } else { None };
+        // Compression and value files need the same cluster version.
         let batch = Batch { separates_values: compresses, ..Batch::default() };
         BlockPacker { batch, blocks: Vec::new(), bytes: 0, open: None, compressor, has_split: false }
     }
@@ -41,6 +41,7 @@ impl BlockPacker {
         if self.open.as_ref().is_some_and(|block| block.is_full_for(record.encoded_len(), limit)) {
             self.close();
         }
+
         self.open.get_or_insert_with(|| Block::new(at)).push(record);
     }
 
@@ -57,20 +58,21 @@ impl BlockPacker {
         let bytes = block.bytes();
         let compressed = self.compressor.as_mut().and_then(|compressor| compressor.compress(block.content()));
 
-        // A reader could see pieces from before and after the removal of a record.
+        // A block of several records must be one piece. It is replaced when records are removed, and a reader could
+        // see pieces from before and after that.
         let length = compressed.as_ref().map_or(bytes, |content| content.len() as u64);
         if count > 1 && pieces(length) > 1 {
             self.has_split = true;
-            block.split().into_iter().for_each(|part| self.put(part));
+            for part in block.split() {
+                self.put(part);
+            }
             return;
         }
 
         let (stored_bytes, values) = block.finish(compressed);
         self.bytes += usize::try_from(bytes).expect("it is in memory");
-        self.blocks.push((
-            first,
-            BlockEntry { last, count, bytes, live_bytes: bytes, stored_bytes, dead: Vec::new() },
-        ));
+        let entry = BlockEntry { last, count, bytes, live_bytes: bytes, stored_bytes, dead: Vec::new() };
+        self.blocks.push((first, entry));
         for (piece, value) in (0..).zip(values) {
             self.batch.put(block_key(first, piece), value);
         }

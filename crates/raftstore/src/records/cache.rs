@@ -1,7 +1,7 @@
 //! Cache of records that were read. Evicts the oldest ones, except those that were used again (second chance).
 
 use crate::key_index::{ChangeId, Record};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasherDefault, Hasher};
 
 /// Memory overhead of a record in bytes.
@@ -42,9 +42,11 @@ impl Cache {
         if size > self.bytes_max / PART || self.slots.contains_key(&at) {
             return;
         }
+
         self.slots.insert(at, Slot { record, used: false });
         self.order.push_back(at);
         self.bytes += size;
+
         while self.bytes > self.bytes_max {
             let Some(oldest) = self.order.pop_front() else { break };
             match self.slots.get_mut(&oldest) {
@@ -61,9 +63,12 @@ impl Cache {
         if let Some(slot) = self.slots.remove(&at) {
             self.bytes -= size(&slot.record);
         }
+
+        // `order` is cleaned only when most of it is stale, so that a removal takes constant time on average. A record
+        // that was removed and inserted again is in it twice.
         if self.order.len() > 2 * self.slots.len() + 64 {
-            let mut seen: HashMap<ChangeId, (), BuildHasherDefault<ChangeIdHasher>> = HashMap::default();
-            self.order.retain(|at| self.slots.contains_key(at) && seen.insert(*at, ()).is_none());
+            let mut seen: HashSet<ChangeId, BuildHasherDefault<ChangeIdHasher>> = HashSet::default();
+            self.order.retain(|at| self.slots.contains_key(at) && seen.insert(*at));
         }
     }
 }
@@ -115,7 +120,10 @@ mod tests {
             assert!(cache.bytes <= 10_000 && cache.order.len() <= 2 * cache.slots.len() + 64);
         }
         assert_eq!(cache.slots.len(), 10);
-        (1..100).for_each(|revision| cache.remove(ChangeId { revision, sub: 0 }));
+
+        for revision in 1..100 {
+            cache.remove(ChangeId { revision, sub: 0 });
+        }
         assert_eq!((cache.bytes, cache.slots.len()), (0, 0));
     }
 }

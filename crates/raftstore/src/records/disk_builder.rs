@@ -21,7 +21,7 @@ const BATCH_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct DiskBuilder {
     disk: Arc<dyn Disk>,
-    packing: BlockPacker,
+    packer: BlockPacker,
     block_index: BlockIndex,
     records: SetChecksum,
     compression: Compression,
@@ -32,12 +32,14 @@ pub(crate) struct DiskBuilder {
 impl DiskBuilder {
     /// Starts with an empty disk.
     pub(crate) fn new(disk: Arc<dyn Disk>, compression: Compression) -> Result<DiskBuilder, DiskError> {
+        // This key tells a start that the metadata is not written yet, rather than lost.
         let mut batch = Batch::default();
         batch.put(UNFINISHED_KEY.to_vec(), vec![1]);
         disk.write(batch)?;
+
         Ok(DiskBuilder {
             disk,
-            packing: BlockPacker::new(compression.is_on()),
+            packer: BlockPacker::new(compression.is_on()),
             block_index: BlockIndex::default(),
             records: SetChecksum::default(),
             compression,
@@ -58,10 +60,11 @@ impl DiskBuilder {
 
     /// Adds the next record, in the order of change ids.
     pub(crate) fn add(&mut self, record: &Record) -> Result<(), DiskError> {
-        self.packing.add(record, &mut self.records);
-        if self.packing.bytes < BATCH_BYTES {
+        self.packer.add(record, &mut self.records);
+        if self.packer.bytes < BATCH_BYTES {
             return Ok(());
         }
+
         if self.flushes_batches { self.flush() } else { self.write_provisional() }
     }
 
@@ -93,29 +96,38 @@ impl DiskBuilder {
         counters: Arc<Counters>,
     ) -> Result<Records, DiskError> {
         // A value file would have to be synced before the last batch.
-        self.packing.batch.separates_values = false;
-        self.packing.close();
+        self.packer.batch.separates_values = false;
+        self.packer.close();
         self.write_provisional()?;
 
         let mut checksums = LeaseChecksums::default();
-        leases.iter().for_each(|lease| checksums.add(lease, &mut self.packing.batch));
+        for lease in leases {
+            checksums.add(lease, &mut self.packer.batch);
+        }
+
+        // One atomic batch turns the incomplete database into a valid one.
         let meta = DiskMetadata { metadata: metadata.clone(), records: self.records, leases: checksums };
-        self.packing.batch.put(META_KEY.to_vec(), meta.encode());
-        self.packing.batch.remove(UNFINISHED_KEY.to_vec());
+        self.packer.batch.put(META_KEY.to_vec(), meta.encode());
+        self.packer.batch.remove(UNFINISHED_KEY.to_vec());
         self.write()?;
+
         Ok(Records::start(self.disk, self.block_index, meta, limits, counters, self.compression))
     }
 
     fn write_provisional(&mut self) -> Result<(), DiskError> {
-        self.packing.batch.is_provisional = true;
+        self.packer.batch.is_provisional = true;
         self.write()
     }
 
     fn write(&mut self) -> Result<(), DiskError> {
-        let packing = std::mem::replace(&mut self.packing, BlockPacker::new(self.compression.is_on()));
-        self.disk.write(packing.batch)?;
-        packing.blocks.into_iter().for_each(|(first, entry)| self.block_index.set(first, entry));
-        self.packing.open = packing.open;
+        let packer = std::mem::replace(&mut self.packer, BlockPacker::new(self.compression.is_on()));
+        self.disk.write(packer.batch)?;
+
+        for (first, entry) in packer.blocks {
+            self.block_index.set(first, entry);
+        }
+        // The open block continues in the next batch.
+        self.packer.open = packer.open;
         Ok(())
     }
 }

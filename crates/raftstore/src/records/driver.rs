@@ -25,14 +25,15 @@ impl Driver {
         if !executor::is_simulated() {
             return Driver::Thread(Some(writer.start()));
         }
+
         let writer = Arc::new(Mutex::new(writer));
-        let writing = Arc::clone(&writer);
+        let task_writer = Arc::clone(&writer);
         let mut task = JoinSet::new();
         task.spawn(async move {
             loop {
                 tokio::time::sleep(write_after + executor::latency()).await;
                 executor::wait_for(Device::State).await;
-                writing.lock().write_all();
+                task_writer.lock().write_all();
             }
         });
         Driver::Task { writer, _task: task }

@@ -60,11 +60,13 @@ impl Records {
         let recent = self.shared.recent.read();
         let mut history = History { revisions: Vec::new(), through: range.start().saturating_sub(1) };
         let mut size = 0;
+
         for revision in range {
             let Some(changes) = recent.revision(revision) else { break };
             if size >= bytes {
                 break;
             }
+
             size += super::recent::size(changes);
             history.revisions.push(Revision::Recent(Arc::clone(changes)));
             history.through = revision;
@@ -78,11 +80,13 @@ impl Shared {
         let end = ChangeId { revision: to + 1, sub: 0 };
         let mut next = ChangeId { revision: from, sub: 0 };
         let mut collected = Collected::default();
+
         loop {
             let mut blocks = self.block_index.read().between(next, end, BLOCKS);
             let is_last = blocks.len() < BLOCKS;
-            let last = blocks.last().map(|(first, _)| *first);
+            let last_block = blocks.last().map(|(first, _)| *first);
             blocks.retain(|(_, entry)| entry.last >= next);
+
             let frames = self.read_blocks(&blocks)?;
             for ((first, _), frames) in blocks.into_iter().zip(frames) {
                 // The block can be missing only if the revision was compacted, and callers ignore the error then.
@@ -92,17 +96,21 @@ impl Shared {
                     if at < next || at >= end {
                         continue;
                     }
+                    // A revision is never split, even if that exceeds `bytes`.
                     if collected.bytes >= bytes && collected.revision() != Some(at.revision) {
                         return Ok(collected.finish(at.revision - 1));
                     }
+
                     let record = Record::decode(at, &bytes::Bytes::copy_from_slice(&encoded));
                     collected.add(record.ok_or_else(|| damaged(at, "its checksum is wrong"))?);
                     next = ChangeId { revision: at.revision, sub: at.sub + 1 };
                 }
             }
+
             // Continue after these blocks, whatever they contained.
-            next = next
-                .max(last.map_or(next, |first| ChangeId { revision: first.revision, sub: first.sub + 1 }));
+            if let Some(first) = last_block {
+                next = next.max(ChangeId { revision: first.revision, sub: first.sub + 1 });
+            }
             if is_last {
                 return Ok(collected.finish(to));
             }

@@ -64,6 +64,7 @@ impl LeaseReader {
         if lease_value(id, ttl) != value {
             return Err(format!("lease {id} is damaged"));
         }
+
         self.checksums.leases.add(of_lease(id, ttl));
         self.leases.push(LeaseRecord::new(id, ttl));
         Ok(())
@@ -75,6 +76,7 @@ impl LeaseReader {
         let damaged = || format!("the checkpoint of lease {id} is damaged");
         let mut numbers = value.get(..16).ok_or_else(damaged)?;
         let checkpoint = Checkpoint { number: numbers.get_u64_le(), remaining_millis: numbers.get_u64_le() };
+
         // Keys sort by the id without its sign.
         let lease = self.leases.binary_search_by_key(&id.cast_unsigned(), |lease| lease.id.cast_unsigned());
         match lease {
@@ -96,7 +98,8 @@ fn key(kind: u8, id: i64) -> Vec<u8> {
 
 fn read_key(kind: u8, key: &[u8]) -> Option<i64> {
     let mut number = key.strip_prefix(&[kind])?;
-    Some(number.try_get_u64().ok()?.cast_signed()).filter(|_| number.is_empty())
+    let id = number.try_get_u64().ok()?.cast_signed();
+    if number.is_empty() { Some(id) } else { None }
 }
 
 fn lease_value(id: i64, ttl: i64) -> Vec<u8> {
@@ -149,9 +152,13 @@ mod tests {
         let mut batch = Batch::default();
         let checkpoint = Some(Checkpoint { number: 9, remaining_millis: 1500 });
         let leases = [LeaseRecord::new(1, 60), LeaseRecord { id: 5, ttl: 3600, checkpoint }];
-        leases.iter().for_each(|lease| written.add(lease, &mut batch));
+        for lease in &leases {
+            written.add(lease, &mut batch);
+        }
+
         let read_back = read(&batch).unwrap();
         assert_eq!((read_back.checksums, read_back.leases.as_slice()), (written, leases.as_slice()));
+
         for change in 0..batch.changes.len() {
             for at in 0..batch.changes[change].1.as_ref().unwrap().len() {
                 let mut damaged = batch.clone();
@@ -159,7 +166,10 @@ mod tests {
                 assert!(read(&damaged).is_err(), "byte {at} of value {change}");
             }
         }
-        leases.iter().for_each(|lease| written.remove(lease, &mut batch));
+
+        for lease in &leases {
+            written.remove(lease, &mut batch);
+        }
         assert_eq!(written, LeaseChecksums::default());
     }
 
@@ -171,6 +181,7 @@ mod tests {
         let mut value = ttl.to_le_bytes().to_vec();
         let crc = crc32c::crc32c(&[id.to_le_bytes(), ttl.to_le_bytes()].concat());
         value.extend(crc.to_le_bytes());
+
         let mut reader = LeaseReader::default();
         reader.lease(&[b"l".as_slice(), &id.to_be_bytes()].concat(), &value).unwrap();
         assert_eq!(reader.leases, [LeaseRecord::new(id, ttl)]);

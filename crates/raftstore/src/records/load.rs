@@ -38,15 +38,18 @@ pub(crate) type VisitRecord<'a> = &'a mut dyn FnMut(Record) -> Result<(), String
 /// Loads the database; `None` when its creation was interrupted.
 pub(super) fn load(disk: &dyn Disk, visit: VisitRecord<'_>) -> Result<Option<Loaded>, LoadError> {
     let Some(meta) = disk.get(META_KEY)? else {
+        // A crash can leave a database that is empty or marked as unfinished. Any other one has lost its metadata.
         if disk.get(UNFINISHED_KEY)?.is_none() {
             let all_keys = BLOCK_KEYS.start..LEASE_KEYS.end;
-            each(disk, all_keys, |_, _| Err("the metadata is missing".to_owned()))?;
+            visit_keys(disk, all_keys, |_, _| Err("the metadata is missing".to_owned()))?;
         }
         return Ok(None);
     };
+
     let meta =
         DiskMetadata::decode(meta).map_err(|reason| LoadError::Damaged(format!("the metadata: {reason}")))?;
-    let mut reading = DiskReader {
+
+    let mut reader = DiskReader {
         meta,
         dead: BTreeMap::new(),
         records: SetChecksum::default(),
@@ -55,12 +58,16 @@ pub(super) fn load(disk: &dyn Disk, visit: VisitRecord<'_>) -> Result<Option<Loa
         open: None,
         visit,
     };
-    each(disk, DEAD_KEYS, |key, value| reading.dead(key, &value))?;
-    each(disk, BLOCK_KEYS, |key, value| reading.piece(key, value))?;
+
+    // In this order, because a block needs its list of removed records, and a checkpoint its lease.
+    visit_keys(disk, DEAD_KEYS, |key, value| reader.dead(key, &value))?;
+    visit_keys(disk, BLOCK_KEYS, |key, value| reader.piece(key, value))?;
+
     let mut leases = LeaseReader::default();
-    each(disk, LEASE_KEYS, |key, value| leases.lease(key, &value))?;
-    each(disk, CHECKPOINT_KEYS, |key, value| leases.checkpoint(key, &value))?;
-    reading.finish(leases).map(Some).map_err(LoadError::Damaged)
+    visit_keys(disk, LEASE_KEYS, |key, value| leases.lease(key, &value))?;
+    visit_keys(disk, CHECKPOINT_KEYS, |key, value| leases.checkpoint(key, &value))?;
+
+    reader.finish(leases).map(Some).map_err(LoadError::Damaged)
 }
 
 struct DiskReader<'a> {
@@ -113,6 +120,7 @@ impl DiskReader<'_> {
             }
             _ => return Err(format!("a piece of block {first:?} or of the previous one is missing")),
         };
+
         if open.content.len() < open.head.length {
             self.open = Some(open);
             return Ok(());
@@ -139,12 +147,14 @@ impl DiskReader<'_> {
             self.last = Some(at);
             entry.last = at;
             entry.count += 1;
+
             let record = Record::decode(at, &bytes).ok_or_else(|| format!("record {at:?} is damaged"))?;
             if entry.dead.binary_search(&at).is_err() {
                 entry.live_bytes += block::frame_len(bytes.len() as u32);
                 self.record(record)?;
             }
         }
+
         let live = u64::from(entry.count).checked_sub(entry.dead.len() as u64);
         if live.is_none_or(|live| live == 0) {
             return Err(format!("block {first:?} has no records"));
@@ -174,12 +184,13 @@ impl DiskReader<'_> {
                 records.count, checksums.leases.count, meta.records.count, meta.leases.leases.count
             ));
         }
+
         Ok(Loaded { metadata: meta.metadata, records, lease_checksums: checksums, leases, block_index })
     }
 }
 
 /// Visits a range of keys until one is rejected.
-fn each(
+fn visit_keys(
     disk: &dyn Disk,
     keys: Range<&[u8]>,
     mut visit: impl FnMut(&[u8], Bytes) -> Result<(), String>,
@@ -192,5 +203,9 @@ fn each(
             ControlFlow::Break(())
         }
     })?;
-    damage.map_or(Ok(()), |reason| Err(LoadError::Damaged(reason)))
+
+    match damage {
+        Some(reason) => Err(LoadError::Damaged(reason)),
+        None => Ok(()),
+    }
 }

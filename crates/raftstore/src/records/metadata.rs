@@ -47,6 +47,7 @@ impl StateMetadata {
         into.put_u64_le(self.revision);
         into.put_u64_le(self.compacted);
         into.put_u32_le(self.cluster_version);
+
         match &self.membership {
             None => {
                 put_entry_id(into, None);
@@ -66,6 +67,7 @@ impl StateMetadata {
         let revision = from.try_get_u64_le()?;
         let compacted = from.try_get_u64_le()?;
         let cluster_version = from.try_get_u32_le()?;
+
         let entry_id = get_entry_id(from)?.unwrap_or_default();
         let membership = match from.try_get_u32_le()? {
             NO_MEMBERSHIP => None,
@@ -87,6 +89,7 @@ impl DiskMetadata {
         let mut bytes = Vec::new();
         bytes.put_u32_le(FORMAT);
         self.metadata.encode(&mut bytes);
+
         let mut put = |set_checksum: &SetChecksum| {
             bytes.put_u64_le(set_checksum.count);
             bytes.put_u128_le(set_checksum.sum);
@@ -96,6 +99,7 @@ impl DiskMetadata {
         if self.metadata.has_checkpoints() {
             put(&self.leases.checkpoints);
         }
+
         let crc = crc32c::crc32c(&bytes);
         bytes.put_u32_le(crc);
         bytes
@@ -110,10 +114,12 @@ impl DiskMetadata {
         if crc32c::crc32c(&content) != crc.get_u32_le() {
             return Err("a wrong checksum".to_owned());
         }
+
         let format = content.try_get_u32_le().map_err(|error| error.to_string())?;
         if format != FORMAT {
             return Err(format!("format {format}, which this version does not know"));
         }
+
         DiskMetadata::decode_content(content).map_err(|error| error.to_string())
     }
 
@@ -136,9 +142,9 @@ fn put_entry_id(into: &mut Vec<u8>, entry_id: Option<EntryId>) {
 }
 
 fn get_entry_id(from: &mut Bytes) -> Result<Option<EntryId>, TryGetError> {
-    let is_there = from.try_get_u8()? == 1;
+    let is_some = from.try_get_u8()? == 1;
     let entry_id = EntryId { term: from.try_get_u64_le()?, index: from.try_get_u64_le()? };
-    Ok(is_there.then_some(entry_id))
+    Ok(if is_some { Some(entry_id) } else { None })
 }
 
 #[cfg(test)]
@@ -161,13 +167,15 @@ mod tests {
             let records = SetChecksum { count: 5, sum: u128::MAX - 1 };
             let checkpoints = if cluster_version < 2 { SetChecksum::default() } else { records };
             let leases = LeaseChecksums { leases: records, checkpoints };
-            let meta = DiskMetadata { metadata, records, leases };
-            let bytes = meta.encode();
-            assert_eq!(DiskMetadata::decode(bytes.clone()).unwrap(), meta);
+            let disk_metadata = DiskMetadata { metadata, records, leases };
+
+            let bytes = disk_metadata.encode();
+            assert_eq!(DiskMetadata::decode(bytes.clone()).unwrap(), disk_metadata);
+
             for at in 0..bytes.len() {
-                let mut other = bytes.clone();
-                other[at] ^= 4;
-                assert!(DiskMetadata::decode(other).is_err());
+                let mut damaged = bytes.clone();
+                damaged[at] ^= 4;
+                assert!(DiskMetadata::decode(damaged).is_err());
                 assert!(DiskMetadata::decode(bytes[..at].to_vec()).is_err());
             }
         }

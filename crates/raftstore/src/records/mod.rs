@@ -34,6 +34,7 @@ pub(crate) use history::Revision;
 pub(crate) use load::{LoadError, VisitRecord};
 pub(crate) use metadata::StateMetadata;
 pub(crate) use queue::LeaseChange;
+pub(crate) use read::missing_record;
 pub(crate) use set_checksum::{SetChecksum, mix, of_record};
 
 use crate::compression::Compression;
@@ -95,13 +96,16 @@ impl Records {
         visit: VisitRecord<'_>,
     ) -> Result<Option<(Records, RemainingState)>, LoadError> {
         let Some(loaded) = load::load(&*disk, visit)? else { return Ok(None) };
-        let rest = (loaded.metadata.clone(), loaded.leases);
+
+        let remaining = (loaded.metadata.clone(), loaded.leases);
         let meta = DiskMetadata {
             metadata: loaded.metadata,
             records: loaded.records,
             leases: loaded.lease_checksums,
         };
-        Ok(Some((Records::start(disk, loaded.block_index, meta, limits, counters, compression), rest)))
+
+        let records = Records::start(disk, loaded.block_index, meta, limits, counters, compression);
+        Ok(Some((records, remaining)))
     }
 
     fn start(
@@ -121,6 +125,7 @@ impl Records {
             queue: Queue::new(QueueBounds { unwritten_bytes, write_bytes, write_after }),
             counters,
         });
+
         let DiskMetadata { metadata, records, leases } = meta;
         let seconds = metrics::histogram!(STATE_WRITE);
         let writer = Writer {
@@ -144,6 +149,7 @@ impl Records {
         changes: Option<Arc<[Change]>>,
         leases: Vec<LeaseChange>,
     ) {
+        // In this order: the writer may evict a revision from memory as soon as it has written it.
         if let Some(changes) = &changes {
             self.shared.recent.write().push(metadata.revision, Arc::clone(changes));
         }
@@ -169,6 +175,7 @@ impl Records {
         if executor::is_hung(Device::State) {
             return Ok(());
         }
+
         self.driver.write_if_full(&self.shared.queue);
         if self.shared.queue.wait_for_capacity()? {
             self.shared.counters.waits_for_disk.fetch_add(1, Ordering::Relaxed);

@@ -89,14 +89,18 @@ impl Queue {
     pub(super) fn push(&self, item: Item) {
         let bytes = size(&item);
         let counted = bytes.min(self.bounds.unwritten_bytes / 2);
+
         let mut waiting = self.waiting.lock();
         let was_idle = waiting.items.is_empty();
-        let was_little = waiting.queued < self.bounds.write_bytes;
+        let was_small = waiting.queued < self.bounds.write_bytes;
+
         waiting.items.push_back((item, counted));
         waiting.queued += bytes;
         waiting.unwritten += counted;
         waiting.pushed += 1;
-        if was_idle || (was_little && waiting.queued >= self.bounds.write_bytes) {
+
+        // The writer waits for the first item, and then for a full batch. Other items need not wake it.
+        if was_idle || (was_small && waiting.queued >= self.bounds.write_bytes) {
             self.work.notify_one();
         }
     }
@@ -117,6 +121,7 @@ impl Queue {
             if waiting.unwritten <= self.bounds.unwritten_bytes {
                 return Ok(waited);
             }
+
             waited = true;
             self.progress.wait(&mut waiting);
         }
@@ -184,6 +189,7 @@ impl Queue {
             if waiting.failed.is_some() {
                 return None;
             }
+
             let flush = waiting.flush_wanted > waiting.flushed;
             if waiting.items.is_empty() {
                 if flush || (waiting.closing && waiting.flushed < waiting.written) {
@@ -210,17 +216,18 @@ impl Queue {
         if !waiting.items.is_empty() {
             return Some(waiting.drain(true));
         }
+
         let flush =
             waiting.flush_wanted > waiting.flushed || (waiting.closing && waiting.flushed < waiting.written);
-        flush.then(|| QueuedWork { items: Vec::new(), queued_bytes: 0, flush })
+        if flush { Some(QueuedWork { items: Vec::new(), queued_bytes: 0, flush }) } else { None }
     }
 
     /// Records that the work is written, and flushed if requested.
-    pub(super) fn done(&self, taken: &QueuedWork, items: usize) {
+    pub(super) fn done(&self, work: &QueuedWork, items: usize) {
         let mut waiting = self.waiting.lock();
         waiting.written += items as u64;
-        waiting.unwritten -= taken.queued_bytes;
-        if taken.flush {
+        waiting.unwritten -= work.queued_bytes;
+        if work.flush {
             waiting.flushed = waiting.written;
         }
         self.progress.notify_all();
@@ -228,10 +235,12 @@ impl Queue {
 }
 
 impl Waiting {
-    fn drain(&mut self, is_calm: bool) -> QueuedWork {
+    /// Takes the items of one batch. `is_idle`: no full batch has come together within the delay.
+    fn drain(&mut self, is_idle: bool) -> QueuedWork {
         let mut items = Vec::new();
         let mut bytes = 0;
         let mut counted = 0;
+
         while let Some((item, _)) = self.items.front() {
             let size = size(item);
             if bytes > 0 && bytes + size > BATCH_BYTES {
@@ -243,25 +252,25 @@ impl Waiting {
                 items.push(item);
             }
         }
+
         self.queued -= bytes;
-        let reaches = self.written + items.len() as u64;
-        let flush = self.flush_wanted > self.flushed && reaches >= self.flush_wanted;
+
+        let last_item = self.written + items.len() as u64;
+        let is_requested = self.flush_wanted > self.flushed && last_item >= self.flush_wanted;
         // When idle everything is flushed, so that a restart has little to do.
-        QueuedWork {
-            flush: flush || (is_calm && self.items.is_empty()) || (self.closing && self.items.is_empty()),
-            items,
-            queued_bytes: counted,
-        }
+        let is_last = self.items.is_empty() && (is_idle || self.closing);
+
+        QueuedWork { flush: is_requested || is_last, items, queued_bytes: counted }
     }
 }
 
 fn size(item: &Item) -> usize {
-    OVERHEAD
-        + match item {
-            Item::Applied { changes, leases, .. } => {
-                let leases = leases.len() * size_of::<LeaseChange>();
-                changes.as_ref().map_or(0, |changes| recent::size(changes)) + leases
-            }
-            Item::Cleared(records) => records.len() * CLEARED,
+    let content = match item {
+        Item::Applied { changes, leases, .. } => {
+            let leases = leases.len() * size_of::<LeaseChange>();
+            changes.as_ref().map_or(0, |changes| recent::size(changes)) + leases
         }
+        Item::Cleared(records) => records.len() * CLEARED,
+    };
+    OVERHEAD + content
 }

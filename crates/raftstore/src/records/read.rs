@@ -37,6 +37,8 @@ impl Records {
 
     /// Caches the records that are read from disk, unless they are more than `cached_max`.
     fn read(&self, ids: &[ChangeId], cached_max: usize) -> Result<Vec<Option<Record>>, Damaged> {
+        // Memory comes first. A revision leaves it only after the block index has its records, so a record that moves
+        // meanwhile is still found.
         let mut found = Vec::with_capacity(ids.len());
         for chunk in ids.chunks(AT_ONCE) {
             let start = found.len();
@@ -49,6 +51,7 @@ impl Records {
                 self.shared.find_cached(chunk, found);
             }
         }
+
         if found.iter().any(Option::is_none) {
             self.shared.find_on_disk(ids, &mut found, cached_max)?;
         }
@@ -58,7 +61,7 @@ impl Records {
 
 impl RecordReader for Records {
     fn get(&self, at: ChangeId) -> Result<Record, Damaged> {
-        self.find(at)?.ok_or_else(|| Damaged { at, reason: "it is missing".to_owned() })
+        self.find(at)?.ok_or_else(|| missing_record(at))
     }
 }
 
@@ -81,16 +84,19 @@ impl Shared {
         missing.retain(|(_, position)| found[*position].is_none());
         missing.sort_unstable();
         self.counters.read_from_disk.fetch_add(missing.len() as u64, Ordering::Relaxed);
+
         let mut rest = missing.as_slice();
         while !rest.is_empty() {
             let (blocks, counts): (Vec<_>, Vec<_>) = self.find_blocks(rest).into_iter().unzip();
             for (frames, count) in self.read_blocks(&blocks)?.into_iter().zip(&counts) {
-                let (now, later) = rest.split_at(*count);
+                let (in_block, later) = rest.split_at(*count);
                 rest = later;
                 if let Some(frames) = frames {
-                    pick(frames, now, found)?;
+                    decode_wanted(frames, in_block, found)?;
                 }
             }
+
+            // No block has the first record: it was removed.
             if blocks.is_empty() {
                 rest = &rest[1..];
             }
@@ -98,8 +104,9 @@ impl Shared {
 
         if missing.len() <= cached_max {
             let mut cache = self.cache.lock();
-            let read = missing.iter().filter_map(|(_, position)| found[*position].as_ref());
-            read.for_each(|record| cache.insert(record.clone()));
+            for record in missing.iter().filter_map(|(_, position)| found[*position].as_ref()) {
+                cache.insert(record.clone());
+            }
         }
         Ok(())
     }
@@ -110,24 +117,23 @@ impl Shared {
         let [(from, _), .., (last, _)] = sorted else {
             let [(at, _)] = sorted else { return Vec::new() };
             let block_index = self.block_index.read();
-            return block_index
-                .holding(*at)
-                .map(|(first, entry)| ((first, entry.clone()), 1))
-                .into_iter()
-                .collect();
+            let Some((first, entry)) = block_index.holding(*at) else { return Vec::new() };
+            return vec![((first, entry.clone()), 1)];
         };
+
         let end = ChangeId { revision: last.revision + 1, sub: 0 };
         let neighbours = self.block_index.read().between(*from, end, BLOCKS_AT_ONCE.min(2 * sorted.len()));
+
         let mut wanted = Vec::new();
         let mut rest = sorted;
         for (index, (first, entry)) in neighbours.into_iter().enumerate() {
-            let inside = rest.iter().take_while(|(at, _)| *at <= entry.last).count();
+            let count = rest.iter().take_while(|(at, _)| *at <= entry.last).count();
             if index > 2 * wanted.len() + 1 {
                 break;
             }
-            if inside > 0 {
-                rest = &rest[inside..];
-                wanted.push(((first, entry), inside));
+            if count > 0 {
+                rest = &rest[count..];
+                wanted.push(((first, entry), count));
             }
         }
         wanted
@@ -158,8 +164,9 @@ impl Shared {
             // The index is updated after the disk, so the block was removed.
             return Ok(None);
         };
-        let is_damaged = || damaged(first, "its block is damaged");
-        let (head, mut content) = read_first_piece(Bytes::from(piece)).ok_or_else(is_damaged)?;
+
+        let damaged_block = || damaged(first, "its block is damaged");
+        let (head, mut content) = read_first_piece(Bytes::from(piece)).ok_or_else(damaged_block)?;
 
         if content.len() < head.length {
             let mut whole = Vec::from(content);
@@ -169,12 +176,16 @@ impl Shared {
             }
             content = whole.into();
         }
-        head.frames(content).map(Some).ok_or_else(is_damaged)
+        head.frames(content).map(Some).ok_or_else(damaged_block)
     }
 }
 
 /// Decodes the wanted records of a block; both are in order.
-fn pick(frames: Frames, wanted: &[(ChangeId, usize)], found: &mut [Option<Record>]) -> Result<(), Damaged> {
+fn decode_wanted(
+    frames: Frames,
+    wanted: &[(ChangeId, usize)],
+    found: &mut [Option<Record>],
+) -> Result<(), Damaged> {
     let mut wanted = wanted.iter().peekable();
     for frame in frames {
         let Some((next, _)) = wanted.peek() else { break };
@@ -184,9 +195,16 @@ fn pick(frames: Frames, wanted: &[(ChangeId, usize)], found: &mut [Option<Record
             let record = Record::decode(at, &Bytes::copy_from_slice(&bytes));
             found[*position] = Some(record.ok_or_else(|| damaged(at, "its checksum is wrong"))?);
         }
+
+        // The block does not have these: they were removed.
         while wanted.next_if(|(wanted, _)| *wanted < at).is_some() {}
     }
     Ok(())
+}
+
+/// Error for a record that should exist.
+pub(crate) fn missing_record(at: ChangeId) -> Damaged {
+    damaged(at, "it is missing")
 }
 
 pub(super) fn damaged(at: ChangeId, reason: &str) -> Damaged {

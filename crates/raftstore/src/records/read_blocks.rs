@@ -17,9 +17,9 @@ impl Shared {
         blocks: &[(ChangeId, BlockEntry)],
     ) -> Result<Vec<Option<Frames>>, Damaged> {
         // A scan would also read the many pieces of a large record.
-        let short = blocks.iter().all(|(_, entry)| pieces(entry.stored_bytes) == 1);
+        let are_single_pieces = blocks.iter().all(|(_, entry)| pieces(entry.stored_bytes) == 1);
         match blocks {
-            [(first, _), .., (last, _)] if short => self.scan_blocks(*first, *last, blocks),
+            [(first, _), .., (last, _)] if are_single_pieces => self.scan_blocks(*first, *last, blocks),
             _ => blocks.iter().map(|(first, entry)| self.read_block_if_there(*first, entry)).collect(),
         }
     }
@@ -34,6 +34,7 @@ impl Shared {
         found.resize_with(blocks.len(), || None);
         let mut damaged_at = None;
         let mut index = 0;
+
         let mut visit = |key: &[u8], value: &[u8]| {
             let Some((at, 0)) = read_block_key(key) else { return ControlFlow::Continue(()) };
             while blocks.get(index).is_some_and(|(first, _)| *first < at) {
@@ -51,8 +52,13 @@ impl Shared {
             }
             ControlFlow::Continue(())
         };
+
         let scanned = self.disk.scan(&block_key(first, 0), &block_key(last, 1), &mut visit);
         scanned.map_err(|error| damaged(first, &error.to_string()))?;
-        damaged_at.map_or(Ok(found), |at| Err(damaged(at, "its block is damaged")))
+
+        match damaged_at {
+            Some(at) => Err(damaged(at, "its block is damaged")),
+            None => Ok(found),
+        }
     }
 }

@@ -61,14 +61,16 @@ impl RecentRevisions {
     /// Records the last revision on disk. Returns the revisions that were evicted.
     pub(super) fn written(&mut self, revision: u64) -> Vec<Arc<[Change]>> {
         self.written = self.written.max(revision);
-        let mut removed = Vec::new();
+
+        // An unwritten revision stays even above the limit, because this is its only copy in the store.
+        let mut evicted = Vec::new();
         while self.bytes > self.bytes_max && self.first <= self.written {
             let Some(kept) = self.revisions.pop_front() else { break };
             self.first += 1;
             self.bytes -= kept.bytes;
-            removed.push(kept.changes);
+            evicted.push(kept.changes);
         }
-        removed
+        evicted
     }
 }
 

@@ -59,76 +59,96 @@ impl Writer {
     }
 
     fn run(mut self) {
-        while let Some(taken) = self.shared.queue.take() {
-            self.write_and_flush(taken);
+        while let Some(work) = self.shared.queue.take() {
+            self.write_and_flush(work);
         }
     }
 
     /// Writes everything that is queued.
     pub(super) fn write_all(&mut self) {
-        while let Some(taken) = self.shared.queue.take_now() {
-            self.write_and_flush(taken);
+        while let Some(work) = self.shared.queue.take_now() {
+            self.write_and_flush(work);
         }
     }
 
     /// Writes a batch, and flushes if requested. An error closes the queue.
-    fn write_and_flush(&mut self, mut taken: QueuedWork) {
-        let items = std::mem::take(&mut taken.items);
+    fn write_and_flush(&mut self, mut work: QueuedWork) {
+        let items = std::mem::take(&mut work.items);
         let count = items.len();
+
         let flushed = timed(&self.seconds.clone(), || {
             let written = if items.is_empty() { Ok(()) } else { self.write(items) };
-            taken.flush |= self.unflushed > FLUSH_BYTES;
-            written.and_then(|()| if taken.flush { self.shared.disk.flush() } else { Ok(()) })
+            work.flush |= self.unflushed > FLUSH_BYTES;
+            written?;
+            if work.flush { self.shared.disk.flush() } else { Ok(()) }
         });
+
         if let Err(error) = flushed {
             tracing::error!(%error, "state database write failed; the member stops");
-            return self.shared.queue.fail(error);
+            self.shared.queue.fail(error);
+            return;
         }
-        if taken.flush {
+
+        if work.flush {
             self.unflushed = 0;
         }
-        self.shared.queue.done(&taken, count);
+        self.shared.queue.done(&work, count);
     }
 
     fn write(&mut self, items: Vec<Item>) -> Result<(), DiskError> {
         let cleared = items.iter().flat_map(Item::cleared);
         let mut removed: RecordSizes = cleared.map(|change| (change.at, change.bytes)).collect();
         let all_cleared: Vec<ChangeId> = removed.keys().copied().collect();
-        let mut packing = BlockPacker::new(self.compression.is_on());
+
+        let mut packer = BlockPacker::new(self.compression.is_on());
         for item in items {
             let Item::Applied { metadata, changes, leases } = item else { continue };
             self.metadata = metadata;
+
             for change in changes.iter().flat_map(|changes| changes.iter()) {
                 // Records that were removed meanwhile are not written.
                 if removed.is_empty() || removed.remove(&change.record.version.at).is_none() {
-                    packing.add(&change.record, &mut self.records);
+                    packer.add(&change.record, &mut self.records);
                 }
             }
+
             for LeaseChange { before, after } in leases {
                 // In this order: the last change of a key in a batch is effective.
-                before.iter().for_each(|lease| self.leases.remove(lease, &mut packing.batch));
-                after.iter().for_each(|lease| self.leases.add(lease, &mut packing.batch));
+                if let Some(lease) = &before {
+                    self.leases.remove(lease, &mut packer.batch);
+                }
+                if let Some(lease) = &after {
+                    self.leases.add(lease, &mut packer.batch);
+                }
             }
         }
-        packing.close();
-        // Before the state database has the new cluster version, and for the following batches.
+        packer.close();
+
+        // The data directory gets its new format before the state database has the new cluster version. Compression
+        // begins with the next batch.
         self.compression.follow(self.metadata.cluster_version);
-        let outcome = self.clear(&removed, &mut packing)?;
+
+        let outcome = self.clear(&removed, &mut packer)?;
+
+        // The metadata is in the same atomic batch as the records. So after a crash it names the entry from which
+        // the log is applied again, and its checksums show whether an earlier batch was lost.
         let meta =
             DiskMetadata { metadata: self.metadata.clone(), records: self.records, leases: self.leases };
-        packing.batch.put(META_KEY.to_vec(), meta.encode());
-        self.unflushed += packing.bytes;
+        packer.batch.put(META_KEY.to_vec(), meta.encode());
+
+        self.unflushed += packer.bytes;
         let counters = &self.shared.counters;
-        counters.written_bytes.fetch_add(packing.bytes as u64, Ordering::Relaxed);
+        counters.written_bytes.fetch_add(packer.bytes as u64, Ordering::Relaxed);
         counters.written_batches.fetch_add(1, Ordering::Relaxed);
-        self.shared.disk.write(packing.batch)?;
-        self.publish(packing.blocks, outcome, &all_cleared);
+
+        self.shared.disk.write(packer.batch)?;
+        self.publish(packer.blocks, outcome, &all_cleared);
         Ok(())
     }
 
-    /// Removes records from their blocks. They are marked as removed until they are more than half of the block's bytes;
-    /// then the others are written again.
-    fn clear(&mut self, cleared: &RecordSizes, packing: &mut BlockPacker) -> Result<Cleared, DiskError> {
+    /// Removes records from their blocks. They are marked as removed until they are more than half of the block's
+    /// bytes; then the others are written again.
+    fn clear(&mut self, cleared: &RecordSizes, packer: &mut BlockPacker) -> Result<Cleared, DiskError> {
         let mut outcome = Cleared::default();
         for (first, (mut entry, records)) in self.by_block(cleared)? {
             let was_marked = !entry.dead.is_empty();
@@ -141,17 +161,20 @@ impl Writer {
 
             let live = (entry.count as usize).saturating_sub(entry.dead.len());
             if live > 0 && 2 * entry.live_bytes >= entry.bytes {
-                packing.batch.put(block::dead_key(first), block::dead_value(&entry.dead));
+                packer.batch.put(block::dead_key(first), block::dead_value(&entry.dead));
                 outcome.marked.push((first, entry));
                 continue;
             }
+
             if was_marked {
-                packing.batch.remove(block::dead_key(first));
+                packer.batch.remove(block::dead_key(first));
             }
             if live > 0 {
-                packing.put(self.without_dead(first, &entry)?);
+                packer.put(self.without_dead(first, &entry)?);
             } else {
-                entry.keys(first).for_each(|key| packing.batch.remove(key));
+                for key in entry.keys(first) {
+                    packer.batch.remove(key);
+                }
                 outcome.removed.push(first);
             }
         }
@@ -166,7 +189,7 @@ impl Writer {
         let block_index = self.shared.block_index.read();
         let mut blocks = BTreeMap::new();
         for (&at, &bytes) in cleared {
-            let (first, entry) = block_index.holding(at).ok_or_else(|| missing_record(at))?;
+            let (first, entry) = block_index.holding(at).ok_or_else(|| missing_record_error(at))?;
             let (_, records) = blocks.entry(first).or_insert_with(|| (entry.clone(), Vec::new()));
             records.push(SizedChange { at, bytes });
         }
@@ -179,14 +202,16 @@ impl Writer {
             .shared
             .read_block(first, entry)
             .map_err(|damaged| DiskError::damage("can't be cleared", damaged.to_string()))?;
+
         let mut block = Block::new(first);
         for (at, record) in frames.into_iter().flatten() {
             if entry.dead.binary_search(&at).is_err() {
                 block.push_encoded(at, &record);
             }
         }
+
         if u64::from(block.count) + entry.dead.len() as u64 != u64::from(entry.count) {
-            return Err(missing_record(first));
+            return Err(missing_record_error(first));
         }
         self.shared.counters.rewritten_blocks.fetch_add(1, Ordering::Relaxed);
         Ok(block)
@@ -195,14 +220,23 @@ impl Writer {
     /// Updates the indexes after a batch is written.
     fn publish(&self, blocks: Vec<(ChangeId, BlockEntry)>, cleared: Cleared, all_cleared: &[ChangeId]) {
         let mut block_index = self.shared.block_index.write();
-        cleared.removed.into_iter().for_each(|first| block_index.remove(first));
-        blocks.into_iter().chain(cleared.marked).for_each(|(first, entry)| block_index.set(first, entry));
+        for first in cleared.removed {
+            block_index.remove(first);
+        }
+        for (first, entry) in blocks.into_iter().chain(cleared.marked) {
+            block_index.set(first, entry);
+        }
         drop(block_index);
-        let removed = self.shared.recent.write().written(self.metadata.revision);
+
+        // After the block index, so that a reader finds each record in memory or on disk at any time.
+        let evicted = self.shared.recent.write().written(self.metadata.revision);
         // Dropped without the lock, because it may take long.
-        drop(removed);
+        drop(evicted);
+
         let mut cache = self.shared.cache.lock();
-        all_cleared.iter().for_each(|at| cache.remove(*at));
+        for at in all_cleared {
+            cache.remove(*at);
+        }
     }
 }
 
@@ -223,7 +257,7 @@ impl Drop for PanicGuard {
     }
 }
 
-fn missing_record(at: ChangeId) -> DiskError {
+fn missing_record_error(at: ChangeId) -> DiskError {
     let reason = format!("the record of revision {}.{} is missing", at.revision, at.sub);
     DiskError::damage("can't be cleared", reason)
 }

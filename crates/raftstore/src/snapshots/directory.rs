@@ -33,6 +33,7 @@ pub(crate) fn names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
             files.remove(&name).map_err(|source| SnapshotError::Io { file: name, source })?;
         }
     }
+
     found.sort_unstable_by(|a, b| b.cmp(a));
     Ok(found.into_iter().map(|(_, _, name)| name).collect())
 }
@@ -69,13 +70,16 @@ pub(crate) fn write<E: From<SnapshotError>>(
     fill: impl FnOnce(&mut dyn FnMut(&crate::key_index::Record) -> Result<(), SnapshotError>) -> Result<(), E>,
 ) -> Result<SnapshotFile, E> {
     let applied = header.metadata.applied.unwrap_or_default();
+    // Until the rename, a crash leaves only a file that the next start removes.
     let unfinished = format!("{}{UNFINISHED}", name(applied));
+
     let outcome = write_unfinished(files, &unfinished, header, written, fill);
     if outcome.is_err() {
         // The next start would remove it, but disk space may be short now.
         let _ = files.remove(&unfinished);
     }
     outcome?;
+
     CrashPoint::SnapshotWritten.reach();
     Ok(finish(files, &unfinished)?)
 }
@@ -89,6 +93,7 @@ fn write_unfinished<E: From<SnapshotError>>(
 ) -> Result<(), E> {
     let file = create(files, unfinished)?;
     let io = |source| SnapshotError::Io { file: unfinished.to_owned(), source };
+
     let mut unsynced = 0;
     let mut append = |bytes: &[u8], offset| {
         file.write_at(bytes, offset).map_err(io)?;
@@ -101,14 +106,15 @@ fn write_unfinished<E: From<SnapshotError>>(
         Ok(())
     };
 
-    let mut writing = SnapshotWriter::begin(&mut append, header)?;
-    fill(&mut |record| writing.add(record))?;
-    writing.finish()?;
+    let mut writer = SnapshotWriter::begin(&mut append, header)?;
+    fill(&mut |record| writer.add(record))?;
+    writer.finish()?;
     Ok(file.sync().map_err(io)?)
 }
 
 /// Verifies a synced file, gives it its final name and removes old snapshots.
 fn finish(files: &dyn Files, unfinished: &str) -> Result<SnapshotFile, SnapshotError> {
+    // It is read back first: with its final name it replaces older snapshots, and lets the log be purged.
     let verified = verify(files, unfinished)?;
     let name = rename(files, unfinished, verified.entry_id)?;
     CrashPoint::SnapshotRenamed.reach();
@@ -123,7 +129,8 @@ pub(super) fn rename(files: &dyn Files, from: &str, entry_id: EntryId) -> Result
     Ok(name)
 }
 
-/// Makes the names of snapshots durable, then removes all but the newest `kept`.
+/// Makes the names of snapshots durable, then removes all but the newest `kept`. In the other order, a power loss
+/// could undo the rename of the newest one, and keep the removal of the others.
 pub(crate) fn sync_and_prune(files: &dyn Files, kept: usize) -> Result<(), SnapshotError> {
     // Listed first: a snapshot that gets its name after the sync is no reason to remove another one.
     let names = names_of_all(files)?;
@@ -219,6 +226,6 @@ fn name(entry_id: EntryId) -> String {
 
 fn entry_id(name: &str) -> Option<EntryId> {
     let (index, term) = name.strip_suffix(SUFFIX)?.split_once('-')?;
-    let number = |digits: &str| u64::from_str_radix(digits, 16).ok().filter(|_| digits.len() == 16);
+    let number = |digits: &str| if digits.len() == 16 { u64::from_str_radix(digits, 16).ok() } else { None };
     Some(EntryId { term: number(term)?, index: number(index)? })
 }

@@ -61,6 +61,7 @@ pub(super) fn read_chunk_head(header: [u8; CHUNK_HEAD]) -> Option<(Kind, usize, 
         4 => Kind::CompressedRecords,
         _ => return None,
     };
+
     let mut numbers = &header[1..];
     let length = usize::try_from(numbers.get_u32_le()).ok().filter(|length| *length <= BODY_MAX)?;
     Some((kind, length, numbers.get_u32_le()))
@@ -93,16 +94,19 @@ impl SnapshotHeader {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.metadata.encode(&mut bytes);
+
         bytes.put_u64_le(self.leases.len() as u64);
         for lease in &self.leases {
             bytes.put_i64_le(lease.id);
             bytes.put_i64_le(lease.ttl);
         }
+
         if self.metadata.has_checkpoints() {
             for lease in &self.leases {
-                let checkpoint = lease.checkpoint.map_or((0, 0), |last| (last.number, last.remaining_millis));
-                bytes.put_u64_le(checkpoint.0);
-                bytes.put_u64_le(checkpoint.1);
+                let (number, remaining_millis) =
+                    lease.checkpoint.map_or((0, 0), |last| (last.number, last.remaining_millis));
+                bytes.put_u64_le(number);
+                bytes.put_u64_le(remaining_millis);
             }
         }
         bytes
@@ -110,16 +114,20 @@ impl SnapshotHeader {
 
     pub(super) fn decode(mut body: Bytes) -> Result<SnapshotHeader, TryGetError> {
         let metadata = StateMetadata::decode(&mut body)?;
+
         let count = body.try_get_u64_le()?;
         let mut leases = Vec::new();
         for _ in 0..count {
             leases.push(LeaseRecord::new(body.try_get_i64_le()?, body.try_get_i64_le()?));
         }
+
         if metadata.has_checkpoints() {
             for lease in &mut leases {
                 let number = body.try_get_u64_le()?;
                 let remaining_millis = body.try_get_u64_le()?;
-                lease.checkpoint = (number > 0).then_some(Checkpoint { number, remaining_millis });
+                if number > 0 {
+                    lease.checkpoint = Some(Checkpoint { number, remaining_millis });
+                }
             }
         }
         Ok(SnapshotHeader { metadata, leases })
@@ -173,11 +181,13 @@ mod tests {
     #[test]
     fn headers_of_earlier_cluster_versions_have_the_format_of_the_first_release() {
         let old = header(1, None);
+
         let mut expected = Vec::new();
         old.metadata.encode(&mut expected);
         for number in [2i64, 1, 60, 2, 3600] {
             expected.extend(number.to_le_bytes());
         }
+
         assert_eq!(old.encode(), expected);
         assert_eq!(SnapshotHeader::decode(expected.into()).unwrap(), old);
     }

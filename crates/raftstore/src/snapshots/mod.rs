@@ -133,11 +133,12 @@ impl SnapshotFile {
     /// # Errors
     /// [`SnapshotError::Io`].
     pub fn read(&self, offset: u64, length: usize) -> Result<Bytes, SnapshotError> {
-        let left = self.size.saturating_sub(offset);
-        if left == 0 {
+        let remaining = self.size.saturating_sub(offset);
+        if remaining == 0 {
             return Ok(Bytes::new());
         }
-        let mut bytes = vec![0; usize::try_from(left).map_or(length, |left| left.min(length))];
+
+        let mut bytes = vec![0; usize::try_from(remaining).map_or(length, |remaining| remaining.min(length))];
         let read = self.file.read_at(&mut bytes, offset);
         read.map_err(|source| SnapshotError::Io { file: self.name.clone(), source })?;
         Ok(Bytes::from(bytes))
@@ -151,8 +152,8 @@ impl SnapshotFile {
         self.visit(|_| Ok(()), &mut |_| Ok::<(), SnapshotError>(())).map(|_| ())
     }
 
-    /// Gives the snapshot its final name and makes it durable. From then on a start may use it. An existing snapshot
-    /// with that name stays.
+    /// Gives a received snapshot its final name and makes that durable. From then on a start may use it. Does nothing
+    /// for a snapshot that has its final name already.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].

@@ -22,24 +22,24 @@ pub(crate) fn read<E: From<SnapshotError>>(
     begin: impl FnOnce(&SnapshotHeader) -> Result<(), E>,
     visit: VisitRecord<'_, E>,
 ) -> Result<SnapshotHeader, E> {
-    let mut reading =
-        SnapshotReader { name, file, offset: 0, records: SetChecksum::default(), last: None, size: 0 };
-    let header = reading.header()?;
+    let mut reader = SnapshotReader::new(name, file);
+    let header = reader.header()?;
     begin(&header)?;
+
     loop {
-        let (kind, start, body) = reading.chunk()?;
+        let (kind, start, body) = reader.chunk()?;
         match kind {
-            Kind::Records => reading.records(start, body, header.metadata.revision, visit)?,
+            Kind::Records => reader.records(start, body, header.metadata.revision, visit)?,
             Kind::CompressedRecords => {
                 let plain = compression::decompress(&body);
-                let plain = plain.ok_or_else(|| reading.damaged(start, "a chunk can't be decompressed"))?;
-                reading.records(start, plain, header.metadata.revision, visit)?;
+                let plain = plain.ok_or_else(|| reader.damaged(start, "a chunk can't be decompressed"))?;
+                reader.records(start, plain, header.metadata.revision, visit)?;
             }
             Kind::Trailer => {
-                reading.trailer(start, body)?;
+                reader.trailer(start, body)?;
                 return Ok(header);
             }
-            Kind::StateMetadata => return Err(reading.damaged(start, "it has two headers").into()),
+            Kind::StateMetadata => return Err(reader.damaged(start, "it has two headers").into()),
         }
     }
 }
@@ -47,24 +47,24 @@ pub(crate) fn read<E: From<SnapshotError>>(
 /// Length of the snapshot in a file that may contain more data after it. Reads only the chunk headers and verifies
 /// nothing.
 pub(crate) fn length(name: &str, file: &dyn File) -> Result<u64, SnapshotError> {
-    let mut reading =
-        SnapshotReader { name, file, offset: 0, records: SetChecksum::default(), last: None, size: 0 };
-    reading.header()?;
+    let mut reader = SnapshotReader::new(name, file);
+    reader.header()?;
+
     loop {
-        let (kind, start, length, _) = reading.chunk_head()?;
-        reading.offset += length as u64;
-        if reading.offset > reading.size {
-            return Err(reading.damaged(start, "it is truncated"));
+        let (kind, start, length, _) = reader.chunk_head()?;
+        reader.offset += length as u64;
+        if reader.offset > reader.size {
+            return Err(reader.damaged(start, "it is truncated"));
         }
         if kind == Kind::Trailer {
-            return Ok(reading.offset);
+            return Ok(reader.offset);
         }
     }
 }
 
 /// Reads the header of a snapshot.
 pub(super) fn read_head(name: &str, file: &dyn File) -> Result<SnapshotHeader, SnapshotError> {
-    SnapshotReader { name, file, offset: 0, records: SetChecksum::default(), last: None, size: 0 }.header()
+    SnapshotReader::new(name, file).header()
 }
 
 struct SnapshotReader<'a> {
@@ -76,18 +76,25 @@ struct SnapshotReader<'a> {
     size: u64,
 }
 
-impl SnapshotReader<'_> {
+impl<'a> SnapshotReader<'a> {
+    fn new(name: &'a str, file: &'a dyn File) -> SnapshotReader<'a> {
+        SnapshotReader { name, file, offset: 0, records: SetChecksum::default(), last: None, size: 0 }
+    }
+
     fn header(&mut self) -> Result<SnapshotHeader, SnapshotError> {
         self.size = self.file.size().map_err(|source| self.io(source))?;
+
         let preamble = self.take(PREAMBLE)?;
         let (magic, mut format) = preamble.split_at(MAGIC.len());
         if magic != MAGIC {
             return Err(self.damaged(0, "it is not a snapshot"));
         }
+
         let format = format.get_u32_le();
         if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&format) {
             return Err(SnapshotError::UnknownFormat { file: self.name.to_owned(), format });
         }
+
         let (kind, start, body) = self.chunk()?;
         if kind != Kind::StateMetadata {
             return Err(self.damaged(start, "it does not begin with a header"));
@@ -128,13 +135,16 @@ impl SnapshotReader<'_> {
         visit: VisitRecord<'_, E>,
     ) -> Result<(), E> {
         while !body.is_empty() {
-            let frame = frame(&mut body).ok_or_else(|| self.damaged(start, "a record is truncated"))?;
-            let record = Record::decode(frame.0, &frame.1);
+            let (id, encoded) =
+                frame(&mut body).ok_or_else(|| self.damaged(start, "a record is truncated"))?;
+            let record = Record::decode(id, &encoded);
             let record = record.ok_or_else(|| self.damaged(start, "a record is damaged"))?;
+
             let at = record.version.at;
             if self.last.is_some_and(|last| at <= last) || at.revision > revision {
                 return Err(self.damaged(start, "a record is out of order").into());
             }
+
             self.last = Some(at);
             self.records.add(of_record(at));
             visit(record)?;
@@ -158,6 +168,7 @@ impl SnapshotReader<'_> {
         if self.offset + length as u64 > self.size {
             return Err(self.damaged(self.offset, "it is truncated"));
         }
+
         let mut bytes = vec![0; length];
         self.file.read_at(&mut bytes, self.offset).map_err(|source| self.io(source))?;
         self.offset += length as u64;
@@ -176,6 +187,10 @@ impl SnapshotReader<'_> {
 fn frame(body: &mut Bytes) -> Option<(ChangeId, Bytes)> {
     let at = ChangeId { revision: body.try_get_u64_le().ok()?, sub: body.try_get_u32_le().ok()? };
     let length = usize::try_from(body.try_get_u32_le().ok()?).ok()?;
+    if length > body.len() {
+        return None;
+    }
+
     // A copy, so that the record does not keep the whole chunk in memory.
-    (length <= body.len()).then(|| (at, Bytes::copy_from_slice(&body.split_to(length))))
+    Some((at, Bytes::copy_from_slice(&body.split_to(length))))
 }

@@ -40,6 +40,7 @@ impl IncomingSnapshot {
     pub fn begin(directory: Arc<dyn Files>) -> Result<IncomingSnapshot, SnapshotError> {
         let number = executor::random().unwrap_or_else(|| RECEIVED.fetch_add(1, Ordering::Relaxed));
         let name = format!("received-{number:016x}{UNFINISHED}");
+
         let file = directory::create(&*directory, &name)?;
         let temporary = TemporaryFile { directory, name, renamed: AtomicBool::new(false) };
         Ok(IncomingSnapshot { temporary, file, received: 0, version_checked: false })
@@ -57,10 +58,11 @@ impl IncomingSnapshot {
     /// soon as the header is complete.
     pub fn write_chunk(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         self.file.write_at(bytes, self.received).map_err(|source| self.io(source))?;
-        // Otherwise the log's syncs would wait behind the whole snapshot.
+        // Each part is synced, so that a sync of the log never waits behind the whole snapshot.
         self.file.sync().map_err(|source| self.io(source))?;
         self.received += bytes.len() as u64;
         CrashPoint::SnapshotPartReceived.reach();
+
         if !self.version_checked {
             // An error means that the header is incomplete or damaged. The verification at the end reports damage.
             if let Ok(header) = read::read_head(&self.temporary.name, &*self.file) {
@@ -151,17 +153,19 @@ mod tests {
     fn rejects_a_newer_cluster_version_from_the_header() {
         let files = Arc::new(MemoryFiles::new());
         let bytes = snapshot(CLUSTER_VERSION_MAX + 1);
-        let mut receiving = IncomingSnapshot::begin(files.clone()).unwrap();
+
+        let mut incoming = IncomingSnapshot::begin(files.clone()).unwrap();
         let (beginning, rest) = bytes.split_at(1000);
-        receiving.write_chunk(beginning).unwrap();
-        let error = receiving.write_chunk(&rest[..rest.len() - 10]).unwrap_err();
+        incoming.write_chunk(beginning).unwrap();
+        let error = incoming.write_chunk(&rest[..rest.len() - 10]).unwrap_err();
         assert!(error.to_string().contains("upgrade this member"), "{error}");
-        drop(receiving);
+
+        drop(incoming);
         assert_eq!(files.list().unwrap(), Vec::<String>::new());
 
-        let mut receiving = IncomingSnapshot::begin(files.clone()).unwrap();
-        receiving.write_chunk(&snapshot(CLUSTER_VERSION_MAX)).unwrap();
-        receiving.finish().unwrap();
+        let mut incoming = IncomingSnapshot::begin(files.clone()).unwrap();
+        incoming.write_chunk(&snapshot(CLUSTER_VERSION_MAX)).unwrap();
+        incoming.finish().unwrap();
         assert_eq!(files.list().unwrap().len(), 1);
     }
 
@@ -169,13 +173,15 @@ mod tests {
     fn names_a_received_snapshot_only_when_it_is_kept() {
         let files = Arc::new(MemoryFiles::new());
         let receive = || {
-            let mut receiving = IncomingSnapshot::begin(files.clone()).unwrap();
-            receiving.write_chunk(&snapshot(0)).unwrap();
-            receiving.verify().unwrap()
+            let mut incoming = IncomingSnapshot::begin(files.clone()).unwrap();
+            incoming.write_chunk(&snapshot(0)).unwrap();
+            incoming.verify().unwrap()
         };
+
         let rejected = receive();
         assert_eq!(directory::names(&*files).unwrap(), Vec::<String>::new());
         drop(rejected);
+
         let accepted = receive();
         let kept = accepted.keep().unwrap();
         drop(accepted);

@@ -27,8 +27,9 @@ impl<'a> SnapshotWriter<'a> {
         sink: Sink<'a>,
         header: &SnapshotHeader,
     ) -> Result<SnapshotWriter<'a>, SnapshotError> {
-        let compressor = (header.format() == FORMAT_COMPRESSED).then(Compressor::default);
-        let mut writing = SnapshotWriter {
+        let compressor =
+            if header.format() == FORMAT_COMPRESSED { Some(Compressor::default()) } else { None };
+        let mut writer = SnapshotWriter {
             sink,
             offset: 0,
             records: SetChecksum::default(),
@@ -39,21 +40,23 @@ impl<'a> SnapshotWriter<'a> {
         let mut preamble = Vec::with_capacity(PREAMBLE);
         preamble.put_slice(MAGIC);
         preamble.put_u32_le(header.format());
-        writing.append(&preamble)?;
-        writing.chunk(Kind::StateMetadata, &header.encode())?;
-        Ok(writing)
+        writer.append(&preamble)?;
+        writer.chunk(Kind::StateMetadata, &header.encode())?;
+        Ok(writer)
     }
 
     /// Adds a record. Records must be added in order.
     pub(crate) fn add(&mut self, record: &Record) -> Result<(), SnapshotError> {
         let at = record.version.at;
         self.records.add(of_record(at));
+
         self.chunk.put_u64_le(at.revision);
         self.chunk.put_u32_le(at.sub);
         let length = u32::try_from(record.encoded_len())
             .expect("the size of a record is limited by the size of a request");
         self.chunk.put_u32_le(length);
         record.encode_into(&mut self.chunk);
+
         if self.chunk.len() >= CHUNK_BYTES { self.write_records() } else { Ok(()) }
     }
 
@@ -62,6 +65,7 @@ impl<'a> SnapshotWriter<'a> {
         if !self.chunk.is_empty() {
             self.write_records()?;
         }
+
         let length = self.offset + (CHUNK_HEAD + Trailer::LENGTH) as u64;
         let trailer = Trailer { records: self.records, length };
         self.chunk(Kind::Trailer, &trailer.encode())

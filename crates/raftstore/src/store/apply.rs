@@ -45,26 +45,23 @@ impl Store {
         if self.shared.is_stopped() {
             return Err(ApplyError::Stopped);
         }
+
         let guard = PanicGuard(&self.shared);
-        let outcome = apply_all(&self.shared, batch);
+        let applied = apply_all(&self.shared, batch);
         drop(guard);
-        match outcome {
-            Ok(done) => {
-                if !done.revisions.is_empty() {
-                    let revision = self.shared.state.read().state.revision;
-                    self.shared.watcher_groups.publish(&done.revisions, revision);
-                }
-                if done.compacted {
-                    CrashPoint::CompactionApplied.reach();
-                    self.compaction_gc.wake();
-                }
-                Ok(done.replies)
-            }
-            Err(fatal) => {
-                self.shared.stop();
-                Err(fatal)
-            }
+        let outcome = applied.inspect_err(|_| self.shared.stop())?;
+
+        // Watchers need not wait for the state database. The entries are committed, so after a crash they are applied
+        // again, with the same revisions.
+        if !outcome.revisions.is_empty() {
+            let revision = self.shared.state.read().state.revision;
+            self.shared.watcher_groups.publish(&outcome.revisions, revision);
         }
+        if outcome.compacted {
+            CrashPoint::CompactionApplied.reach();
+            self.compaction_gc.wake();
+        }
+        Ok(outcome.replies)
     }
 }
 
@@ -81,16 +78,19 @@ impl Drop for PanicGuard<'_> {
 
 fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyError> {
     let records = Arc::clone(&shared.state.read().records);
-    let mut done =
+    let mut outcome =
         BatchOutcome { replies: Vec::with_capacity(batch.entries.len()), ..BatchOutcome::default() };
     shared.counters.applied_entries.fetch_add(batch.entries.len() as u64, Ordering::Relaxed);
+
     for (entry_id, entry) in batch.entries {
+        // Before the state is locked, so that a slow disk does not block readers.
         records.wait_for_capacity()?;
         let mut inner = shared.state.write();
         assert!(
             inner.applied.is_none_or(|applied| applied.index < entry_id.index),
             "entry {entry_id:?} was already applied"
         );
+
         let Outcome { reply, changes, leases, is_compaction } = match entry {
             DecodedEntry::Blank => Outcome::NOTHING,
             DecodedEntry::Membership(bytes) => {
@@ -101,19 +101,20 @@ fn apply_all(shared: &Shared, batch: EntryBatch) -> Result<BatchOutcome, ApplyEr
                 apply_command(&mut inner, &records, command, is_awaited)?
             }
         };
+
         // Set after the command: a long one unlocks the state in between, and readers must see the previous entry then.
         inner.applied = Some(entry_id);
         // Before the state is unlocked: a reader that finds a version in the index must find its record.
         records.push(inner.metadata(), changes.clone(), leases);
-        shared
-            .counters
-            .changes
-            .fetch_add(changes.as_ref().map_or(0, |all| all.len() as u64), Ordering::Relaxed);
-        done.compacted |= is_compaction;
-        done.revisions.extend(changes);
-        done.replies.push(reply);
+
+        outcome.compacted |= is_compaction;
+        if let Some(changes) = changes {
+            shared.counters.changes.fetch_add(changes.len() as u64, Ordering::Relaxed);
+            outcome.revisions.push(changes);
+        }
+        outcome.replies.push(reply);
     }
-    Ok(done)
+    Ok(outcome)
 }
 
 /// Result of one entry.
@@ -138,17 +139,20 @@ fn apply_command(
     is_awaited: bool,
 ) -> Result<Outcome, ApplyError> {
     let is_compaction = matches!(command.command, Some(Body::Compact(_)));
-    let record = |state: &State, id| state.leases.granted(id).map(|granted| granted.lease);
+    let lease_record = |state: &State, id| state.leases.granted(id).map(|granted| granted.lease);
     let before: Vec<_> =
-        changed_leases(&command).into_iter().map(|id| (id, record(&inner.state, id))).collect();
+        changed_leases(&command).into_iter().map(|id| (id, lease_record(&inner.state, id))).collect();
+
     let Applied { result, changes } = state_machine::apply(inner, records, command, is_awaited)?;
+
     let leases =
-        before.into_iter().map(|(id, before)| LeaseChange { before, after: record(&inner.state, id) });
+        before.into_iter().map(|(id, before)| LeaseChange { before, after: lease_record(&inner.state, id) });
     let leases = leases.filter(|change| change.before != change.after).collect();
+
     Ok(Outcome {
         is_compaction: is_compaction && result.is_ok(),
         reply: ApplyResult::Applied { result, revision: inner.state.revision },
-        changes: (!changes.is_empty()).then(|| changes.into()),
+        changes: if changes.is_empty() { None } else { Some(changes.into()) },
         leases,
     })
 }

@@ -58,11 +58,13 @@ impl Store {
     ) -> Result<EntryBatch, ApplyError> {
         let entries = entries.into_iter();
         let mut batch = EntryBatch { entries: Vec::with_capacity(entries.size_hint().0), work: 0 };
+
         for CommittedEntry { entry_id, content, is_awaited } in entries {
             let decoded = match content {
                 EntryContent::Blank => DecodedEntry::Blank,
                 EntryContent::Membership(bytes) => DecodedEntry::Membership(bytes),
                 EntryContent::Command(bytes) => {
+                    // Skipping the entry would make this member's state differ from that of the others.
                     let command = decode(bytes).inspect_err(|_| self.shared.stop())?;
                     if !batch.is_long() {
                         batch.work += self.work(&command);
@@ -80,9 +82,10 @@ impl Store {
         match &command.command {
             Some(Body::Txn(txn)) => {
                 let operations = operations(txn);
-                let is_counted = operations > LONG || !has_range(txn);
-                let keys = if is_counted { 0 } else { keys_in_ranges(&self.shared.state.read().state, txn) };
-                operations + keys
+                if operations > LONG || !has_range(txn) {
+                    return operations;
+                }
+                operations + keys_in_ranges(&self.shared.state.read().state, txn)
             }
             Some(Body::LeaseRevoke(revoke)) => {
                 let inner = self.shared.state.read();
@@ -95,7 +98,9 @@ impl Store {
 
 /// Calls `visit` with `key` and `range_end` of each compare and operation, including nested transactions.
 fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a Bytes)) {
-    txn.compare.iter().for_each(|compare| visit(&compare.key, &compare.range_end));
+    for compare in &txn.compare {
+        visit(&compare.key, &compare.range_end);
+    }
     for operation in txn.success.iter().chain(&txn.failure) {
         match &operation.request {
             Some(Request::RequestRange(range)) => visit(&range.key, &range.range_end),
@@ -109,7 +114,7 @@ fn for_each_range<'a>(txn: &'a TxnRequest, visit: &mut impl FnMut(&'a Bytes, &'a
 /// Whether the transaction has a range that may contain more than one key.
 fn has_range(txn: &TxnRequest) -> bool {
     let mut found = false;
-    for_each_range(txn, &mut |_, range_end| found = found || !range_end.is_empty());
+    for_each_range(txn, &mut |_, range_end| found |= !range_end.is_empty());
     found
 }
 

@@ -2,7 +2,7 @@
 //! or as a task in a simulation, and visits a few keys at a time. If only a small part of a large database is still
 //! visible, it is defragmented instead. Between compactions, the thread releases the values that no reader shares.
 
-use super::defragment;
+use super::defragment::{self, DefragmentError};
 use super::shared::Shared;
 use super::shared_values::{RELEASE_INTERVAL, release_values};
 use crate::crash_point::CrashPoint;
@@ -81,13 +81,15 @@ enum Work {
 impl CompactionGc {
     pub(super) fn start(shared: Arc<Shared>) -> CompactionGc {
         let queue = Arc::new(GcQueue::default());
-        let work = Arc::clone(&queue);
+        let runner = Arc::clone(&queue);
+
         if executor::is_simulated() {
             let mut task = JoinSet::new();
-            task.spawn(work.run_task(Arc::clone(&shared)));
+            task.spawn(runner.run_task(Arc::clone(&shared)));
             return CompactionGc { queue, driver: Driver::Task { shared, _task: task } };
         }
-        let run = move || work.run_thread(&shared);
+
+        let run = move || runner.run_thread(&shared);
         let thread = std::thread::Builder::new().name("compaction-gc".to_owned()).spawn(run);
         let thread = thread.expect("the system can start a thread");
         CompactionGc { queue, driver: Driver::Thread(Some(thread)) }
@@ -103,11 +105,11 @@ impl CompactionGc {
     /// Waits until all earlier compactions are removed from memory and queued for removal from disk. In a simulation,
     /// removes them now, unless a pin delays it.
     pub(super) fn wait(&self) {
-        let wanted = self.queue.progress.lock().requested;
+        let requested = self.queue.progress.lock().requested;
         match &self.driver {
             Driver::Thread(_) => {
                 let mut progress = self.queue.progress.lock();
-                while progress.done < wanted {
+                while progress.done < requested {
                     self.queue.changed.wait(&mut progress);
                 }
             }
@@ -117,7 +119,7 @@ impl CompactionGc {
                     let Ok(next) = step(shared, &key) else { return };
                     from = next;
                 }
-                self.queue.finish(wanted);
+                self.queue.finish(requested);
             }
         }
     }
@@ -150,6 +152,7 @@ impl GcQueue {
             if progress.closing {
                 return None;
             }
+
             let until_release = RELEASE_INTERVAL.saturating_sub(released.elapsed());
             if shares_values && until_release.is_zero() {
                 return Some(Work::ReleaseValues);
@@ -182,15 +185,18 @@ impl GcQueue {
         loop {
             self.notifier.notified().await;
             executor::wait_for(Device::State).await;
+
             let round = self.progress.lock().requested;
-            if executor::random().is_some_and(|drawn| drawn % SIMULATED_DEFRAGMENTATION == 0)
+            if executor::random().is_some_and(|random| random % SIMULATED_DEFRAGMENTATION == 0)
                 && let Err(error) = defragment::defragment(&shared, &|| true)
             {
-                tracing::warn!(%error, "defragmentation of the state database failed; the old database stays in use");
+                warn_of_failed_defragmentation(&error);
             }
+
             let mut from = Some(Bytes::new());
             while let Some(key) = from {
                 tokio::time::sleep(executor::latency()).await;
+                // A step that a pin prevents is tried again.
                 from = step(&shared, &key).unwrap_or(Some(key));
             }
             self.finish(round);
@@ -205,6 +211,7 @@ impl GcQueue {
             return true;
         }
 
+        // The index comes first, so that no new read selects a record that is about to leave the disk.
         let mut removal = Removal::begin(shared);
         let mut from = Some(Bytes::new());
         while let Some(key) = from {
@@ -311,8 +318,8 @@ impl Removal {
     /// Queues the next batch of removals. Those that are pending when the member stops are repeated after the next
     /// start.
     fn queue_next_batch(&mut self) {
-        let left = self.removed.len().saturating_sub(BATCH);
-        self.records.clear(self.removed.split_off(left));
+        let kept = self.removed.len().saturating_sub(BATCH);
+        self.records.clear(self.removed.split_off(kept));
         CrashPoint::CompactionRemoving.reach();
     }
 }
@@ -337,15 +344,20 @@ fn defragment_if_worthwhile(shared: &Shared, is_running: &dyn Fn() -> bool) -> b
         Err(error) => Err(error.into()),
     };
     if let Err(error) = &defragmented {
-        tracing::warn!(%error, "defragmentation of the state database failed; the old database stays in use");
+        warn_of_failed_defragmentation(error);
     }
     defragmented.is_ok()
+}
+
+fn warn_of_failed_defragmentation(error: &DefragmentError) {
+    tracing::warn!(%error, "defragmentation of the state database failed; the old database stays in use");
 }
 
 impl Drop for CompactionGc {
     fn drop(&mut self) {
         self.queue.progress.lock().closing = true;
         self.queue.changed.notify_all();
+
         if let Driver::Thread(thread) = &mut self.driver
             && thread.take().is_some_and(|thread| thread.join().is_err())
         {

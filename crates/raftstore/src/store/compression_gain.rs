@@ -35,7 +35,8 @@ impl CompressionGain {
     pub(super) fn update(&self, shared: &Shared, records: &Arc<Records>) {
         let was_estimated = self.0.lock().is_some();
         let cluster_version = shared.state.read().state.cluster_version;
-        if (was_estimated && self.of(records) == 0) || !shared.options.compression.follow(cluster_version) {
+        let has_nothing_to_gain = was_estimated && self.of(records) == 0;
+        if has_nothing_to_gain || !shared.options.compression.follow(cluster_version) {
             return;
         }
 

@@ -75,23 +75,25 @@ impl Store {
 pub(super) fn is_worthwhile(shared: &Shared) -> Result<bool, DiskError> {
     let records = Arc::clone(&shared.state.read().records);
     shared.compression_gain.update(shared, &records);
+
     let is_temporary = records.is_temporary();
     let size = records.size()?;
     let is_space_short = shared.is_space_short.load(Ordering::Relaxed);
-    let size_min = if is_space_short { left_free(shared) } else { SIZE_MIN };
+    let size_min = if is_space_short { free_margin(shared) } else { SIZE_MIN };
     if size < size_min && !is_temporary {
         return Ok(false);
     }
 
     let visible = visible_bytes(shared, &records);
     let copy = if is_space_short { database_size(shared, visible) } else { copy_size(visible) };
-    let has_purpose = is_temporary || frees_enough(size, copy, is_space_short);
-    Ok(has_purpose && free_bytes(shared)? >= copy.saturating_add(left_free(shared)))
+    let is_useful = is_temporary || frees_enough(size, copy, is_space_short);
+
+    Ok(is_useful && free_bytes(shared)? >= copy.saturating_add(free_margin(shared)))
 }
 
 /// Free disk space that a defragmentation leaves. Writes stop when only the reserve and the space for a copy are free,
 /// so with a fixed amount, a member with a small reserve could never free any.
-fn left_free(shared: &Shared) -> u64 {
+fn free_margin(shared: &Shared) -> u64 {
     let reserve = shared.reserve_bytes.load(Ordering::Relaxed);
     (reserve / 4).clamp(FREE_MIN, FREE_MAX)
 }
@@ -103,11 +105,11 @@ fn database_size(shared: &Shared, bytes: u64) -> u64 {
     if has_value_files { bytes.saturating_add(bytes / 8) } else { copy_size(bytes) }
 }
 
-/// Whether a copy frees half of the database, or a quarter when space is short. Otherwise it is cheaper to remove single
-/// records.
-fn frees_enough(file: u64, copy: u64, is_space_short: bool) -> bool {
-    let freed_min = if is_space_short { file / 4 } else { file / 2 };
-    file.saturating_sub(copy) >= freed_min
+/// Whether a copy frees half of the database, or a quarter when space is short. Otherwise it is cheaper to remove
+/// single records.
+fn frees_enough(size: u64, copy: u64, is_space_short: bool) -> bool {
+    let freed_min = if is_space_short { size / 4 } else { size / 2 };
+    size.saturating_sub(copy) >= freed_min
 }
 
 fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
@@ -116,7 +118,7 @@ fn free_bytes(shared: &Shared) -> Result<u64, DiskError> {
 
 /// Fails unless `bytes` more can be copied.
 fn check_space(shared: &Shared, bytes: u64) -> Result<(), DefragmentError> {
-    let needed = database_size(shared, bytes).saturating_add(left_free(shared));
+    let needed = database_size(shared, bytes).saturating_add(free_margin(shared));
     let free = free_bytes(shared)?;
     if free < needed { Err(DefragmentError::NoSpace { needed, free }) } else { Ok(()) }
 }
@@ -139,17 +141,22 @@ fn visible_bytes(shared: &Shared, records: &Records) -> u64 {
 
 /// Defragments the state database while `is_running` returns true.
 pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Result<(), DefragmentError> {
+    // `remove_newest` and `retire` rely on the new database being the newest. `filling` keeps the installation of a
+    // snapshot from creating another one.
     let mut copying = Some(shared.copying.lock());
     let _one_at_a_time = shared.filling.lock();
+
     let check = || {
         let interrupted =
             !is_running() || shared.installing.load(Ordering::SeqCst) > 0 || shared.is_stopped();
         if interrupted { Err(DefragmentError::Interrupted) } else { Ok(()) }
     };
+
     check()?;
     let records = Arc::clone(&shared.state.read().records);
     check_space(shared, visible_bytes(shared, &records))?;
 
+    // Until the switch the new database has no metadata: after a crash, a start removes it and uses the old one.
     let volume = &shared.options.volume;
     let disk = volume.create()?;
     let before = match copy(shared, &disk, &check, &mut copying) {
@@ -164,7 +171,8 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     let size = |records: &Records| records.size().unwrap_or_default();
     let size_before = size(&before);
 
-    // The old database may be the only copy, while there is no space for a snapshot.
+    // The new database is durable before the old one is removed. While there is no space for a snapshot, the old one
+    // may be the only copy of the data.
     disk.sync()?;
     volume.retire()?;
 
@@ -182,12 +190,15 @@ fn copy(
     copying: &mut Option<MutexGuard<'_, ()>>,
 ) -> Result<Arc<Records>, DefragmentError> {
     let pin = shared.pins.pin();
+
     let (compacted, revision, records) = {
         let inner = shared.state.read();
         (inner.state.compacted, inner.state.revision, Arc::clone(&inner.records))
     };
+
     let fill = DiskBuilder::new(Arc::clone(disk), shared.options.compression.clone())?;
     let mut copy = Copy { shared, fill, records: Arc::clone(&records), through: revision, written: 0 };
+
     for_each_visible(shared, &records, compacted, revision, &mut |record| {
         check()?;
         copy.add(record)
@@ -212,11 +223,15 @@ fn copy(
         drop(copying.take());
         std::thread::sleep(RETRY);
     };
+
+    // No entry is applied between the last copied revision and the switch, so the copy has them all.
     let before = {
         let _nothing_is_applied = shared.applying.lock();
         copy.catch_up(0, check)?;
         copy.switch()?
     };
+
+    // The new database has the revisions that the old one has not written yet.
     before.abandon();
     remove_uncopied(shared, compacted);
     Ok(before)
@@ -247,11 +262,11 @@ impl Copy<'_> {
         Ok(())
     }
 
-    /// Copies newer revisions until at most `left` are missing.
-    fn catch_up(&mut self, left: u64, check: Check<'_>) -> Result<(), DefragmentError> {
+    /// Copies newer revisions until at most `remaining` are missing.
+    fn catch_up(&mut self, remaining: u64, check: Check<'_>) -> Result<(), DefragmentError> {
         loop {
             let revision = self.shared.state.read().state.revision;
-            if revision - self.through <= left {
+            if revision - self.through <= remaining {
                 return Ok(());
             }
             self.copy_through(revision, check)?;
@@ -262,6 +277,7 @@ impl Copy<'_> {
     fn copy_through(&mut self, last: u64, check: Check<'_>) -> Result<(), DefragmentError> {
         while self.through < last {
             check()?;
+
             let history = self.records.history(self.through + 1, last, HISTORY_BYTES)?;
             for revision in &history.revisions {
                 match revision {
@@ -284,6 +300,7 @@ impl Copy<'_> {
             let inner = shared.state.read();
             (inner.metadata(), inner.leases())
         };
+
         let limits = shared.options.bounds.limits();
         let records = self.fill.complete(metadata, &leases, limits, Arc::clone(&shared.counters))?;
         let mut inner = shared.state.write();
@@ -295,8 +312,8 @@ impl Copy<'_> {
 fn remove_uncopied(shared: &Shared, compacted: u64) {
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
-        let mut forgotten = 0;
-        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| forgotten += 1);
-        shared.counters.removed_records.fetch_add(forgotten, Ordering::Relaxed);
+        let mut removed = 0;
+        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| removed += 1);
+        shared.counters.removed_records.fetch_add(removed, Ordering::Relaxed);
     }
 }

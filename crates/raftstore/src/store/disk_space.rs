@@ -1,5 +1,5 @@
 //! Disk space for copies of the state. A snapshot frees the log and a defragmentation the old database, but each first
-//! writes a copy of the data. The node keeps that much space free.
+//! writes a copy of the data. The member keeps that much space free.
 
 use super::Store;
 use crate::disk::DiskError;
@@ -39,8 +39,10 @@ impl Store {
     /// Free disk space in bytes that is needed to receive and install a snapshot of `bytes`. The earlier snapshot is
     /// removed between the two steps.
     pub fn space_for_install(&self, bytes: u64) -> u64 {
-        let usable = self.newest_snapshot().filter(|_| !self.is_newest_snapshot_unusable());
-        let replaced = usable.map_or(0, |snapshot| snapshot.size);
+        let replaced = match self.newest_snapshot() {
+            Some(snapshot) if !self.is_newest_snapshot_unusable() => snapshot.size,
+            Some(_) | None => 0,
+        };
         bytes.saturating_add(copy_size(bytes).saturating_sub(replaced))
     }
 

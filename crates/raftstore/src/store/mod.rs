@@ -201,11 +201,12 @@ impl Store {
         needed: impl FnOnce() -> Result<Option<u64>, E>,
     ) -> Result<Store, E> {
         let counters = Arc::new(Counters::default());
-        let (inner, newest) = open::open(&options, &counters, needed)?;
-        options.compression.follow(inner.state.cluster_version);
+        let (opened, newest) = open::open(&options, &counters, needed)?;
+        options.compression.follow(opened.state.cluster_version);
 
-        let shared = Arc::new(Shared::new(inner, counters, options));
+        let shared = Arc::new(Shared::new(opened, counters, options));
         let compaction_gc = CompactionGc::start(Arc::clone(&shared));
+
         // Compacted revisions of the last run may not be removed yet.
         compaction_gc.wake();
         Ok(Store { shared, newest: Mutex::new(newest), compaction_gc })

@@ -5,6 +5,7 @@ use super::state_builder::StateBuilder;
 use super::{InstallError, OpenError, Options};
 use crate::counters::Counters;
 use crate::disk::{BufferedDisk, Cause, Disk};
+use crate::key_index::Record;
 use crate::records::{DiskBuilder, LoadError, Records, StateMetadata};
 use crate::snapshots::{self, SnapshotError, SnapshotFile};
 use crate::state_machine::State;
@@ -18,8 +19,8 @@ pub(super) fn open<E: From<OpenError>>(
     needed: impl FnOnce() -> Result<Option<u64>, E>,
 ) -> Result<(StoreState, Option<SnapshotFile>), E> {
     let mut damaged = Vec::new();
-    let disk = from_disk(options, counters, &mut damaged)?;
-    Ok(choose(needed()?, disk, options, counters, damaged)?)
+    let loaded = from_disk(options, counters, &mut damaged)?;
+    Ok(choose(needed()?, loaded, options, counters, damaged)?)
 }
 
 /// Uses the state database if it reaches `needed` and the newest snapshot, otherwise a snapshot.
@@ -38,29 +39,38 @@ fn choose(
             break;
         }
     }
-    let on_disk = disk.as_ref().and_then(|disk| disk.applied).map(|applied| applied.index);
+
+    let disk_index = disk.as_ref().and_then(|disk| disk.applied).map(|applied| applied.index);
     let is_enough = |index: Option<u64>| index >= needed;
     let newest_index = newest.as_ref().map(|newest| newest.entry_id.index);
+
     if let Some(disk) = disk {
         // A database that is behind a snapshot has lost data, or the snapshot was received from another member.
-        if is_enough(on_disk) && on_disk >= newest_index {
+        if is_enough(disk_index) && disk_index >= newest_index {
+            // A crash may have left the database that this one has replaced.
             options.volume.retire()?;
             return Ok((disk, newest));
         }
-        if let Some(found) = from_snapshots(needed, options, counters, on_disk, &mut damaged)? {
+
+        if let Some(opened) = from_snapshots(needed, options, counters, disk_index, &mut damaged)? {
             disk.records.abandon();
-            return Ok(found);
+            return Ok(opened);
         }
-        if is_enough(on_disk) {
+
+        // The newer snapshot was unusable, but the log continues this database.
+        if is_enough(disk_index) {
             return Ok((disk, None));
         }
-        let at = on_disk.unwrap_or_default();
+
+        let at = disk_index.unwrap_or_default();
         damaged.push(format!("the state database ends at entry {at}"));
-    } else if let Some(found) = from_snapshots(needed, options, counters, None, &mut damaged)? {
-        return Ok(found);
+    } else if let Some(opened) = from_snapshots(needed, options, counters, None, &mut damaged)? {
+        return Ok(opened);
     } else if needed.is_none() {
+        // The log has all entries from the first one on.
         return Ok((empty(options, counters)?, None));
     }
+
     Err(OpenError::NeedsSnapshot { needed: needed.unwrap_or_default(), damaged })
 }
 
@@ -71,14 +81,17 @@ fn from_disk(
     counters: &Arc<Counters>,
     damaged: &mut Vec<String>,
 ) -> Result<Option<StoreState>, OpenError> {
+    // After a database is removed or set aside, the one before it is tried: a crash during a defragmentation or an
+    // installation leaves two.
     loop {
         let loaded = match options.volume.open() {
             Ok(None) => return Ok(None),
             Ok(Some(disk)) => load(disk, options, counters),
             Err(error) => Err(error.into()),
         };
+
         match loaded {
-            Ok(Some(inner)) => return Ok(Some(inner)),
+            Ok(Some(state)) => return Ok(Some(state)),
             Ok(None) => {
                 tracing::info!("removed an incomplete state database");
                 options.volume.remove_newest()?;
@@ -111,12 +124,15 @@ fn load(
     options: &Options,
     counters: &Arc<Counters>,
 ) -> Result<Option<StoreState>, LoadError> {
-    let mut building = StateBuilder::new(&options.bounds);
+    let mut state_builder = StateBuilder::new(&options.bounds);
     let limits = options.bounds.limits();
     let compression = options.compression.clone();
-    let loaded =
-        Records::load(disk, limits, Arc::clone(counters), compression, &mut |record| building.add(&record))?;
-    Ok(loaded.map(|(records, (metadata, leases))| building.finish(&metadata, &leases, Arc::new(records))))
+
+    let mut add_record = |record: Record| state_builder.add(&record);
+    let loaded = Records::load(disk, limits, Arc::clone(counters), compression, &mut add_record)?;
+    let Some((records, (metadata, leases))) = loaded else { return Ok(None) };
+
+    Ok(Some(state_builder.finish(&metadata, &leases, Arc::new(records))))
 }
 
 /// Loads the newest usable snapshot that reaches `needed` and is ahead of the state database.
@@ -130,17 +146,19 @@ fn from_snapshots(
     for name in snapshots::names(&*options.snapshots)? {
         let verified = snapshots::verify(&*options.snapshots, &name);
         let Some(snapshot) = open_snapshot(options, &name, verified, counters, damaged)? else { continue };
+
         let index = Some(snapshot.entry_id.index);
         if index < needed || index <= ahead_of {
             continue;
         }
-        let inner = from_snapshot(options, counters, &snapshot)?;
+
+        let state = from_snapshot(options, counters, &snapshot)?;
         tracing::info!(
             snapshot = snapshot.name,
             revision = snapshot.revision,
             "state loaded from a snapshot"
         );
-        return Ok(Some((inner, Some(snapshot))));
+        return Ok(Some((state, Some(snapshot))));
     }
     Ok(None)
 }
@@ -154,18 +172,21 @@ pub(super) fn from_snapshot(
     options.compression.follow(snapshot.cluster_version);
 
     on_new_disk(options, |disk| {
-        let mut fill = DiskBuilder::new(disk, options.compression.clone())?;
-        let mut building = StateBuilder::new(&options.bounds);
+        let mut disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
+        let mut state_builder = StateBuilder::new(&options.bounds);
+
         let header = snapshot.visit::<InstallError>(|_| Ok(()), &mut |record| {
-            building.add(&record).map_err(|reason| {
+            state_builder.add(&record).map_err(|reason| {
                 let file = snapshot.name.clone();
                 SnapshotError::Damaged { file, offset: 0, reason }
             })?;
-            Ok(fill.add(&record)?)
+            Ok(disk_builder.add(&record)?)
         })?;
+
         let limits = options.bounds.limits();
-        let records = fill.finish(header.metadata.clone(), &header.leases, limits, Arc::clone(counters))?;
-        Ok(building.finish(&header.metadata, &header.leases, Arc::new(records)))
+        let records =
+            disk_builder.finish(header.metadata.clone(), &header.leases, limits, Arc::clone(counters))?;
+        Ok(state_builder.finish(&header.metadata, &header.leases, Arc::new(records)))
     })
 }
 
@@ -173,13 +194,9 @@ fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, Inst
     let State { revision, compacted, cluster_version, .. } = State::default();
     let metadata = StateMetadata { applied: None, revision, compacted, cluster_version, membership: None };
     on_new_disk(options, |disk| {
+        let disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
         let limits = options.bounds.limits();
-        let records = DiskBuilder::new(disk, options.compression.clone())?.finish(
-            metadata.clone(),
-            &[],
-            limits,
-            Arc::clone(counters),
-        )?;
+        let records = disk_builder.finish(metadata.clone(), &[], limits, Arc::clone(counters))?;
         Ok(StateBuilder::new(&options.bounds).finish(&metadata, &[], Arc::new(records)))
     })
 }
@@ -194,9 +211,10 @@ fn on_new_disk(
         Err(error) if error.cause == Cause::System => error,
         Err(error) => return Err(error.into()),
         Ok(disk) => match fill(disk) {
-            Ok(inner) => {
+            Ok(state) => {
+                // Without a sync: if a power loss damages the new database, the next start builds it again.
                 options.volume.retire()?;
-                return Ok(inner);
+                return Ok(state);
             }
             Err(error) => {
                 options.volume.remove_newest()?;
@@ -207,7 +225,11 @@ fn on_new_disk(
             }
         },
     };
-    tracing::error!(%error, "can't write the state database; the state is kept in memory until it can be written");
+
+    tracing::error!(
+        %error,
+        "can't write the state database; the state is kept in memory until it can be written"
+    );
     fill(Arc::new(BufferedDisk::in_memory()))
 }
 
@@ -226,6 +248,7 @@ fn open_snapshot(
         Err(error @ SnapshotError::NewerClusterVersion { .. }) => return Err(error.into()),
         Err(error) => error,
     };
+
     counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
     tracing::error!(%error, "a snapshot can't be used");
     if matches!(error, SnapshotError::Damaged { .. })

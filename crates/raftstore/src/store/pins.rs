@@ -1,4 +1,4 @@
-//! Pins: delay the removal of compacted revisions while somebody reads them.
+//! Pins: delay the removal of compacted revisions while they are being read.
 
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +18,7 @@ pub(super) struct Pin<'a>(&'a Pins);
 impl Pins {
     /// Delays the removal of compacted revisions.
     pub(super) fn pin(&self) -> Pin<'_> {
-        let _nothing_is_being_cleared = self.removing.lock();
+        let _no_removal_runs = self.removing.lock();
         self.count.fetch_add(1, Ordering::Relaxed);
         Pin(self)
     }
@@ -26,13 +26,13 @@ impl Pins {
     /// Permission to remove revisions, while the guard is held. `None` if there are pins.
     pub(super) fn try_remove(&self) -> Option<MutexGuard<'_, ()>> {
         let guard = self.removing.lock();
-        (self.count.load(Ordering::Relaxed) == 0).then_some(guard)
+        if self.count.load(Ordering::Relaxed) == 0 { Some(guard) } else { None }
     }
 
     /// Permission to remove revisions for the owner of a pin. `None` if there are other pins.
     pub(super) fn try_remove_as_owner(&self, _own: &Pin<'_>) -> Option<MutexGuard<'_, ()>> {
         let guard = self.removing.lock();
-        (self.count.load(Ordering::Relaxed) == 1).then_some(guard)
+        if self.count.load(Ordering::Relaxed) == 1 { Some(guard) } else { None }
     }
 }
 

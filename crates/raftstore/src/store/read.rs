@@ -4,7 +4,7 @@ use super::pacer::Pacer;
 use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
 use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, Span};
-use crate::records::{Records, mix};
+use crate::records::{Records, missing_record, mix};
 use crate::state_machine::{ReadTxn, Selection, choose, select};
 use bytes::Bytes;
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse};
@@ -40,6 +40,7 @@ impl Store {
         if request.range_end.is_empty() {
             return false;
         }
+
         let span = Span::of(&request.key, &request.range_end);
         let inner = self.shared.state.read();
         // Not `None`: the index may have versions beyond this revision, from a command that is being applied.
@@ -52,15 +53,15 @@ impl Store {
     /// [`ReadError`].
     pub fn read_txn(&self, request: &TxnRequest) -> Result<TxnResponse, ReadError> {
         self.retry_read(|| {
-            let (mut choice, records) = self.choose(request)?;
-            let mut ranges = Vec::with_capacity(choice.selections.len());
-            for selection in std::mem::take(&mut choice.selections) {
+            let (mut read_txn, records) = self.choose(request)?;
+            let mut ranges = Vec::with_capacity(read_txn.selections.len());
+            for selection in std::mem::take(&mut read_txn.selections) {
                 match finish(selection, &records)? {
                     Ok(range) => ranges.push(range),
                     Err(missing) => return Ok(Err(missing)),
                 }
             }
-            Ok(Ok(choice.finish(ranges)))
+            Ok(Ok(read_txn.finish(ranges)))
         })
     }
 
@@ -76,6 +77,7 @@ impl Store {
             }
             self.shared.counters.range_retries.fetch_add(1, Ordering::Relaxed);
         }
+
         let _pin = self.shared.pins.pin();
         Ok(read()??)
     }
@@ -83,8 +85,8 @@ impl Store {
     fn choose(&self, request: &TxnRequest) -> Result<(ReadTxn, Arc<Records>), ReadError> {
         let inner = self.shared.state.read();
         self.check_running()?;
-        let choice = choose(&inner.state, &*inner.records, request)??;
-        Ok((choice, Arc::clone(&inner.records)))
+        let read_txn = choose(&inner.state, &*inner.records, request)??;
+        Ok((read_txn, Arc::clone(&inner.records)))
     }
 
     fn select(&self, request: &RangeRequest) -> Result<(Selection, Arc<Records>), ReadError> {
@@ -100,6 +102,7 @@ impl Store {
     /// # Errors
     /// [`ReadError`].
     pub fn hash_kv(&self, revision: i64) -> Result<HashKv, ReadError> {
+        // Pinned before the compact revision is read, so that nothing that is visible at it is removed.
         let _pin = self.shared.pins.pin();
         let (compacted, revision, records) = {
             let inner = self.shared.state.read();
@@ -108,6 +111,7 @@ impl Store {
             let requested = u64::try_from(revision).ok().filter(|revision| *revision > 0);
             (inner.state.compacted, requested.unwrap_or(inner.state.revision), Arc::clone(&inner.records))
         };
+
         let hash = fold(hash_records(&self.shared, &records, compacted, revision)?);
         Ok(HashKv { hash, revision, compacted })
     }
@@ -123,7 +127,9 @@ impl Store {
             self.check_running()?;
             (inner.metadata(), inner.leases(), Arc::clone(&inner.records))
         };
+
         let mut sum = hash_records(&self.shared, &records, metadata.compacted, metadata.revision)?;
+
         let mut bytes = Vec::new();
         metadata.encode(&mut bytes);
         for LeaseRecord { id, ttl, checkpoint } in leases {
@@ -134,6 +140,7 @@ impl Store {
                 bytes.extend_from_slice(&remaining_millis.to_le_bytes());
             }
         }
+
         sum = sum.wrapping_add(mix(crc32c::crc32c(&bytes).into(), bytes.len() as u64));
         Ok(fold(sum))
     }
@@ -152,12 +159,13 @@ fn finish(selection: Selection, records: &Records) -> Result<Result<RangeRespons
     for (at, record) in ids.iter().zip(records.find_all(&ids)?) {
         match record {
             Some(record) => values.push(record.value),
-            None => return Ok(Err(missing(*at))),
+            None => return Ok(Err(missing_record(*at))),
         }
     }
     Ok(Ok(selection.finish(values)))
 }
 
+/// Sum of the hashes of all visible records.
 fn hash_records(
     shared: &Shared,
     records: &Records,
@@ -171,10 +179,9 @@ fn hash_records(
         record.encode_into(&mut bytes);
         // Leave out the record's own checksum: the CRC of data followed by its CRC does not depend on the data.
         let crc = crc32c::crc32c(&bytes[..bytes.len() - size_of::<u32>()]);
-        sum = sum.wrapping_add(mix(
-            record.version.at.revision,
-            u64::from(record.version.at.sub) << 32 | u64::from(crc),
-        ));
+        let at = record.version.at;
+        let sub_and_crc = u64::from(at.sub) << 32 | u64::from(crc);
+        sum = sum.wrapping_add(mix(at.revision, sub_and_crc));
         Ok::<(), ReadError>(())
     })?;
     Ok(sum)
@@ -190,20 +197,22 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     visit: &mut dyn FnMut(&Record) -> Result<(), E>,
 ) -> Result<(), E> {
     let ids = visible(shared, records, compacted, revision)?;
-    let mut left = ids.as_slice();
+    let mut remaining = ids.as_slice();
     let mut at_once = 1;
     let mut pacer = Pacer::begin(&shared.counters);
-    while !left.is_empty() {
-        let (change_ids, rest) = left.split_at(at_once.min(left.len()));
+
+    while !remaining.is_empty() {
+        let (change_ids, rest) = remaining.split_at(at_once.min(remaining.len()));
         let mut bytes = 1;
         for (at, record) in change_ids.iter().zip(records.find_all_once(change_ids)?) {
-            let record = record.ok_or_else(|| missing(*at))?;
+            let record = record.ok_or_else(|| missing_record(*at))?;
             bytes += record.encoded_len();
             visit(&record)?;
         }
-        // A value can have more than a megabyte.
+
+        // A value can have more than a megabyte, so the step follows the size of the last one, and at most doubles.
         at_once = (BYTES_AT_ONCE * change_ids.len() / bytes).clamp(1, AT_ONCE.min(2 * at_once));
-        left = rest;
+        remaining = rest;
         pacer.rest();
     }
     Ok(())
@@ -220,21 +229,20 @@ fn visible(
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
         let inner = shared.state.read();
+        // The lock is released between two steps, and the index may then be that of another state.
         if !std::ptr::eq(&*inner.records, records) {
             let at = ChangeId { revision, sub: 0 };
             return Err(Damaged { at, reason: "a snapshot was installed meanwhile".to_owned() });
         }
+
         from = inner.state.index.walk(&key, STEP, |versions| {
             let visible = versions.visible(compacted).map(|version| version.at);
             change_ids.extend(visible.filter(|at| at.revision <= revision));
         });
     }
+
     change_ids.sort_unstable();
     Ok(change_ids)
-}
-
-pub(super) fn missing(at: ChangeId) -> Damaged {
-    Damaged { at, reason: "it is missing".to_owned() }
 }
 
 fn fold(sum: u128) -> u32 {

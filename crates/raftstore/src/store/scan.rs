@@ -2,9 +2,9 @@
 //! first, in key order. The others follow in write order, in which blocks on disk are filled, so that each block is
 //! read once.
 
-use super::read::missing;
 use super::{ReadError, Store};
 use crate::key_index::{ChangeId, Span, Version};
+use crate::records::missing_record;
 use crate::state_machine::key_value;
 use bytes::Bytes;
 use pintle_wire::mvccpb::KeyValue;
@@ -114,7 +114,7 @@ impl Scan {
         let mut kvs = Vec::with_capacity(part.len());
         let mut bytes = 0;
         for ((key, version), record) in part.into_iter().rev().zip(records) {
-            let Some(record) = record else { return Err(self.missing_record(version.at)) };
+            let Some(record) = record else { return Err(self.why_missing(version.at)) };
             bytes += key.len() + record.value.len();
             kvs.push(key_value(key, &version, record.value));
         }
@@ -124,11 +124,11 @@ impl Scan {
     }
 
     /// Returns the reason why a selected record is missing.
-    fn missing_record(&self, at: ChangeId) -> ReadError {
+    fn why_missing(&self, at: ChangeId) -> ReadError {
         let revision = i64::try_from(self.revision).unwrap_or(i64::MAX);
         match self.store.shared.state.read().state.check_readable(revision) {
             Err(error) => error.into(),
-            Ok(()) => missing(at).into(),
+            Ok(()) => missing_record(at).into(),
         }
     }
 }

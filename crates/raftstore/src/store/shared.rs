@@ -33,7 +33,7 @@ pub(super) struct Shared {
     pub(super) copied_bytes: AtomicU64,
     /// Whether disk space is short, so that a smaller gain justifies a defragmentation.
     pub(super) is_space_short: AtomicBool,
-    /// Whether the newest snapshot has to be replaced. Changes only while that is locked.
+    /// Whether the newest snapshot has to be replaced. Changes only while `Store::newest` is locked.
     pub(super) is_snapshot_unusable: AtomicBool,
     /// Reserve of disk space in bytes.
     pub(super) reserve_bytes: AtomicU64,
@@ -72,10 +72,10 @@ impl StoreState {
 }
 
 impl Shared {
-    pub(super) fn new(inner: StoreState, counters: Arc<Counters>, options: Options) -> Shared {
-        let watcher_groups = WatcherGroups::new(inner.state.revision);
+    pub(super) fn new(opened: StoreState, counters: Arc<Counters>, options: Options) -> Shared {
+        let watcher_groups = WatcherGroups::new(opened.state.revision);
         Shared {
-            state: RwLock::new(inner),
+            state: RwLock::new(opened),
             watcher_groups,
             pins: Pins::default(),
             counters,

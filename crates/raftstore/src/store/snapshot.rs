@@ -22,14 +22,18 @@ impl Store {
         // Keeps the revisions of the snapshot readable until it is written.
         let _pin = self.shared.pins.pin();
         let (header, records) = self.header()?;
+
         let applied = header.metadata.applied.unwrap_or_default();
         if !self.is_newest_snapshot_unusable()
-            && let Some(newest) = self.newest_snapshot().filter(|newest| newest.entry_id == applied)
+            && let Some(newest) = self.newest_snapshot()
+            && newest.entry_id == applied
         {
             return Ok(newest);
         }
-        // The state database must not be behind the snapshot at the next start.
+
+        // A start that finds the state database behind the newest snapshot has to rebuild it.
         records.flush().map_err(SnapshotError::Disk)?;
+
         // Only now: the copy that this one has waited for may have taken the space.
         self.make_space_for_snapshot()?;
 
@@ -39,30 +43,35 @@ impl Store {
         let snapshot = snapshots::write::<SnapshotError>(files, &header, &self.shared.copied_bytes, |add| {
             for_each_visible(&self.shared, &records, compacted, revision, &mut |record| add(record))
         })?;
+
         self.shared.counters.snapshots_written.fetch_add(1, Ordering::Relaxed);
         self.note_newest(&snapshot);
         Ok(snapshot)
     }
 
-    /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]), and
-    /// a damaged one is set aside. Returns whether it was unusable. Blocks.
+    /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]),
+    /// and a damaged one is set aside. Returns whether it was unusable. Blocks.
     ///
     /// # Errors
     /// [`SnapshotError`] if no new snapshot can be created; the damaged one stays the newest then.
-    pub fn replace_if_damaged(&self, doubted: &SnapshotFile) -> Result<bool, SnapshotError> {
-        let Err(error) = doubted.verify() else { return Ok(false) };
-        if self.note_unusable(doubted) {
-            self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
-            // After an I/O error it may still be good, and the only one.
-            if matches!(error, SnapshotError::Damaged { .. })
-                && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &doubted.name)
-            {
-                // It may have been set aside by an earlier attempt that could not create a new one.
-                tracing::warn!(%error, name = doubted.name, "can't set a damaged snapshot aside");
-            }
-            self.snapshot()?;
+    pub fn replace_if_damaged(&self, snapshot: &SnapshotFile) -> Result<bool, SnapshotError> {
+        let Err(error) = snapshot.verify() else { return Ok(false) };
+        let is_newest = self.note_unusable(snapshot);
+        if !is_newest {
+            return Ok(true);
         }
+
+        self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
+        tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
+        // After an I/O error it may still be good, and the only one.
+        if matches!(error, SnapshotError::Damaged { .. })
+            && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &snapshot.name)
+        {
+            // It may have been set aside by an earlier attempt that could not create a new one.
+            tracing::warn!(%error, name = snapshot.name, "can't set a damaged snapshot aside");
+        }
+
+        self.snapshot()?;
         Ok(true)
     }
 
@@ -74,10 +83,11 @@ impl Store {
     pub(crate) fn stream_snapshot(&self, sink: Sink<'_>) -> Result<(), SnapshotError> {
         let _pin = self.shared.pins.pin();
         let (header, records) = self.header()?;
-        let mut writing = SnapshotWriter::begin(sink, &header)?;
+
+        let mut writer = SnapshotWriter::begin(sink, &header)?;
         let StateMetadata { compacted, revision, .. } = header.metadata;
-        for_each_visible(&self.shared, &records, compacted, revision, &mut |record| writing.add(record))?;
-        writing.finish()
+        for_each_visible(&self.shared, &records, compacted, revision, &mut |record| writer.add(record))?;
+        writer.finish()
     }
 
     /// Returns the header of a snapshot and the records to write.
@@ -89,10 +99,9 @@ impl Store {
         if inner.applied.is_none() {
             return Err(SnapshotError::Empty);
         }
-        Ok((
-            SnapshotHeader { metadata: inner.metadata(), leases: inner.leases() },
-            Arc::clone(&inner.records),
-        ))
+
+        let header = SnapshotHeader { metadata: inner.metadata(), leases: inner.leases() };
+        Ok((header, Arc::clone(&inner.records)))
     }
 
     /// The newest snapshot.
@@ -146,12 +155,15 @@ impl Store {
     /// # Errors
     /// [`InstallError`]; the applied state stays as it is, but the next start may use the snapshot.
     pub fn install(&self, received: &SnapshotFile) -> Result<(), InstallError> {
+        // First, because a running defragmentation holds `filling`, and this interrupts it.
         let _waiting = InstallGuard::begin(&self.shared.installing);
         let _no_other_disk_is_filled = self.shared.filling.lock();
         let _nothing_is_applied = self.shared.applying.lock();
+
         if self.applied().is_some_and(|applied| applied.index >= received.entry_id.index) {
             return Ok(());
         }
+
         let installed = received.keep()?;
         CrashPoint::SnapshotInstallBegun.reach();
 
@@ -160,25 +172,29 @@ impl Store {
         self.remove_older_snapshot()?;
 
         let shared = &self.shared;
-        let inner = open::from_snapshot(&shared.options, &shared.counters, &installed)?;
+        let restored = open::from_snapshot(&shared.options, &shared.counters, &installed)?;
         CrashPoint::SnapshotInstallWritten.reach();
 
-        let revision = inner.state.revision;
+        let revision = restored.state.revision;
         let before = {
-            let mut now = shared.state.write();
-            std::mem::replace(&mut *now, inner)
+            let mut current = shared.state.write();
+            std::mem::replace(&mut *current, restored)
         };
+
         before.records.abandon();
+        // The groups have not seen the revisions in the snapshot, so watchers have to read them from the history.
         shared.watcher_groups.reset(revision);
         self.compaction_gc.wake();
         Ok(())
     }
 
-    /// Returns whether `snapshot` is the newest one.
+    /// Marks the newest snapshot as unusable if it is `snapshot`. Returns whether it is.
     fn note_unusable(&self, snapshot: &SnapshotFile) -> bool {
         let newest = self.newest.lock();
         let is_newest = newest.as_ref().is_some_and(|newest| newest.is_same(snapshot));
-        self.shared.is_snapshot_unusable.fetch_or(is_newest, Ordering::Relaxed);
+        if is_newest {
+            self.shared.is_snapshot_unusable.store(true, Ordering::Relaxed);
+        }
         is_newest
     }
 

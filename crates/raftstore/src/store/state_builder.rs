@@ -2,7 +2,7 @@
 
 use super::MemoryLimits;
 use super::shared::StoreState;
-use crate::key_index::{KeyIndex, LeaseRecord, Record};
+use crate::key_index::{KeyIndex, LeaseRecord, Record, Span};
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::{Leases, State};
 use bytes::Bytes;
@@ -24,6 +24,7 @@ impl StateBuilder {
         if self.state.index.push(record).is_some() {
             return Ok(());
         }
+
         let at = record.version.at;
         Err(format!("the record of revision {}.{} changes a key a second time", at.revision, at.sub))
     }
@@ -39,6 +40,7 @@ impl StateBuilder {
         self.state.compacted = metadata.compacted;
         self.state.cluster_version = metadata.cluster_version;
         self.state.leases = self.leases(leases);
+
         StoreState {
             state: self.state,
             applied: metadata.applied,
@@ -52,7 +54,9 @@ impl StateBuilder {
         for lease in granted {
             leases.grant(*lease);
         }
-        let all = crate::key_index::Span::From(Bytes::new());
+
+        // The keys of a lease are not stored with it: each record names its lease.
+        let all = Span::From(Bytes::new());
         for found in self.state.index.range(&all, None) {
             if found.version.lease != 0 {
                 leases.moved(&found.key.to_bytes(), 0, found.version.lease);

@@ -5,8 +5,8 @@ use super::event::{Event, EventBatch, WatchError, WatchOptions};
 use super::groups::WatcherGroups;
 use super::progress::Subscription;
 use crate::counters::Counters;
-use crate::key_index::{Change, ChangeId, Damaged, Record};
-use crate::records::{Records, Revision};
+use crate::key_index::{Change, ChangeId, Record};
+use crate::records::{Records, Revision, missing_record};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -78,10 +78,11 @@ struct OutOfReach;
 
 impl Cursor {
     /// Reads the next events and advances the position past them.
-    pub(super) fn read(&mut self, max_bytes: usize, reach: ReadFrom) -> Result<ReadOutcome, WatchError> {
+    pub(super) fn read(&mut self, max_bytes: usize, read_from: ReadFrom) -> Result<ReadOutcome, WatchError> {
         if self.subscription.source.watcher_groups().is_stopped() {
             return Err(WatchError::Stopped);
         }
+
         // Read this before the matches, so that they include everything published.
         let published = self.subscription.source.watcher_groups().published();
         match self.subscription.group.since(self.position, published, REVISIONS) {
@@ -89,8 +90,8 @@ impl Cursor {
                 self.position = self.position.max(published + 1);
                 Ok(ReadOutcome::UpToDate)
             }
-            Ok(matches) => self.deliver(&matches, published, max_bytes, reach),
-            Err(complete_from) => self.replay(published.min(complete_from - 1), max_bytes, reach),
+            Ok(matches) => self.deliver(&matches, published, max_bytes, read_from),
+            Err(complete_from) => self.replay(published.min(complete_from - 1), max_bytes, read_from),
         }
     }
 
@@ -100,7 +101,7 @@ impl Cursor {
         matches: &[u64],
         published: u64,
         max_bytes: usize,
-        reach: ReadFrom,
+        read_from: ReadFrom,
     ) -> Result<ReadOutcome, WatchError> {
         let records = self.subscription.source.records();
         let mut collected = Collected::default();
@@ -110,25 +111,31 @@ impl Cursor {
             if collected.is_full(max_bytes) {
                 break;
             }
-            let changes = match (records.recent_revision(*revision), reach) {
+
+            let changes = match (records.recent_revision(*revision), read_from) {
                 (Some(changes), _) => Revision::Recent(changes),
                 (None, ReadFrom::Memory) if collected.events.is_empty() => return Ok(ReadOutcome::NeedsDisk),
                 (None, ReadFrom::Memory) => break,
                 (None, ReadFrom::Disk) => match self.read_revisions(&records, *revision, *revision)?.pop() {
                     Some(revision) => revision,
                     None => {
-                        return Err(WatchError::Damaged(missing(ChangeId { revision: *revision, sub: 0 })));
+                        let at = ChangeId { revision: *revision, sub: 0 };
+                        return Err(WatchError::Damaged(missing_record(at)));
                     }
                 },
             };
-            match self.collect(&records, changes, reach, &mut collected)? {
+
+            match self.collect(&records, changes, read_from, &mut collected)? {
                 Ok(()) => position = revision + 1,
                 Err(OutOfReach) if collected.events.is_empty() => return Ok(ReadOutcome::NeedsDisk),
                 Err(OutOfReach) => break,
             }
         }
-        let is_all = matches.len() < REVISIONS && matches.last().is_none_or(|last| position > *last);
-        self.position = if is_all { position.max(published + 1) } else { position };
+
+        let has_delivered_all =
+            matches.len() < REVISIONS && matches.last().is_none_or(|last| position > *last);
+        self.position = if has_delivered_all { position.max(published + 1) } else { position };
+
         if collected.events.is_empty() {
             return Ok(ReadOutcome::CatchingUp);
         }
@@ -137,16 +144,19 @@ impl Cursor {
     }
 
     /// Reads the history up to and including `to`, the last revision before the group's remembered matches.
-    fn replay(&mut self, to: u64, max_bytes: usize, reach: ReadFrom) -> Result<ReadOutcome, WatchError> {
+    fn replay(&mut self, to: u64, max_bytes: usize, read_from: ReadFrom) -> Result<ReadOutcome, WatchError> {
         self.check(self.position)?;
         let records = self.subscription.source.records();
-        if reach == ReadFrom::Memory && (self.request.prev || records.is_on_disk_only(self.position)) {
+        if read_from == ReadFrom::Memory && (self.request.prev || records.is_on_disk_only(self.position)) {
             return Ok(ReadOutcome::NeedsDisk);
         }
+
         self.subscription.source.counters().replays.fetch_add(1, Ordering::Relaxed);
         let read = records.history(self.position, to, HISTORY_BYTES);
+        // Before the result is used: a compaction during the read makes records disappear, which is not damage.
         self.check(self.position)?;
         let history = read?;
+
         let mut collected = Collected::default();
         let mut through = history.through;
         for revision in history.revisions {
@@ -158,6 +168,8 @@ impl Cursor {
                 return Ok(ReadOutcome::NeedsDisk);
             }
         }
+
+        // Previous records may have been compacted while they were collected.
         self.check(self.position)?;
         self.position = self.position.max(through + 1);
         if collected.events.is_empty() {
@@ -183,19 +195,20 @@ impl Cursor {
         &self,
         records: &Records,
         revision: Revision,
-        reach: ReadFrom,
+        read_from: ReadFrom,
         collected: &mut Collected,
     ) -> Result<Result<(), OutOfReach>, WatchError> {
         let changes = match revision {
             Revision::Recent(changes) => changes,
             Revision::Read(read) => self.changes(read),
         };
+
         let start = collected.events.len();
         for (position, change) in changes.iter().enumerate() {
             if !self.request.wants(&change.record) {
                 continue;
             }
-            let prev = match self.prev(records, change, reach)? {
+            let prev = match self.prev(records, change, read_from)? {
                 Ok(prev) => prev,
                 Err(OutOfReach) => {
                     collected.events.truncate(start);
@@ -204,6 +217,7 @@ impl Cursor {
             };
             collected.events.push(Event { changes: Arc::clone(&changes), position, prev });
         }
+
         collected.bytes += collected.events[start..].iter().map(Event::size).sum::<usize>();
         Ok(Ok(()))
     }
@@ -225,26 +239,24 @@ impl Cursor {
         &self,
         records: &Records,
         change: &Change,
-        reach: ReadFrom,
+        read_from: ReadFrom,
     ) -> Result<Result<Option<Record>, OutOfReach>, WatchError> {
         let revision = change.record.version.at.revision;
         let is_compacted = || revision - 1 < self.subscription.source.compacted();
-        let Some(before) = change.before.filter(|_| self.request.prev && !is_compacted()) else {
+        let Some(before) = change.before else { return Ok(Ok(None)) };
+        if !self.request.prev || is_compacted() {
             return Ok(Ok(None));
-        };
-        match (records.find_in_memory(before), reach) {
+        }
+
+        match (records.find_in_memory(before), read_from) {
             (Some(record), _) => Ok(Ok(Some(record))),
             (None, ReadFrom::Memory) => Ok(Err(OutOfReach)),
             (None, ReadFrom::Disk) => match records.find(before) {
                 Ok(Some(record)) => Ok(Ok(Some(record))),
                 _ if is_compacted() => Ok(Ok(None)),
-                Ok(None) => Err(WatchError::Damaged(missing(before))),
+                Ok(None) => Err(WatchError::Damaged(missing_record(before))),
                 Err(damaged) => Err(WatchError::Damaged(damaged)),
             },
         }
     }
-}
-
-fn missing(at: ChangeId) -> Damaged {
-    Damaged { at, reason: "it is missing".to_owned() }
 }

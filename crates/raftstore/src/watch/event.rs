@@ -60,8 +60,8 @@ impl WatchOptions {
     }
 
     pub(super) fn wants(&self, record: &Record) -> bool {
-        let kind = if record.version.is_deletion() { self.deletions } else { self.puts };
-        kind && self.span.contains(&record.key)
+        let wants_kind = if record.version.is_deletion() { self.deletions } else { self.puts };
+        wants_kind && self.span.contains(&record.key)
     }
 }
 

@@ -66,18 +66,20 @@ impl WatcherGroups {
     /// Publishes complete revisions, in order. They must be readable already. `revision` is the latest.
     pub(crate) fn publish(&self, revisions: &[Arc<[Change]>], revision: u64) {
         let groups = self.groups.lock();
-        let mut notified: Vec<&Arc<WatcherGroup>> = Vec::new();
+        let mut to_notify: Vec<&Arc<WatcherGroup>> = Vec::new();
         for change in revisions.iter().flat_map(|changes| changes.iter()) {
             let record = &change.record;
             let ranges = groups.ranges.iter().filter(|group| group.span.contains(&record.key));
             for group in groups.keys.get(&record.key).into_iter().chain(ranges) {
-                if group.matched(record.version.at.revision) {
-                    notified.push(group);
+                if group.add_match(record.version.at.revision) {
+                    to_notify.push(group);
                 }
             }
         }
+
+        // After the matches: a watcher skips all revisions up to `published` that its group has not matched.
         self.published.store(revision, Ordering::Release);
-        for group in notified {
+        for group in to_notify {
             group.notify(revision);
         }
     }
@@ -89,14 +91,19 @@ impl WatcherGroups {
             *group.matches.write() =
                 Matches { complete_from: revision + 1, revisions: VecDeque::new(), is_new: false };
         }
+
         self.published.store(revision, Ordering::Release);
-        groups.all().for_each(|group| group.notify(revision));
+        for group in groups.all() {
+            group.notify(revision);
+        }
     }
 
     /// Ends all watches.
     pub(crate) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
-        self.groups.lock().all().for_each(|group| group.notify(0));
+        for group in self.groups.lock().all() {
+            group.notify(0);
+        }
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -115,6 +122,7 @@ impl WatcherGroups {
 
     /// Adds a watcher of `span` and returns its group.
     pub(super) fn join(&self, span: &Span) -> Arc<WatcherGroup> {
+        // `publish` holds this lock, too. So a new group misses no revision after the published one.
         let mut groups = self.groups.lock();
         let group = match groups.find(span) {
             Some(group) => Arc::clone(group),
@@ -124,6 +132,7 @@ impl WatcherGroups {
                 group
             }
         };
+
         group.members.fetch_add(1, Ordering::Relaxed);
         self.watchers.fetch_add(1, Ordering::Relaxed);
         group
@@ -148,16 +157,18 @@ impl Groups {
     }
 
     fn add(&mut self, group: Arc<WatcherGroup>) {
-        match &group.span {
-            Span::Key(key) => drop(self.keys.insert(key.clone(), group)),
-            _ => self.ranges.push(group),
+        if let Span::Key(key) = &group.span {
+            self.keys.insert(key.clone(), group);
+        } else {
+            self.ranges.push(group);
         }
     }
 
     fn remove(&mut self, group: &Arc<WatcherGroup>) {
-        match &group.span {
-            Span::Key(key) => drop(self.keys.remove(key)),
-            _ => self.ranges.retain(|other| !Arc::ptr_eq(other, group)),
+        if let Span::Key(key) = &group.span {
+            self.keys.remove(key);
+        } else {
+            self.ranges.retain(|other| !Arc::ptr_eq(other, group));
         }
     }
 
@@ -178,18 +189,22 @@ impl WatcherGroup {
     }
 
     /// Records a match. Returns true if the group has to be notified and is not scheduled for it yet.
-    fn matched(&self, revision: u64) -> bool {
+    fn add_match(&self, revision: u64) -> bool {
         let mut matches = self.matches.write();
         if matches.revisions.back() == Some(&revision) {
             return false;
         }
+
         if matches.revisions.len() == REMEMBERED
             && let Some(oldest) = matches.revisions.pop_front()
         {
             matches.complete_from = oldest + 1;
         }
         matches.revisions.push_back(revision);
-        !std::mem::replace(&mut matches.is_new, true)
+
+        let was_due = matches.is_new;
+        matches.is_new = true;
+        !was_due
     }
 
     fn notify(&self, revision: u64) {
@@ -205,6 +220,7 @@ impl WatcherGroup {
         if position < matches.complete_from {
             return Err(matches.complete_from);
         }
+
         let start = matches.revisions.partition_point(|revision| *revision < position);
         let later = matches.revisions.range(start..).take_while(|revision| **revision <= published);
         Ok(later.take(limit).copied().collect())

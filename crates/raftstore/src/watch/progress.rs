@@ -56,6 +56,7 @@ impl SentRevision {
         if self.from.is_some_and(|from| from > revision + 1) {
             return Coverage::Future;
         }
+
         match self.through {
             Some(through) if through >= revision => Coverage::Complete,
             Some(through) if self.subscription.group.is_quiet(through + 1, revision) => Coverage::Complete,
@@ -66,6 +67,6 @@ impl SentRevision {
     /// The latest published revision, if all events up to it were sent and the watch does not start in the future.
     pub fn progress(&self) -> Option<u64> {
         let published = self.published();
-        (self.coverage(published) == Coverage::Complete).then_some(published)
+        if self.coverage(published) == Coverage::Complete { Some(published) } else { None }
     }
 }

@@ -37,8 +37,10 @@ impl Watcher {
     ) -> Watcher {
         let group = source.watcher_groups().join(&request.span);
         let notifier = group.notifier.subscribe();
+
         let position = request.from.unwrap_or_else(|| revision() + 1);
         let phase = if position <= source.watcher_groups().published() { Phase::New } else { Phase::Synced };
+
         let subscription = Arc::new(Subscription { source, group });
         let cursor = Cursor { subscription, request: Arc::new(request), position };
         Watcher { cursor, notifier, phase }
@@ -56,6 +58,7 @@ impl Watcher {
             self.cursor.check(self.cursor.position)?;
             self.phase = Phase::CatchingUp;
         }
+
         loop {
             // Mark notifications as seen before reading, so that later ones end the wait below.
             self.notifier.borrow_and_update();
@@ -63,6 +66,7 @@ impl Watcher {
             if matches!(read, ReadOutcome::NeedsDisk) {
                 read = self.read_on_disk(max_bytes).await?;
             }
+
             match read {
                 ReadOutcome::Batch(batch) => {
                     self.phase = Phase::Synced;
@@ -90,7 +94,7 @@ impl Watcher {
 
     /// Returns the progress of the watch, for a caller that sends the events on and tracks itself what was sent.
     pub fn sent(&self) -> SentRevision {
-        let through = (self.phase == Phase::Synced).then(|| self.cursor.position - 1);
+        let through = if self.phase == Phase::Synced { Some(self.cursor.position - 1) } else { None };
         SentRevision {
             subscription: Arc::clone(&self.cursor.subscription),
             from: self.cursor.request.from,
@@ -106,16 +110,20 @@ impl Watcher {
     async fn read_on_disk(&mut self, max_bytes: usize) -> Result<ReadOutcome, WatchError> {
         let readers = Arc::clone(&self.cursor.subscription.source.watcher_groups().readers);
         let permit = readers.acquire_owned().await.map_err(|_| WatchError::Stopped)?;
+
+        // The thread reads with a copy, so the position stays as it is if this future is dropped.
         let mut cursor = self.cursor.clone();
         let read = blocking(move || {
             let read = cursor.read(max_bytes, ReadFrom::Disk);
             drop(permit);
             (read, cursor.position)
         });
+
         let (read, position) = read.await.map_err(|error| {
             tracing::error!(%error, "reading the history for a watch failed; the watch ends");
             WatchError::Stopped
         })?;
+
         let read = read?;
         self.cursor.position = position;
         Ok(read)

@@ -1,5 +1,5 @@
-//! Keeps large values in files beside sled, which then only holds their locators. sled writes a value again whenever one
-//! of its neighbours changes, about four times in all, and reads all the neighbours for each lookup.
+//! Keeps large values in files beside sled, which then only holds their locators. sled writes a value again whenever
+//! one of its neighbours changes, about four times in all, and reads all the neighbours for each lookup.
 //!
 //! ```text
 //! index        key -> small value, or locator: marker u64 | file u64 | offset u64 | length u16, little-endian
@@ -113,6 +113,7 @@ impl SeparatedDisk {
             *value = self.locator(extent);
         }
 
+        // The marker is stored in the same atomic batch as the first locator, which could not be recognized without it.
         if begins_file {
             batch.put(MARKER_KEY.to_vec(), self.marker.to_le_bytes().to_vec());
         }
@@ -154,8 +155,12 @@ impl SeparatedDisk {
             return Ok(());
         }
 
+        // A flush is not enough: after a power loss the index could have locators of files that are gone.
         self.index.sync()?;
-        unused.into_iter().try_for_each(|number| writer.remove(number)).map_err(|error| unwritable(&error))
+        for number in unused {
+            writer.remove(number).map_err(|error| unwritable(&error))?;
+        }
+        Ok(())
     }
 
     fn locator(&self, extent: Extent) -> Vec<u8> {
@@ -188,6 +193,7 @@ impl Disk for SeparatedDisk {
             if self.extent(stored).is_none() {
                 return visit(key, stored);
             }
+
             match self.resolve(key, stored.to_vec()) {
                 Ok(Some(value)) => visit(key, &value),
                 Ok(None) => ControlFlow::Continue(()),
@@ -211,7 +217,8 @@ impl Disk for SeparatedDisk {
         let mut changes: Changes = batch.changes.drain(..).collect();
         let has_released = self.release_replaced(&changes, &mut writer)?;
 
-        // A compaction that is under way may empty the file by itself. And so no moved value is one that changes.
+        // Nothing is moved by a batch that replaces or removes values: a compaction that is under way may empty the
+        // file by itself. It also means that a moved value never overwrites a change of this batch.
         if batch.separates_values && !has_released {
             let moved = self.values_to_move(&writer)?;
             self.release_replaced(&moved, &mut writer)?;
@@ -222,6 +229,9 @@ impl Disk for SeparatedDisk {
         if batch.separates_values {
             self.separate(&mut batch, &mut writer).map_err(|error| unwritable(&error))?;
         }
+
+        // The values are durable before the index has their locators, because sled may write the batch to disk at any
+        // time. A crash in between only leaves bytes in a file that no locator refers to.
         if !batch.is_provisional {
             writer.sync().map_err(|error| unwritable(&error))?;
         }

@@ -98,12 +98,13 @@ fn the_index_has_a_locator_only_when_its_value_is_durable() {
     for operations in 0.. {
         let medium = Medium::new();
         let disk = medium.open();
+
         medium.files.fail_after(operations);
-        let written = disk.write(batch([(1, Some(large(1))), (2, Some(large(2)))]));
+        let outcome = disk.write(batch([(1, Some(large(1))), (2, Some(large(2)))]));
 
         medium.files.lose_power(|| false);
         let found = content(&medium.open()).unwrap();
-        if written.is_ok() {
+        if outcome.is_ok() {
             assert!(operations > 2 && found == [(key(1), large(1)), (key(2), large(2))].into());
             return;
         }
@@ -155,6 +156,7 @@ fn earlier_releases_find_all_values_in_the_index_until_a_batch_permits_files() {
 fn a_reader_follows_values_that_are_replaced_under_it() {
     let medium = Medium::new();
     let disk = medium.open();
+
     disk.write(batch((0..FILE_VALUES).map(|number| (number, Some(large(1)))))).unwrap();
     let stale = [0, 1].map(|number| medium.index().get(&key(number)).unwrap().unwrap());
 

@@ -181,15 +181,13 @@ impl Writer<'_> {
             return Vec::new();
         }
 
-        let sparse =
-            self.complete().map(|(_, usage)| usage).filter(|usage| 2 * usage.used_bytes < usage.file_bytes);
-        let emptiest = sparse.min_by_key(|usage| usage.used_bytes * 1000 / usage.file_bytes);
-        emptiest
-            .into_iter()
-            .flat_map(|usage| usage.keys.keys())
-            .take(limit)
-            .map(PackedKey::to_bytes)
-            .collect()
+        let files = self.complete().map(|(_, usage)| usage);
+        let sparse = files.filter(|usage| 2 * usage.used_bytes < usage.file_bytes);
+        let Some(emptiest) = sparse.min_by_key(|usage| usage.used_bytes * 1000 / usage.file_bytes) else {
+            return Vec::new();
+        };
+
+        emptiest.keys.keys().take(limit).map(PackedKey::to_bytes).collect()
     }
 
     pub(super) fn remove(&mut self, number: u64) -> io::Result<()> {
@@ -200,6 +198,7 @@ impl Writer<'_> {
         self.files.directory.remove(&name(number))
     }
 
+    /// The files that no longer grow, with their numbers.
     fn complete(&self) -> impl Iterator<Item = (u64, &Usage)> {
         let newest = self.state.newest.as_ref().map(|newest| newest.number);
         let all = self.state.usage.iter().map(|(number, usage)| (*number, usage));
@@ -207,8 +206,10 @@ impl Writer<'_> {
     }
 
     fn begin_file(&mut self) -> io::Result<()> {
+        // Later syncs cover only the newest file.
         self.sync()?;
 
+        // The name is durable before any locator refers to the file.
         let number = self.state.next_number;
         let file = self.files.directory.create(&name(number), 0)?;
         self.files.directory.sync()?;

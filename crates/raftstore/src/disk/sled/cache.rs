@@ -55,10 +55,11 @@ impl CacheBound {
     pub(super) fn new(db: &sled::Db, bytes: u64) -> sled::Result<CacheBound> {
         // The empty trees are cheaper to read, but get consecutive nodes only in a new database.
         let has_probe_trees = db.tree_names().iter().any(|name| *name == probe_tree_name(PROBE_TREES - 1));
-        let mut probes = OnceLock::new();
-        if has_probe_trees || !db.was_recovered() {
-            probes = OnceLock::from(open_probe_trees(db)?);
-        }
+        let probes = if has_probe_trees || !db.was_recovered() {
+            OnceLock::from(open_probe_trees(db)?)
+        } else {
+            OnceLock::new()
+        };
 
         Ok(CacheBound { bytes, added: AtomicU64::new(0), rest_ends: Mutex::new(Instant::now()), probes })
     }
@@ -91,6 +92,7 @@ impl CacheBound {
                 self.probes.get_or_init(|| opened)
             }
         };
+
         for Probe { tree, key } in probes {
             for _ in 0..USES {
                 tree.contains_key(key)?;
@@ -141,9 +143,10 @@ mod tests {
         db.iter().values().map(Result::unwrap).collect()
     }
 
-    /// How many of `held` sled has still cached. A value that it reads again has another address.
-    fn cached(db: &sled::Db, held: &[sled::IVec]) -> usize {
-        held.iter().zip(values(db)).filter(|(held, value)| held.as_ptr() == value.as_ptr()).count()
+    /// How many of `originals` sled has still cached. A value that it reads again has another address.
+    fn cached(db: &sled::Db, originals: &[sled::IVec]) -> usize {
+        let pairs = originals.iter().zip(values(db));
+        pairs.filter(|(original, value)| original.as_ptr() == value.as_ptr()).count()
     }
 
     #[test]
@@ -161,12 +164,12 @@ mod tests {
             for key in 0..VALUES {
                 db.insert(key.to_be_bytes(), vec![1; 200]).unwrap();
             }
-            let held = values(&db);
-            let before = cached(&db, &held);
+            let originals = values(&db);
+            let before = cached(&db, &originals);
 
             bound.note(&db, BURST_BYTES as usize).unwrap();
 
-            let after = cached(&db, &held);
+            let after = cached(&db, &originals);
             assert!(after * 10 < before, "{before} values, then {after}; probe trees: {has_probe_trees}");
         }
     }

@@ -1,5 +1,5 @@
-//! The lock on sled's file. sled's threads may hold it for a moment after the database is closed. sled does not wait for
-//! it, and its error would be taken for damage.
+//! The lock on sled's file. sled's threads may hold it for a moment after the database is closed. sled does not wait
+//! for it, and its error would be taken for damage.
 
 use std::fs::{File, TryLockError};
 use std::io;

@@ -80,8 +80,11 @@ impl SledVolume {
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
             let digits = name.to_str().and_then(|name| name.strip_prefix(PREFIX));
-            numbers.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
+            if let Some(number) = digits.and_then(|digits| digits.parse::<u64>().ok()) {
+                numbers.push(number);
+            }
         }
+
         numbers.sort_unstable();
         Ok(numbers)
     }
@@ -154,6 +157,7 @@ impl Volume for SledVolume {
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
         let numbers = self.numbers().map_err(|error| failed("can't be found", &error))?;
         let number = numbers.last().map_or(1, |number| number + 1);
+
         self.open_number(number).inspect_err(|_| {
             // Otherwise the next start would open it as the newest.
             if let Err(error) = fs::remove_dir_all(self.path(number))
@@ -165,9 +169,12 @@ impl Volume for SledVolume {
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {
-        let removed =
-            self.numbers().and_then(|numbers| numbers.last().map_or(Ok(()), |number| self.remove(*number)));
-        removed.map_err(|error| failed("can't be removed", &error))
+        let unremovable = |error: io::Error| failed("can't be removed", &error);
+        let numbers = self.numbers().map_err(unremovable)?;
+        match numbers.last() {
+            Some(newest) => self.remove(*newest).map_err(unremovable),
+            None => Ok(()),
+        }
     }
 
     fn free(&self) -> Result<Option<u64>, DiskError> {
@@ -175,8 +182,9 @@ impl Volume for SledVolume {
     }
 
     fn retire(&self) -> Result<(), DiskError> {
-        let removed = self.numbers().and_then(|numbers| self.remove_all(numbers.last().copied()));
-        removed.map_err(|error| failed("can't be removed", &error))
+        let unremovable = |error: io::Error| failed("can't be removed", &error);
+        let numbers = self.numbers().map_err(unremovable)?;
+        self.remove_all(numbers.last().copied()).map_err(unremovable)
     }
 
     fn set_aside(&self) -> Result<String, DiskError> {
@@ -188,6 +196,7 @@ impl Volume for SledVolume {
             }
             fs::rename(self.path(*number), &aside)
         });
+
         moved.map_err(|error| failed("can't be set aside", &error))?;
         Ok(aside.display().to_string())
     }
@@ -208,6 +217,7 @@ impl Disk for SledDisk {
         if from >= to {
             return Ok(());
         }
+
         let mut found = self.db().range(from..to);
         while let Some((key, value)) = catch_panics("can't be read", || found.next().transpose())? {
             self.note_cached(value.len())?;
@@ -248,6 +258,7 @@ impl Disk for SledDisk {
 
     fn sync(&self) -> Result<(), DiskError> {
         self.flush()?;
+        // sled's flush uses sync_file_range, which neither empties the drive's cache nor writes the file's metadata.
         self.file.sync_data().map_err(|error| failed("can't be synced", &error))
     }
 
@@ -295,11 +306,16 @@ impl SledDisk {
 impl Drop for SledDisk {
     fn drop(&mut self) {
         let db = self.db.take();
-        if let Err(error) = catch_panics("can't be closed", || {
+        let close = || {
             drop(db);
             Ok(())
-        }) {
-            tracing::warn!(%error, "can't flush the state database; the next start reads the entries from the log");
+        };
+
+        if let Err(error) = catch_panics("can't be closed", close) {
+            tracing::warn!(
+                %error,
+                "can't flush the state database; the next start reads the entries from the log"
+            );
         }
     }
 }
@@ -373,14 +389,17 @@ mod tests {
         let mut first = Batch::default();
         first.put(b"b1".to_vec(), vec![1; LARGE]);
         disk.write(first).unwrap();
+
         let mut second = Batch::default();
         second.put(b"b1".to_vec(), vec![2; LARGE]);
         second.put(b"b2".to_vec(), vec![2; LARGE]);
+
         // As if the process stopped before the batch was written.
         disk.insert_placeholders(&second).unwrap();
         assert_eq!(keys(&disk), [b"b1"]);
         assert_eq!(disk.get(b"b1").unwrap(), Some(vec![1; LARGE]));
         assert_eq!(disk.get(b"b2").unwrap(), None);
+
         disk.write(second).unwrap();
         assert_eq!(keys(&disk), [b"b1", b"b2"]);
         assert_eq!(disk.get(b"b1").unwrap(), Some(vec![2; LARGE]));
@@ -393,7 +412,7 @@ mod tests {
         let volume = SledVolume::open_in(&directory.0, CACHE_MIN).unwrap();
         drop(volume.create().unwrap());
 
-        // As a thread of sled does, whose turn has not come yet.
+        // Like a thread of sled that has not been scheduled yet, and still holds the lock.
         let file = fs::File::open(volume.path(1).join(FILE)).unwrap();
         file.lock().unwrap();
         std::thread::spawn(move || {
@@ -412,8 +431,10 @@ mod tests {
             batch.put([b"b".as_slice(), &number.to_be_bytes()].concat(), vec![number as u8; 10_000]);
             disk.write(batch).unwrap();
         }
+
         // As many bytes as always cause a sweep.
         disk.note_cached(1 << 30).unwrap();
+
         for number in 0..400u32 {
             let value = disk.get(&[b"b".as_slice(), &number.to_be_bytes()].concat()).unwrap();
             assert_eq!(value, Some(vec![number as u8; 10_000]));
