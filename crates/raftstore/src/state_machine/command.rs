@@ -34,8 +34,13 @@ pub fn decode(bytes: Bytes) -> Result<Command, ApplyError> {
 /// Decodes the transaction of a command separately. Earlier versions accepted transactions with 49 inner levels, which
 /// are one level too deep within a command.
 fn decode_deepest(bytes: Bytes) -> Option<Command> {
-    let txn = Undecoded::decode(bytes).ok().map(|command| command.txn).filter(|txn| !txn.is_empty())?;
-    Some(Command { command: Some(Body::Txn(TxnRequest::decode(txn).ok()?)) })
+    let Undecoded { txn } = Undecoded::decode(bytes).ok()?;
+    if txn.is_empty() {
+        return None;
+    }
+
+    let txn = TxnRequest::decode(txn).ok()?;
+    Some(Command { command: Some(Body::Txn(txn)) })
 }
 
 /// Number of compares and operations of a transaction, including nested ones.
@@ -63,6 +68,7 @@ mod tests {
         let range = RangeRequest { key, ..RangeRequest::default() };
         let operations = [Request::RequestPut(put), Request::RequestRange(range)];
         let operations = operations.map(|request| RequestOp { request: Some(request) });
+
         let inner = TxnRequest { success: operations.into(), ..TxnRequest::default() };
         (0..levels).fold(inner, |inner, _| TxnRequest {
             success: vec![RequestOp { request: Some(Request::RequestTxn(inner)) }],
@@ -85,6 +91,7 @@ mod tests {
         let command = decode(encoded(nested(NESTED_TXNS_MAX))).unwrap();
         let applied = State::default().apply(&NoRecords, command).unwrap();
         let Ok(CommandResponse::Txn(response)) = applied.result else { panic!("{applied:?}") };
+
         let outcome = Some(Outcome { outcome: Some(outcome::Outcome::Txn(response)) });
         let response = ProposeResponse { outcome, ..ProposeResponse::default() };
         assert_eq!(ProposeResponse::decode(&*response.encode_to_vec()), Ok(response));
@@ -95,6 +102,7 @@ mod tests {
         let bytes = encoded(nested(49));
         assert!(TxnRequest::decode(&*nested(49).encode_to_vec()).is_ok(), "it was accepted");
         assert!(Command::decode(bytes.clone()).is_err(), "and could not be applied");
+
         let mut state = State::default();
         let mut response = state.apply(&NoRecords, decode(bytes).unwrap()).unwrap().result.unwrap();
         for _ in 0..49 {
@@ -105,6 +113,7 @@ mod tests {
             response = CommandResponse::Txn(inner);
         }
         assert_eq!(keys(&state), ["k"]);
+
         assert!(decode(encoded(nested(50))).is_err(), "it exceeds the limit");
         assert!(decode(Bytes::from_static(b"\xff\xff")).is_err());
     }

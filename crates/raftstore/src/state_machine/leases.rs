@@ -41,6 +41,7 @@ impl Leases {
     /// Adds a lease; `false` when the id exists.
     pub fn grant(&mut self, lease: LeaseRecord) -> bool {
         let Entry::Vacant(vacant) = self.by_id.entry(lease.id) else { return false };
+
         self.granted += 1;
         let LeaseRecord { ttl, checkpoint, .. } = lease;
         vacant.insert(Lease { ttl, checkpoint, keys: KeyMap::default(), grant: self.granted });
@@ -51,10 +52,11 @@ impl Leases {
     pub fn checkpoint(&mut self, command: &LeaseCheckpoint) {
         for CheckpointedLease { id, remaining_millis, previous } in &command.leases {
             let Some(lease) = self.by_id.get_mut(id) else { continue };
+
             // Otherwise the lease was renewed or granted again after the leader had read its clock, and would end too
             // early.
-            let follows = lease.checkpoint.is_some_and(|last| last.number == *previous);
-            if follows || *remaining_millis == 0 {
+            let follows_last = lease.checkpoint.is_some_and(|last| last.number == *previous);
+            if follows_last || *remaining_millis == 0 {
                 let number = command.number;
                 let remaining_millis = *remaining_millis;
                 lease.checkpoint = Some(Checkpoint { number, remaining_millis });
@@ -97,6 +99,7 @@ impl Leases {
         if from == to {
             return;
         }
+
         if let Some(lease) = self.by_id.get_mut(&from) {
             lease.keys.remove(key);
         }
@@ -135,11 +138,13 @@ mod tests {
     fn a_checkpoint_applies_only_after_the_one_that_it_names() {
         let mut leases = Leases::default();
         leases.grant(LeaseRecord::new(7, 60));
+
         assert_eq!(set(&mut leases, 1, 40_000, 0), GRANTED, "there is none before it");
         assert_eq!(set(&mut leases, 2, 0, 0), GRANTED);
         assert_eq!(set(&mut leases, 3, 40_000, 2), Duration::from_secs(40));
         assert_eq!(set(&mut leases, 4, 0, 0), GRANTED, "it was renewed");
         assert_eq!(set(&mut leases, 5, 20_000, 3), GRANTED, "the leader did not know of the renewal");
+
         leases.remove(7);
         leases.grant(LeaseRecord::new(7, 60));
         assert_eq!(set(&mut leases, 6, 20_000, 4), GRANTED, "it was granted again");

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! It must not depend on clocks, random numbers, the order of hash maps, or limits set by flags: those are checked
-//! before a command is proposed. An unknown command stops the node.
+//! before a command is proposed. An unknown command stops the member.
 
 mod command;
 mod compare;
@@ -37,7 +37,7 @@ use pintle_wire::pintle::command::command::Command as Body;
 pub const CLUSTER_VERSION_MAX: u32 = 3;
 
 /// Revision of an empty store.
-const FIRST: u64 = 1;
+const FIRST_REVISION: u64 = 1;
 
 /// The replicated state without its records.
 #[derive(Clone, Debug)]
@@ -94,8 +94,8 @@ pub struct Applied {
 pub enum CommandResponse {
     /// A transaction.
     Txn(TxnResponse),
-    /// No content: for a compaction, a revocation, a lease checkpoint or a new cluster version, and for a transaction whose response would
-    /// be too large.
+    /// No content: for a compaction, a revocation, a lease checkpoint or a new cluster version, and for a transaction
+    /// whose response would be too large.
     Done,
     /// A lease, with its id and its time to live in seconds.
     Lease {
@@ -126,7 +126,7 @@ pub enum CommandError {
     KeyNotFound,
 }
 
-/// Why a node must stop.
+/// Why a member must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     /// A record that the command needs is damaged.
@@ -149,7 +149,7 @@ pub enum ApplyError {
 impl Default for State {
     fn default() -> State {
         State {
-            revision: FIRST,
+            revision: FIRST_REVISION,
             compacted: 0,
             index: KeyIndex::default(),
             leases: Leases::default(),
@@ -162,7 +162,7 @@ impl Default for State {
 /// them. If nothing waits for the response (`is_awaited`), a transaction returns [`CommandResponse::Done`].
 ///
 /// # Errors
-/// [`ApplyError`]: the node must stop, because the state may be partly changed.
+/// [`ApplyError`]: the member must stop, because the state may be partly changed.
 pub fn apply(
     guard: &mut impl StateGuard,
     values: &dyn RecordReader,
@@ -171,9 +171,9 @@ pub fn apply(
 ) -> Result<Applied, ApplyError> {
     match command.command.ok_or(ApplyError::UnknownCommand)? {
         Body::Txn(request) => {
-            let mut writing = txn::TxnWriter::begin(guard, values, is_awaited);
-            match writing.run(&request)? {
-                Ok(response) => Ok(Applied { result: Ok(response), changes: writing.commit() }),
+            let mut writer = txn::TxnWriter::begin(guard, values, is_awaited);
+            match writer.run(&request)? {
+                Ok(response) => Ok(Applied { result: Ok(response), changes: writer.commit() }),
                 Err(error) => Ok(without_changes(Err(error))),
             }
         }
@@ -200,9 +200,11 @@ fn revoke(guard: &mut impl StateGuard, values: &dyn RecordReader, id: i64) -> Ap
     let Some(keys) = guard.state_mut().leases.take_keys(id) else {
         return without_changes(Err(CommandError::LeaseNotFound));
     };
-    let mut writing = txn::TxnWriter::begin(guard, values, false);
-    writing.delete_all(keys.keys().map(PackedKey::to_bytes));
-    let changes = writing.commit();
+
+    let mut writer = txn::TxnWriter::begin(guard, values, false);
+    writer.delete_all(keys.keys().map(PackedKey::to_bytes));
+    let changes = writer.commit();
+
     guard.state_mut().leases.remove(id);
     Applied { result: Ok(CommandResponse::Done), changes }
 }
@@ -225,6 +227,7 @@ impl State {
         if revision > self.revision {
             return Err(CommandError::FutureRevision);
         }
+
         self.compacted = revision;
         Ok(CommandResponse::Done)
     }
@@ -315,24 +318,28 @@ mod tests {
 
     #[test]
     fn readers_see_all_changes_of_a_long_command_or_none() {
-        let mut watched = Recorded { state: State::default(), seen: Vec::new() };
+        let mut recorded = Recorded { state: State::default(), seen: Vec::new() };
         let grant = LeaseGrantRequest { id: 7, ttl: 1 };
-        watched.state.apply(&NoRecords, Command { command: Some(Body::LeaseGrant(grant)) }).unwrap();
+        recorded.state.apply(&NoRecords, Command { command: Some(Body::LeaseGrant(grant)) }).unwrap();
+
         let puts = (0..5000).map(|number| {
             let key = format!("{number:04}").into();
             Request::RequestPut(PutRequest { key, lease: i64::from(number % 2) * 7, ..PutRequest::default() })
         });
-        apply(&mut watched, &NoRecords, txn(puts), true).unwrap();
-        assert_eq!(std::mem::take(&mut watched.seen), [(1, 0, 1); 4]);
+        apply(&mut recorded, &NoRecords, txn(puts), true).unwrap();
+        assert_eq!(std::mem::take(&mut recorded.seen), [(1, 0, 1); 4]);
+
         let revoke = Command { command: Some(Body::LeaseRevoke(LeaseRevoke { id: 7 })) };
-        assert_eq!(apply(&mut watched, &NoRecords, revoke, true).unwrap().changes.len(), 2500);
-        assert_eq!(std::mem::take(&mut watched.seen), [(2, 5000, 1); 2]);
-        assert_eq!(keys(&watched.state).len(), 2500);
+        assert_eq!(apply(&mut recorded, &NoRecords, revoke, true).unwrap().changes.len(), 2500);
+        assert_eq!(std::mem::take(&mut recorded.seen), [(2, 5000, 1); 2]);
+        assert_eq!(keys(&recorded.state).len(), 2500);
+
         let all = DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), prev_kv: false };
-        let deleted = apply(&mut watched, &NoRecords, txn([Request::RequestDeleteRange(all)]), true).unwrap();
+        let deleted =
+            apply(&mut recorded, &NoRecords, txn([Request::RequestDeleteRange(all)]), true).unwrap();
         assert_eq!(deleted.changes.len(), 2500);
-        assert_eq!(watched.seen, [(3, 2500, 0); 2]);
-        assert_eq!((watched.state.revision, keys(&watched.state).len()), (4, 0));
+        assert_eq!(recorded.seen, [(3, 2500, 0); 2]);
+        assert_eq!((recorded.state.revision, keys(&recorded.state).len()), (4, 0));
     }
 
     #[test]
@@ -340,12 +347,15 @@ mod tests {
         let all = |prev_kv| DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), prev_kv };
         let put = |prev_kv| PutRequest { key: "k".into(), prev_kv, ..PutRequest::default() };
         let range = RangeRequest { key: "k".into(), ..RangeRequest::default() };
-        let reading = txn([Request::RequestRange(range), Request::RequestPut(put(true))]);
+        let reading_txn = txn([Request::RequestRange(range), Request::RequestPut(put(true))]);
+
         let mut state = State::default();
         state.apply(&NoRecords, txn([Request::RequestPut(put(false))])).unwrap();
+
         // Its value can't be read.
-        assert!(matches!(state.clone().apply(&NoRecords, reading.clone()), Err(ApplyError::Damaged(_))));
-        for command in [reading, txn([Request::RequestDeleteRange(all(true))])] {
+        assert!(matches!(state.clone().apply(&NoRecords, reading_txn.clone()), Err(ApplyError::Damaged(_))));
+
+        for command in [reading_txn, txn([Request::RequestDeleteRange(all(true))])] {
             let applied = apply(&mut state, &NoRecords, command, false).unwrap();
             assert_eq!((applied.result, applied.changes.len()), (Ok(CommandResponse::Done), 1));
         }
@@ -355,11 +365,13 @@ mod tests {
     #[test]
     fn equal_items_are_sorted_by_key_in_both_sort_orders() {
         use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
+
         let mut state = State::default();
         for keys in [["b", "d"], ["a", "c"]] {
             let put = |key: &str| PutRequest { key: key.to_owned().into(), ..PutRequest::default() };
             state.apply(&NoRecords, txn(keys.map(|key| Request::RequestPut(put(key))))).unwrap();
         }
+
         let sorted = |target: SortTarget, order: SortOrder| {
             let request = RangeRequest {
                 key: vec![0].into(),
@@ -373,6 +385,7 @@ mod tests {
             let keys = found.finish(values).kvs.into_iter().map(|kv| kv.key);
             String::from_utf8(keys.collect::<Vec<_>>().concat()).unwrap()
         };
+
         assert_eq!(sorted(SortTarget::Mod, SortOrder::Ascend), "bdac");
         assert_eq!(sorted(SortTarget::Mod, SortOrder::Descend), "acbd");
         assert_eq!(sorted(SortTarget::Create, SortOrder::Descend), "acbd");

@@ -47,15 +47,17 @@ pub fn select(state: &State, request: &RangeRequest, now: u64) -> Selection {
     // Changes of a command that is being applied are newer than `now`.
     let revision = u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(now);
     let versions = state.index.range(&span, Some(revision));
+
     let empty = Selection { now, count: 0, more: false, chosen: Vec::new(), by_value: None };
     if request.count_only {
         return Selection { count: versions.count(), ..empty };
     }
+
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
     if is_plain(request) {
-        plain(request, versions, limit, empty)
+        select_plain(request, versions, limit, empty)
     } else {
-        sorted(request, versions, limit, empty)
+        select_sorted(request, versions, limit, empty)
     }
 }
 
@@ -68,18 +70,22 @@ impl Selection {
     /// Builds the response. `values` are those of [`Selection::change_ids`].
     pub fn finish(self, values: impl IntoIterator<Item = Bytes>) -> RangeResponse {
         let mut values = values.into_iter();
-        let key_value = |SelectedKey { key, version, value }| {
+        let to_key_value = |SelectedKey { key, version, value }| {
             let value = value.or_else(|| values.next());
             key_value(key, &version, value.unwrap_or_default())
         };
-        let mut kvs: Vec<KeyValue> = self.chosen.into_iter().map(key_value).collect();
+
+        let mut kvs: Vec<KeyValue> = self.chosen.into_iter().map(to_key_value).collect();
+
         let mut more = self.more;
         if let Some(ByValue { descending, limit, keys_only }) = self.by_value {
             sort(&mut kvs, descending, |kv| &kv.value);
             more = kvs.len() > limit;
             kvs.truncate(limit);
             if keys_only {
-                kvs.iter_mut().for_each(|kv| kv.value = Bytes::new());
+                for kv in &mut kvs {
+                    kv.value = Bytes::new();
+                }
             }
         }
         RangeResponse { header: Some(header(self.now)), kvs, more, count: length(self.count) }
@@ -87,23 +93,24 @@ impl Selection {
 }
 
 /// Selects keys in their order, up to a limit: the most common request.
-fn plain<'a>(
+fn select_plain<'a>(
     request: &RangeRequest,
     mut versions: impl Iterator<Item = IndexedKey<'a>>,
     limit: usize,
-    nothing: Selection,
+    empty: Selection,
 ) -> Selection {
     let selected = |found| SelectedKey::new(found, !request.keys_only);
     let chosen: Vec<_> = versions.by_ref().take(limit).map(selected).collect();
+    // As in etcd, the count is that of all keys in the range, whatever the limit.
     let beyond = versions.count();
-    Selection { count: chosen.len() + beyond, more: beyond > 0, chosen, ..nothing }
+    Selection { count: chosen.len() + beyond, more: beyond > 0, chosen, ..empty }
 }
 
-fn sorted<'a>(
+fn select_sorted<'a>(
     request: &RangeRequest,
     versions: impl Iterator<Item = IndexedKey<'a>>,
     limit: usize,
-    nothing: Selection,
+    empty: Selection,
 ) -> Selection {
     let wants_values = !request.keys_only || request.sort_target() == SortTarget::Value;
     let mut count = 0;
@@ -124,25 +131,26 @@ fn sorted<'a>(
         SortTarget::Mod => sort(&mut chosen, descending, |selected| &selected.version.at.revision),
         SortTarget::Value => {
             let by_value = Some(ByValue { descending, limit, keys_only: request.keys_only });
-            return Selection { count, chosen, by_value, ..nothing };
+            return Selection { count, chosen, by_value, ..empty };
         }
     }
+
     let more = chosen.len() > limit;
     chosen.truncate(limit);
-    Selection { count, more, chosen, ..nothing }
+    Selection { count, more, chosen, ..empty }
 }
 
 /// Sorts items that are ordered by key. The sort is stable in both directions, as in etcd.
 fn sort<T, K: Ord + ?Sized>(items: &mut [T], descending: bool, by: impl Fn(&T) -> &K) {
-    items.sort_by(|one, other| if descending { by(other).cmp(by(one)) } else { by(one).cmp(by(other)) });
+    items.sort_by(|left, right| if descending { by(right).cmp(by(left)) } else { by(left).cmp(by(right)) });
 }
 
 fn is_plain(request: &RangeRequest) -> bool {
     let by_key = request.sort_target() == SortTarget::Key && request.sort_order() != SortOrder::Descend;
-    by_key && !filters(request)
+    by_key && !has_revision_filters(request)
 }
 
-fn filters(request: &RangeRequest) -> bool {
+fn has_revision_filters(request: &RangeRequest) -> bool {
     let bounds = [
         request.min_mod_revision,
         request.max_mod_revision,
@@ -153,9 +161,9 @@ fn filters(request: &RangeRequest) -> bool {
 }
 
 fn is_within(request: &RangeRequest, version: &Version) -> bool {
-    let within = |value: u64, least: i64, most: i64| {
+    let within = |value: u64, min: i64, max: i64| {
         let value = signed(value);
-        (least == 0 || value >= least) && (most == 0 || value <= most)
+        (min == 0 || value >= min) && (max == 0 || value <= max)
     };
     within(version.at.revision, request.min_mod_revision, request.max_mod_revision)
         && within(version.created, request.min_create_revision, request.max_create_revision)
@@ -173,7 +181,7 @@ pub(crate) fn key_value(key: Bytes, version: &Version, value: Bytes) -> KeyValue
     }
 }
 
-/// Response header with the revision only; the node adds the other fields.
+/// Response header with the revision only; the member adds the other fields.
 pub(super) fn header(revision: u64) -> ResponseHeader {
     ResponseHeader { revision: signed(revision), ..ResponseHeader::default() }
 }

@@ -1,7 +1,7 @@
 //! Transactions (etcd's server/etcdserver/txn.go). All compares are evaluated first, then all operations are checked,
 //! then they run: nothing is rolled back.
 
-use super::compare::is_true;
+use super::compare::apply_compares;
 use super::range::{Selection, header, key_value, select};
 use super::{ApplyError, CommandError, CommandResponse, State, StateGuard};
 use crate::key_index::{Change, ChangeId, Damaged, Record, RecordReader, Span, Version};
@@ -32,7 +32,7 @@ pub(super) struct TxnWriter<'a, G> {
 /// The branch that a transaction takes, and those of the nested transactions in it, in order.
 struct Path {
     succeeded: bool,
-    within: Vec<Path>,
+    nested: Vec<Path>,
 }
 
 impl<'a, G: StateGuard> TxnWriter<'a, G> {
@@ -57,12 +57,15 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         &mut self,
         request: &TxnRequest,
     ) -> Result<Result<CommandResponse, CommandError>, ApplyError> {
-        let path = self.path(request)?;
-        if let Err(error) = self.check(request, &path) {
+        let path = self.compare_to_path(request)?;
+        if let Err(error) = self.check_txn(request, &path) {
             return Ok(Err(error));
         }
-        let response = self.take(request, &path)?;
-        Ok(Ok(if self.builds_response() { CommandResponse::Txn(response) } else { CommandResponse::Done }))
+
+        let response = self.execute_txn(request, &path)?;
+        let response =
+            if self.builds_response() { CommandResponse::Txn(response) } else { CommandResponse::Done };
+        Ok(Ok(response))
     }
 
     /// Deletes keys that exist.
@@ -82,28 +85,28 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         self.changes
     }
 
-    fn path(&self, request: &TxnRequest) -> Result<Path, Damaged> {
-        let mut succeeded = true;
-        for compare in &request.compare {
-            succeeded = succeeded && is_true(self.state(), self.values, compare)?;
-        }
-        let mut within = Vec::new();
+    /// Evaluates all compares before anything is written, so that nested ones see the state before the transaction,
+    /// too.
+    fn compare_to_path(&self, request: &TxnRequest) -> Result<Path, Damaged> {
+        let succeeded = apply_compares(self.state(), self.values, &request.compare)?;
+
+        let mut nested = Vec::new();
         for operation in branch(request, succeeded) {
             if let Some(Request::RequestTxn(inner)) = &operation.request {
-                within.push(self.path(inner)?);
+                nested.push(self.compare_to_path(inner)?);
             }
         }
-        Ok(Path { succeeded, within })
+        Ok(Path { succeeded, nested })
     }
 
-    fn check(&self, request: &TxnRequest, path: &Path) -> Result<(), CommandError> {
-        let mut within = path.within.iter();
+    fn check_txn(&self, request: &TxnRequest, path: &Path) -> Result<(), CommandError> {
+        let mut nested = path.nested.iter();
         for operation in branch(request, path.succeeded) {
             match &operation.request {
                 Some(Request::RequestRange(range)) => self.state().check_readable(range.revision)?,
                 Some(Request::RequestPut(put)) => self.check_put(put)?,
                 Some(Request::RequestTxn(inner)) => {
-                    self.check(inner, within.next().expect("a path for each inner transaction"))?;
+                    self.check_txn(inner, nested.next().expect("a path for each inner transaction"))?;
                 }
                 Some(Request::RequestDeleteRange(_)) | None => {}
             }
@@ -121,10 +124,11 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         Ok(())
     }
 
-    fn take(&mut self, request: &TxnRequest, path: &Path) -> Result<TxnResponse, Damaged> {
-        let mut within = path.within.iter();
+    fn execute_txn(&mut self, request: &TxnRequest, path: &Path) -> Result<TxnResponse, Damaged> {
+        let mut nested = path.nested.iter();
         let operations = branch(request, path.succeeded);
         let mut responses = Vec::with_capacity(operations.len());
+
         for operation in operations {
             let response = match &operation.request {
                 Some(Request::RequestRange(range)) => Some(Response::ResponseRange(self.range(range)?)),
@@ -133,13 +137,14 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
                     Some(Response::ResponseDeleteRange(self.delete_range(delete)?))
                 }
                 Some(Request::RequestTxn(inner)) => {
-                    let path = within.next().expect("a path for each inner transaction");
-                    Some(Response::ResponseTxn(self.take(inner, path)?))
+                    let path = nested.next().expect("a path for each inner transaction");
+                    Some(Response::ResponseTxn(self.execute_txn(inner, path)?))
                 }
                 None => None,
             };
             responses.push(ResponseOp { response });
         }
+
         Ok(TxnResponse { header: Some(header(self.now())), succeeded: path.succeeded, responses })
     }
 
@@ -154,7 +159,12 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
     }
 
     fn fetch(&self, at: ChangeId) -> Result<Record, Damaged> {
-        fetch(self.state(), self.values, &self.changes, at)
+        // The records of this revision are not stored yet.
+        let is_uncommitted = at.revision > self.state().revision;
+        if is_uncommitted && let Some(change) = self.changes.get(at.sub as usize) {
+            return Ok(change.record.clone());
+        }
+        self.values.get(at)
     }
 
     /// The value of `version`, which is the current one of `key`.
@@ -170,25 +180,27 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
     }
 
     /// Subtracts the size of a part of the response.
-    fn add_to_response(&mut self, read: &impl Message) {
-        self.response_bytes_left = self.response_bytes_left.saturating_sub(read.encoded_len());
+    fn add_to_response(&mut self, part: &impl Message) {
+        self.response_bytes_left = self.response_bytes_left.saturating_sub(part.encoded_len());
     }
 
     fn range(&mut self, request: &RangeRequest) -> Result<RangeResponse, Damaged> {
         if !self.builds_response() {
             return Ok(RangeResponse::default());
         }
+
         let selection = select(self.state(), request, self.now());
         let ids: Vec<ChangeId> = selection.change_ids().collect();
         let mut values = Vec::with_capacity(ids.len());
-        for wanted in ids.chunks(CHANGES_AT_ONCE) {
-            for at in wanted {
+        for chunk in ids.chunks(CHANGES_AT_ONCE) {
+            for at in chunk {
                 values.push(self.fetch(*at)?.value);
             }
-            if wanted.len() == CHANGES_AT_ONCE {
+            if chunk.len() == CHANGES_AT_ONCE {
                 self.guard.yield_lock();
             }
         }
+
         let response = selection.finish(values);
         self.add_to_response(&response);
         Ok(response)
@@ -221,6 +233,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         if !self.builds_response() {
             return Ok(None);
         }
+
         let kv = key_value(key.clone(), version, self.current_value(key, version)?);
         self.add_to_response(&kv);
         Ok(Some(kv))
@@ -230,21 +243,26 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         let mut rest = Some(Span::of(&delete.key, &delete.range_end));
         let mut deleted = 0;
         let mut prev_kvs = Vec::new();
+
         while let Some(span) = rest {
             let found = self.state().index.range(&span, None).take(CHANGES_AT_ONCE);
             let found: Vec<(Bytes, Version)> =
                 found.map(|found| (found.key.to_bytes(), found.version)).collect();
-            let next = found.get(CHANGES_AT_ONCE - 1);
-            rest = next.map(|(last, _)| span.after(last));
+            let last_of_full_step = found.get(CHANGES_AT_ONCE - 1);
+            rest = last_of_full_step.map(|(last, _)| span.after(last));
             deleted += i64::try_from(found.len()).unwrap_or(i64::MAX);
+
             for (key, version) in found {
-                if delete.prev_kv {
-                    prev_kvs.extend(self.prev_kv(&key, &version)?);
+                if delete.prev_kv
+                    && let Some(prev_kv) = self.prev_kv(&key, &version)?
+                {
+                    prev_kvs.push(prev_kv);
                 }
                 let at = self.next_at();
                 self.write(key, Some(version), Version::deletion(at), Bytes::new());
             }
         }
+
         Ok(DeleteRangeResponse { header: Some(header(self.now())), deleted, prev_kvs })
     }
 
@@ -255,6 +273,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         state.leases.moved(&record.key, before.map_or(0, |version| version.lease), version.lease);
 
         self.changes.push(Change { record, before: before.map(|version| version.at) });
+        // Readers see none of the changes meanwhile: they read at `State::revision`, which only `commit` raises.
         if self.changes.len().is_multiple_of(CHANGES_AT_ONCE) {
             self.guard.yield_lock();
         }
@@ -280,10 +299,8 @@ pub fn choose(
     values: &dyn RecordReader,
     request: &TxnRequest,
 ) -> Result<Result<ReadTxn, CommandError>, Damaged> {
-    let mut succeeded = true;
-    for compare in &request.compare {
-        succeeded = succeeded && is_true(state, values, compare)?;
-    }
+    let succeeded = apply_compares(state, values, &request.compare)?;
+
     let mut selections = Vec::new();
     for operation in branch(request, succeeded) {
         let Some(Request::RequestRange(range)) = &operation.request else { continue };
@@ -292,6 +309,7 @@ pub fn choose(
         }
         selections.push(select(state, range, state.revision));
     }
+
     Ok(Ok(ReadTxn { now: state.revision, succeeded, selections }))
 }
 
@@ -302,19 +320,6 @@ impl ReadTxn {
         let responses = ranges.into_iter().map(response).collect();
         TxnResponse { header: Some(header(self.now)), succeeded: self.succeeded, responses }
     }
-}
-
-fn fetch(
-    state: &State,
-    values: &dyn RecordReader,
-    changes: &[Change],
-    at: ChangeId,
-) -> Result<Record, Damaged> {
-    let is_uncommitted = at.revision > state.revision;
-    if is_uncommitted && let Some(change) = changes.get(at.sub as usize) {
-        return Ok(change.record.clone());
-    }
-    values.get(at)
 }
 
 fn branch(request: &TxnRequest, succeeded: bool) -> &[RequestOp] {
