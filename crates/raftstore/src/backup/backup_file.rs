@@ -39,6 +39,7 @@ impl BackupFile {
         let failed = |source| BackupError::Io { path: path.to_owned(), source };
         let mut file = ReadOnlyFile::open(path).map_err(failed)?;
         let file_size = file.size().map_err(failed)?;
+
         let mut magic = [0; MAGIC.len()];
         match file.read_at(&mut magic, 0) {
             Ok(()) if magic == *MAGIC => {}
@@ -48,6 +49,7 @@ impl BackupFile {
             }
             Err(error) => return Err(failed(error)),
         }
+
         let size = snapshots::length(&path.display().to_string(), &file)?;
         let padded = size.next_multiple_of(BLOCK);
         let hashed = file_size != size;
@@ -55,16 +57,13 @@ impl BackupFile {
             let reason = format!("it has {file_size} bytes instead of {padded} and a hash");
             return Err(BackupError::Damaged { path: path.to_owned(), reason });
         }
-        let (digest, of_whole) =
-            hash(&file, size, if hashed { padded } else { size }, progress).map_err(failed)?;
+
+        let hashed_size = if hashed { padded } else { size };
+        let (digest, padded_digest) = hash(&file, size, hashed_size, progress).map_err(failed)?;
         if hashed {
-            let mut sent = [0; SHA256_OUTPUT_LEN];
-            file.read_at(&mut sent, padded).map_err(failed)?;
-            if sent != of_whole {
-                let reason = "its SHA-256 does not match".to_owned();
-                return Err(BackupError::Damaged { path: path.to_owned(), reason });
-            }
+            check_hash(path, &file, padded, &padded_digest)?;
         }
+
         file.end_at(size);
         Ok(BackupFile { path: path.to_owned(), file, etcd: None, size, digest, hashed })
     }
@@ -74,23 +73,23 @@ impl BackupFile {
     fn open_etcd(
         path: &Path,
         mut file: ReadOnlyFile,
-        whole: u64,
+        file_size: u64,
         progress: Progress<'_>,
     ) -> Result<BackupFile, BackupError> {
         let failed = |source| BackupError::Io { path: path.to_owned(), source };
-        let hashed = whole % BLOCK == SHA256_OUTPUT_LEN as u64;
-        let size = if hashed { whole - SHA256_OUTPUT_LEN as u64 } else { whole };
+        // A bbolt file consists of whole pages, so a hash shows in the size.
+        let hashed = file_size % BLOCK == SHA256_OUTPUT_LEN as u64;
+        let size = if hashed { file_size - SHA256_OUTPUT_LEN as u64 } else { file_size };
         let unreadable = |error: EtcdSnapshotError| damaged(path, &error.to_string());
+
         let etcd = EtcdSnapshot::open(&file).map_err(unreadable)?;
         let etcd = etcd.ok_or_else(|| BackupError::NotABackup(path.to_owned()))?;
+
         let (digest, _) = hash(&file, size, size, progress).map_err(failed)?;
         if hashed {
-            let mut sent = [0; SHA256_OUTPUT_LEN];
-            file.read_at(&mut sent, size).map_err(failed)?;
-            if sent != digest {
-                return Err(damaged(path, "its SHA-256 does not match"));
-            }
+            check_hash(path, &file, size, &digest)?;
         }
+
         file.end_at(size);
         Ok(BackupFile { path: path.to_owned(), file, etcd: Some(etcd), size, digest, hashed })
     }
@@ -115,6 +114,7 @@ impl BackupFile {
         let Some(etcd) = &self.etcd else {
             return snapshots::read(&name, &self.file, |_| Ok(()), visit);
         };
+
         match etcd.visit(&self.file, visit) {
             Ok(outcome) => outcome.map(|()| etcd.header().clone()),
             Err(EtcdSnapshotError::Io(source)) => Err(SnapshotError::Io { file: name, source }.into()),
@@ -127,25 +127,38 @@ impl BackupFile {
 
 type Digest = [u8; SHA256_OUTPUT_LEN];
 
-/// Returns the hashes of the first `size` bytes and of the first `whole` bytes.
-fn hash(file: &dyn File, size: u64, whole: u64, progress: Progress<'_>) -> io::Result<(Digest, Digest)> {
+/// Compares the hash that is stored at `offset` with `expected`.
+fn check_hash(path: &Path, file: &dyn File, offset: u64, expected: &Digest) -> Result<(), BackupError> {
+    let mut stored = [0; SHA256_OUTPUT_LEN];
+    file.read_at(&mut stored, offset).map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
+    if stored != *expected {
+        return Err(damaged(path, "its SHA-256 does not match"));
+    }
+    Ok(())
+}
+
+/// Returns the hashes of the first `size` bytes and of the first `padded` bytes.
+fn hash(file: &dyn File, size: u64, padded: u64, progress: Progress<'_>) -> io::Result<(Digest, Digest)> {
     let mut context = Context::new(&SHA256);
     let mut offset = 0;
-    let mut of_snapshot = None;
+    let mut digest = None;
     let mut buffer = vec![0; AT_ONCE];
-    while offset < whole {
-        let end = if offset < size { size } else { whole };
-        let length = usize::try_from(end - offset).map_or(AT_ONCE, |left| left.min(AT_ONCE));
+
+    while offset < padded {
+        let end = if offset < size { size } else { padded };
+        let length = usize::try_from(end - offset).map_or(AT_ONCE, |remaining| remaining.min(AT_ONCE));
         file.read_at(&mut buffer[..length], offset)?;
         context.update(&buffer[..length]);
         offset += length as u64;
+
         if offset == size {
-            of_snapshot = Some(finished(&context));
+            digest = Some(finished(&context));
         }
-        progress(Stage::Hashing, offset, whole);
+        progress(Stage::Hashing, offset, padded);
     }
-    let of_whole = finished(&context);
-    Ok((of_snapshot.unwrap_or(of_whole), of_whole))
+
+    let padded_digest = finished(&context);
+    Ok((digest.unwrap_or(padded_digest), padded_digest))
 }
 
 fn finished(context: &Context) -> Digest {

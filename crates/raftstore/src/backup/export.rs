@@ -38,6 +38,7 @@ pub fn export(
     let unwritable = |source| BackupError::Io { path: path.to_owned(), source };
     let content = BackupFile::open(backup, progress)?;
     let (header, kept) = select_records(&content, true, progress)?;
+
     let mut written = 0;
     let file = etcd_snapshot::write::<_, ExportError>(BufWriter::new(file), &header, |add| {
         let outcome = content.visit::<ExportError>(&mut |record| {
@@ -51,8 +52,10 @@ pub fn export(
         ExportError::Io(source) => unwritable(source),
         ExportError::Snapshot(error) => error.into(),
     })?;
+
     let file = file.into_inner().map_err(|error| unwritable(error.into_error()))?;
     add_hash(file).map_err(unwritable)?;
+
     Ok(Exported { revision: header.metadata.revision, keys: kept.count, leases: header.leases.len() as u64 })
 }
 
@@ -76,6 +79,7 @@ fn add_hash(mut file: File) -> io::Result<()> {
             length => context.update(&buffer[..length]),
         }
     }
+
     file.write_all(context.finish().as_ref())?;
     file.sync_all()
 }

@@ -82,11 +82,8 @@ impl Files for ReadOnlyFiles {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        let file = ReadOnlyFile::with(
-            &self.directory.join(name),
-            name.to_owned(),
-            Arc::clone(&self.skipped_changes),
-        )?;
+        let path = self.directory.join(name);
+        let file = ReadOnlyFile::with(&path, name.to_owned(), Arc::clone(&self.skipped_changes))?;
         Ok(Arc::new(file))
     }
 
@@ -113,17 +110,19 @@ impl File for ReadOnlyFile {
         if offset.checked_add(buffer.len() as u64).is_none_or(|end| end > self.size) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+
         self.position.store(offset + buffer.len() as u64, Ordering::Relaxed);
         self.file.read_exact_at(buffer, offset)
     }
 
     fn write_at(&self, _: &[u8], offset: u64) -> io::Result<()> {
-        let what = format!(
+        // The only write of a recovery is that of zeros over an incomplete record.
+        let change = format!(
             "{}: the record at byte {offset} is incomplete, because the member stopped while it was written; it was \
              never acknowledged, and a start drops it",
             self.name
         );
-        self.skipped_changes.lock().push(what);
+        self.skipped_changes.lock().push(change);
         Ok(())
     }
 

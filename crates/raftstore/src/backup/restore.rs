@@ -69,7 +69,7 @@ pub struct Restored {
 }
 
 /// Creates the data directory of one member. Blocks while the backup is read three times and written once. A
-/// node does not start with the directory before the last step is done.
+/// member does not start with the directory before the last step is done.
 ///
 /// # Errors
 /// [`BackupError`]; the directory is unchanged then.
@@ -116,13 +116,16 @@ impl NewMember {
         }
 
         let (header, kept) = select_records(&content, options.mark_compacted, progress)?;
+
         let InitialMembers { member, token, members } =
             InitialMembers::of(options, &content, &header.metadata)?;
         let ids: Vec<u64> = members.keys().copied().collect();
-        let begins =
+        let raft_state =
             InitialRaftState::of(members).map_err(|error| damaged(&options.backup, &error.to_string()))?;
-        let metadata = metadata(&header.metadata, options, &begins)?;
+
+        let metadata = metadata(&header.metadata, options, &raft_state)?;
         let cluster = restored_cluster_id(&ids, metadata.revision, metadata.compacted);
+
         let restored = Restored {
             identity: Identity { cluster, member, token },
             revision: metadata.revision,
@@ -133,16 +136,19 @@ impl NewMember {
             discarded_auth: auth,
             hashed: content.hashed,
         };
+
         // The time since the backup is unknown, so each lease gets its whole TTL again.
         let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();
         let header = SnapshotHeader { metadata, leases };
-        Ok(NewMember { content, kept, header, log: begins.log, restored })
+        Ok(NewMember { content, kept, header, log: raft_state.log, restored })
     }
 
-    /// Writes the snapshot last, because a node can't start before it exists.
+    /// Writes the snapshot last. The log begins after it, so a member whose restore was interrupted does not start
+    /// with an empty state.
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
         data_dir.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        // The format is recorded before the first compressed byte is written.
         if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
             data_dir.record_compression()?;
         }
@@ -155,20 +161,21 @@ impl NewMember {
         let options = log::Options { segment_bytes: SEGMENT_BYTES, ..log::Options::default() };
         let mut log = Log::open(data_dir.log_files()?, options)?;
         let (sender, receiver) = sync_channel::<Result<(), LogError>>(2);
-        let done = || {
+        let callback = || {
             let sender = sender.clone();
             // The channel has space for both results, so the writer never waits.
             Box::new(move |outcome| drop(sender.send(outcome)))
         };
 
+        // First, because it is written only with the next command.
         if let Some(committed) = self.log.committed.clone() {
             log.save_committed(committed);
         }
         if let Some(vote) = self.log.vote.clone() {
-            log.save_vote(vote, done());
+            log.save_vote(vote, callback());
         }
         if let Some(purged) = self.log.purged.clone() {
-            log.purge(purged, done());
+            log.purge(purged, callback());
         }
 
         // Closing the log writes what is queued.
@@ -180,19 +187,16 @@ impl NewMember {
     fn write_snapshot(&self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<(), BackupError> {
         let size = self.content.size;
         let mut written = 0;
-        snapshots::write::<SnapshotError>(
-            &*data_dir.snapshot_files()?,
-            &self.header,
-            &AtomicU64::new(0),
-            |add| {
-                let visited = self.content.visit::<SnapshotError>(&mut |record| {
-                    written += record.encoded_len() as u64;
-                    progress(Stage::Writing, self.content.progress(written), size);
-                    if self.kept.has(&record) { add(&record) } else { Ok(()) }
-                });
-                visited.map(drop)
-            },
-        )?;
+        let files = data_dir.snapshot_files()?;
+
+        snapshots::write::<SnapshotError>(&*files, &self.header, &AtomicU64::new(0), |add| {
+            let visited = self.content.visit::<SnapshotError>(&mut |record| {
+                written += record.encoded_len() as u64;
+                progress(Stage::Writing, self.content.progress(written), size);
+                if self.kept.has(&record) { add(&record) } else { Ok(()) }
+            });
+            visited.map(drop)
+        })?;
         Ok(())
     }
 }
@@ -201,17 +205,18 @@ impl NewMember {
 fn metadata(
     old: &StateMetadata,
     options: &RestoreOptions,
-    begins: &InitialRaftState,
+    raft_state: &InitialRaftState,
 ) -> Result<StateMetadata, BackupError> {
     let too_high = BackupError::RevisionTooHigh { revision: old.revision, bump: options.bump };
     let revision = old.revision.checked_add(options.bump).filter(|revision| *revision < REVISION_MAX);
     let revision = revision.ok_or(too_high)?;
+
     Ok(StateMetadata {
-        applied: Some(begins.entry_id),
+        applied: Some(raft_state.entry_id),
         revision,
         compacted: if options.mark_compacted { revision } else { old.compacted },
         cluster_version: old.cluster_version,
-        membership: Some((begins.entry_id, begins.membership.clone())),
+        membership: Some((raft_state.entry_id, raft_state.membership.clone())),
     })
 }
 
@@ -247,9 +252,11 @@ pub(super) fn select_records(
         count += 1;
         read += record.encoded_len() as u64;
         progress(Stage::Reading, content.progress(read), content.size);
+
         if !only_last {
             return Ok(());
         }
+
         if record.version.is_deletion() {
             last.remove(&record.key);
         } else if let Some(at) = last.get_mut(&record.key) {
@@ -259,10 +266,13 @@ pub(super) fn select_records(
         }
         Ok(())
     })?;
-    if only_last {
-        count = last.len() as u64;
-    }
-    Ok((header, RecordFilter { last: only_last.then_some(last), count }))
+
+    let filter = if only_last {
+        RecordFilter { count: last.len() as u64, last: Some(last) }
+    } else {
+        RecordFilter { count, last: None }
+    };
+    Ok((header, filter))
 }
 
 /// Members of the new cluster.
@@ -280,19 +290,21 @@ impl InitialMembers {
         old: &StateMetadata,
     ) -> Result<InitialMembers, BackupError> {
         let token = options.token.clone().unwrap_or_else(|| token(&content.digest));
-        let old = match &old.membership {
+        let old_members = match &old.membership {
             Some((_, bytes)) => {
                 members(bytes.clone()).map_err(|error| damaged(&options.backup, &error.to_string()))?
             }
             None => BTreeMap::new(),
         };
+
         let mut initial_members: BTreeMap<u64, Member> = BTreeMap::new();
         let mut own_id = None;
         for (name, urls) in &options.members {
             let id = member_id(urls, &token, None);
-            if old.contains_key(&id) {
+            if old_members.contains_key(&id) {
                 return Err(BackupError::SameIds { name: name.clone(), id });
             }
+
             let member = Member { name: name.clone(), peer_urls: urls.clone(), ..Member::default() };
             if let Some(other) = initial_members.insert(id, member) {
                 return Err(BackupError::SameUrls(other.name, name.clone()));
@@ -301,6 +313,7 @@ impl InitialMembers {
                 own_id = Some(id);
             }
         }
+
         let member = own_id.ok_or_else(|| BackupError::NotAMember(options.name.clone()))?;
         Ok(InitialMembers { member, token, members: initial_members })
     }
@@ -328,10 +341,14 @@ impl NewDataDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => false,
             Err(source) => return Err(BackupError::Io { path: path.to_owned(), source }),
         };
+
         let directory = LocalDataDir::lock(path)?;
+
+        // The name of a new directory is durable only when its parent is synced.
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let synced = fs::File::open(parent).and_then(|parent| parent.sync_all());
         synced.map_err(|source| BackupError::Io { path: parent.to_owned(), source })?;
+
         Ok(NewDataDir { path: path.to_owned(), directory, existed, finished: false })
     }
 
@@ -345,7 +362,8 @@ impl Drop for NewDataDir {
         if self.finished {
             return;
         }
-        // All files were created here, because the directory was empty and is locked. Ignore errors: a node
+
+        // All files were created here, because the directory was empty and is locked. Ignore errors: a member
         // does not start with what is left.
         for directory in ["log", "snapshots", GUARD_DIRECTORY] {
             let _ = fs::remove_dir_all(self.path.join(directory));
@@ -353,6 +371,7 @@ impl Drop for NewDataDir {
         for file in ["member.json", "member.json.new", "lock"] {
             let _ = fs::remove_file(self.path.join(file));
         }
+
         if !self.existed {
             let _ = fs::remove_dir(&self.path);
         }

@@ -40,9 +40,10 @@ pub struct Status {
 /// # Errors
 /// [`BackupError`], also if the backup is damaged.
 pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError> {
-    let size =
-        std::fs::metadata(path).map_err(|source| BackupError::Io { path: path.to_owned(), source })?.len();
+    let failed = |source| BackupError::Io { path: path.to_owned(), source };
+    let size = std::fs::metadata(path).map_err(failed)?.len();
     let content = BackupFile::open(path, progress)?;
+
     let mut live = HashSet::<Bytes>::new();
     let mut records = 0;
     let mut read = 0;
@@ -50,6 +51,7 @@ pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError
         records += 1;
         read += record.encoded_len() as u64;
         progress(Stage::Reading, content.progress(read), content.size);
+
         if record.version.is_deletion() {
             live.remove(&record.key);
         } else if !live.contains(&record.key) {
@@ -57,12 +59,14 @@ pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError
         }
         Ok(())
     })?;
+
     let members = match header.metadata.membership {
         Some((_, bytes)) => members(bytes).map_err(|error| damaged(path, &error.to_string()))?,
         None => BTreeMap::new(),
     };
     let position = header.metadata.applied.unwrap_or_default();
     let [a, b, c, d, ..] = content.digest;
+
     Ok(Status {
         hash: u32::from_be_bytes([a, b, c, d]),
         revision: header.metadata.revision,

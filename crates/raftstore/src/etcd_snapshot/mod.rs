@@ -104,6 +104,7 @@ impl EtcdSnapshot {
     /// Opens an etcd snapshot and reads its keys. `None` if it is not a bbolt file.
     pub(crate) fn open(file: &dyn File) -> Result<Option<EtcdSnapshot>, EtcdSnapshotError> {
         let Some(bolt) = BoltFile::open(file)? else { return Ok(None) };
+
         let mut last = HashMap::new();
         let mut revision = 1;
         let mut previous = None;
@@ -124,18 +125,23 @@ impl EtcdSnapshot {
             }
             Ok(())
         })?;
+
         let mut leases = BTreeMap::new();
         bolt.bucket(LEASES, &mut |_, value| {
             let lease = Lease::decode(value).map_err(|_| damaged("invalid lease"))?;
             leases.insert(lease.id, lease.ttl);
             Ok(())
         })?;
+
+        // A compaction may have removed the last change, if it was a deletion. The revision must not go back.
         bolt.bucket(META, &mut |key, value| {
             if COMPACTIONS.iter().any(|name| name.as_bytes() == key) {
-                revision = revision.max(decode_revision(value)?.0.revision);
+                let (compacted, _) = decode_revision(value)?;
+                revision = revision.max(compacted.revision);
             }
             Ok(())
         })?;
+
         let metadata = StateMetadata {
             applied: None,
             revision,
@@ -143,14 +149,9 @@ impl EtcdSnapshot {
             cluster_version: 0,
             membership: None,
         };
-        Ok(Some(EtcdSnapshot {
-            header: SnapshotHeader {
-                metadata,
-                leases: leases.into_iter().map(|(id, ttl)| LeaseRecord::new(id, ttl)).collect(),
-            },
-            auth: EtcdAuth::read(&bolt)?,
-            last,
-        }))
+        let leases = leases.into_iter().map(|(id, ttl)| LeaseRecord::new(id, ttl)).collect();
+        let header = SnapshotHeader { metadata, leases };
+        Ok(Some(EtcdSnapshot { header, auth: EtcdAuth::read(&bolt)?, last }))
     }
 
     /// Revision, compact revision and leases.
@@ -165,12 +166,14 @@ impl EtcdSnapshot {
         visit: &mut dyn FnMut(Record) -> Result<(), E>,
     ) -> Result<Result<(), E>, EtcdSnapshotError> {
         let bolt = BoltFile::open(file)?.ok_or_else(|| damaged("it is no longer a bbolt file"))?;
+
         let mut outcome = Ok(());
         bolt.bucket(KEYS, &mut |key, value| {
             let (at, is_deletion) = decode_revision(key)?;
             if is_deletion || outcome.is_err() {
                 return Ok(());
             }
+
             let change = decode(value)?;
             if self.last.get(&change.key) == Some(&at) {
                 outcome = visit(self.record(at, change)?);
@@ -184,6 +187,7 @@ impl EtcdSnapshot {
         let KeyValue { key, value, create_revision, version, lease, .. } = change;
         let created = positive(create_revision)?;
         let version = positive(version)?;
+
         // As in etcd, a key with an unknown lease is kept, but no lease would ever delete it. So it gets none.
         let is_leased = self.header.leases.binary_search_by_key(&lease, |lease| lease.id).is_ok();
         let version = Version { at, created, version, lease: if is_leased { lease } else { 0 } };
@@ -197,44 +201,49 @@ pub(crate) fn write<W: Write + Seek, E: From<io::Error>>(
     header: &SnapshotHeader,
     visit: impl FnOnce(&mut dyn FnMut(&Record) -> Result<(), E>) -> Result<(), E>,
 ) -> Result<W, E> {
-    let mut writing = write::BoltWriter::begin(file)?;
+    let mut writer = write::BoltWriter::begin(file)?;
     for name in EMPTY {
-        writing.bucket(name).finish()?;
+        writer.bucket(name).finish()?;
     }
-    let mut meta = writing.bucket("meta");
+
+    let mut meta = writer.bucket("meta");
     for name in COMPACTIONS {
         let at = ChangeId { revision: header.metadata.revision, sub: 0 };
-        meta.add(name.as_bytes().to_vec(), key_of(at))?;
+        meta.add(name.as_bytes().to_vec(), encode_revision(at))?;
     }
     meta.finish()?;
+
     // bbolt orders keys bytewise, and etcd encodes lease IDs in big-endian.
     let mut leases: Vec<_> =
         header.leases.iter().map(|lease| (lease.id.to_be_bytes().to_vec(), lease.id, lease.ttl)).collect();
     leases.sort_unstable();
-    let mut bucket = writing.bucket("lease");
+    let mut bucket = writer.bucket("lease");
     for (key, id, ttl) in leases {
         bucket.add(key, Lease { id, ttl }.encode_to_vec())?;
     }
     bucket.finish()?;
-    let mut keys = writing.bucket("key");
-    visit(&mut |record| Ok(keys.add(key_of(record.version.at), encode(record))?))?;
+
+    let mut keys = writer.bucket("key");
+    visit(&mut |record| Ok(keys.add(encode_revision(record.version.at), encode(record))?))?;
     keys.finish()?;
-    Ok(writing.finish()?)
+
+    Ok(writer.finish()?)
 }
 
 /// Decodes a key of the bucket `key`: a revision, and whether it is a deletion.
 fn decode_revision(mut key: &[u8]) -> Result<(ChangeId, bool), EtcdSnapshotError> {
-    let wrong = || damaged("invalid revision");
+    let invalid = || damaged("invalid revision");
     if key.len() < REVISION || key[8] != b'_' {
-        return Err(wrong());
+        return Err(invalid());
     }
+
     let revision = key.get_u64();
     key.advance(1);
-    let sub = u32::try_from(key.get_u64()).map_err(|_| wrong())?;
+    let sub = u32::try_from(key.get_u64()).map_err(|_| invalid())?;
     Ok((ChangeId { revision, sub }, key == b"t"))
 }
 
-fn key_of(at: ChangeId) -> Vec<u8> {
+fn encode_revision(at: ChangeId) -> Vec<u8> {
     let mut key = Vec::with_capacity(REVISION);
     key.extend_from_slice(&at.revision.to_be_bytes());
     key.push(b'_');

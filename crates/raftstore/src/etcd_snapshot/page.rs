@@ -81,6 +81,7 @@ impl Meta {
         if fnv(checked) != sum.get_u64_le() {
             return None;
         }
+
         let mut rest = checked;
         let magic = rest.get_u32_le();
         let version = rest.get_u32_le();
@@ -91,13 +92,11 @@ impl Meta {
         let free_list = rest.get_u64_le();
         let pages = rest.get_u64_le();
         let transaction = rest.get_u64_le();
-        (magic == MAGIC && version == VERSION).then_some(Meta {
-            page_size,
-            root,
-            free_list,
-            pages,
-            transaction,
-        })
+
+        if magic != MAGIC || version != VERSION {
+            return None;
+        }
+        Some(Meta { page_size, root, free_list, pages, transaction })
     }
 
     /// Encodes the meta page.
@@ -105,10 +104,12 @@ impl Meta {
         let mut page = [0; META_LENGTH];
         let head = PageHead { id: self.transaction % 2, flags: META, count: 0, overflow: 0 };
         page[..HEAD].copy_from_slice(&head.encode());
+
         let words = [MAGIC, VERSION, self.page_size, 0];
         let longs = [self.root, 0, self.free_list, self.pages, self.transaction];
         let content = words.iter().flat_map(|word| word.to_le_bytes());
         let content: Vec<u8> = content.chain(longs.iter().flat_map(|long| long.to_le_bytes())).collect();
+
         page[HEAD..HEAD + META_CHECKED].copy_from_slice(&content);
         page[HEAD + META_CHECKED..].copy_from_slice(&fnv(&content).to_le_bytes());
         page

@@ -37,8 +37,10 @@ impl<'a> BoltFile<'a> {
                 found
             }
         };
+
         let newest = first.into_iter().chain(second).max_by_key(|meta| meta.transaction);
         let Some(meta) = newest else { return Ok(None) };
+
         if !PAGE_SIZES.contains(&meta.page_size) {
             return Err(damaged("invalid page size"));
         }
@@ -46,6 +48,7 @@ impl<'a> BoltFile<'a> {
         if meta.pages.checked_mul(u64::from(meta.page_size)).is_none_or(|needed| needed > size) {
             return Err(damaged("it is truncated"));
         }
+
         Ok(Some(BoltFile { file, meta }))
     }
 
@@ -60,6 +63,7 @@ impl<'a> BoltFile<'a> {
             Ok(())
         })?;
         let Some(bucket) = bucket else { return Ok(()) };
+
         let mut head = bucket.as_slice();
         let root = head.try_get_u64_le().map_err(|_| damaged("a bucket is truncated"))?;
         let mut walk = Walk { bolt: self, left: self.meta.pages, buckets: false };
@@ -77,6 +81,7 @@ impl<'a> BoltFile<'a> {
         if id < 2 || id >= self.meta.pages {
             return Err(damaged("it refers to a page beyond its end"));
         }
+
         let mut head = [0; HEAD];
         read_at(self.file, &mut head, id * size)?;
         let head = PageHead::decode(&head).ok_or_else(|| damaged("a page is truncated"))?;
@@ -84,6 +89,7 @@ impl<'a> BoltFile<'a> {
         if head.id != id || id + pages > self.meta.pages {
             return Err(damaged("a page has a wrong number"));
         }
+
         let length = usize::try_from(pages * size).map_err(|_| damaged("a page is too large"))?;
         let mut page = vec![0; length];
         read_at(self.file, &mut page, id * size)?;
@@ -113,15 +119,18 @@ impl Walk<'_> {
         match head.flags {
             LEAF => elements.try_for_each(|at| {
                 let mut element = page.get(at..).unwrap_or_default();
-                let numbers = (element.try_get_u32_le(), element.try_get_u32_le(), element.try_get_u32_le());
-                let (Ok(flags), Ok(position), Ok(key), Ok(value)) =
-                    (numbers.0, numbers.1, numbers.2, element.try_get_u32_le())
-                else {
-                    return Err(damaged("a page is truncated"));
-                };
+                let mut next_field = || element.try_get_u32_le().map_err(|_| damaged("a page is truncated"));
+                let flags = next_field()?;
+                let position = next_field()?;
+                let key_length = next_field()?;
+                let value_length = next_field()?;
+
                 let start = at + position as usize;
-                let (key, value) = (slice(page, start, key)?, slice(page, start + key as usize, value)?);
-                if (flags & IS_BUCKET != 0) == self.buckets { visit(key, value) } else { Ok(()) }
+                let key = slice(page, start, key_length)?;
+                let value = slice(page, start + key_length as usize, value_length)?;
+
+                let is_bucket = flags & IS_BUCKET != 0;
+                if is_bucket == self.buckets { visit(key, value) } else { Ok(()) }
             }),
             BRANCH if depth < DEPTH_MAX => elements.try_for_each(|at| {
                 let mut child = page.get(at + 8..).unwrap_or_default();

@@ -34,8 +34,9 @@ fn written(records: &[Record]) -> Vec<u8> {
         cluster_version: 0,
         membership: None,
     };
-    let head = SnapshotHeader { metadata, leases: leases() };
-    let file = write::<_, io::Error>(Cursor::new(Vec::new()), &head, |add| records.iter().try_for_each(add));
+    let header = SnapshotHeader { metadata, leases: leases() };
+    let file =
+        write::<_, io::Error>(Cursor::new(Vec::new()), &header, |add| records.iter().try_for_each(add));
     file.unwrap().into_inner()
 }
 
@@ -48,6 +49,7 @@ fn file(bytes: &[u8]) -> Arc<dyn File> {
 fn read(bytes: &[u8]) -> Result<(SnapshotHeader, Vec<Record>), EtcdSnapshotError> {
     let file = file(bytes);
     let snapshot = EtcdSnapshot::open(&*file)?.ok_or_else(|| damaged("not a bbolt file"))?;
+
     let mut records = Vec::new();
     let outcome = snapshot.visit(&*file, &mut |record| {
         records.push(record);
@@ -64,9 +66,10 @@ fn reads_back_all_written_records() {
         let records: Vec<Record> = (0..count).map(record).collect();
         let bytes = written(&records);
         assert_eq!(bytes.len() % 4096, 0);
-        let (head, found) = read(&bytes).unwrap();
-        assert_eq!((head.metadata.revision, head.metadata.compacted), (9000, 9000));
-        assert_eq!(head.leases, leases());
+
+        let (header, found) = read(&bytes).unwrap();
+        assert_eq!((header.metadata.revision, header.metadata.compacted), (9000, 9000));
+        assert_eq!(header.leases, leases());
         assert!(found == records, "{count} records");
     }
 }
@@ -79,6 +82,7 @@ fn uses_the_newest_intact_meta_page() {
         torn[page * 4096 + 40] ^= 1;
         assert_eq!(read(&torn).unwrap().1, [record(1)], "page {page} is damaged");
     }
+
     assert!(EtcdSnapshot::open(&*file(b"something else")).unwrap().is_none());
 }
 
@@ -87,12 +91,14 @@ fn survives_damaged_files() {
     let records: Vec<Record> = (0..200).map(record).collect();
     let bytes = written(&records);
     let step = if pintle_skip::is_long_run() { 13 } else { 97 };
+
     for at in (2 * 4096..bytes.len()).step_by(step) {
-        let mut other = bytes.clone();
-        other[at] ^= 0x81;
+        let mut damaged_bytes = bytes.clone();
+        damaged_bytes[at] ^= 0x81;
         // bbolt has no checksums for values, so only termination is tested.
-        drop(read(&other));
+        drop(read(&damaged_bytes));
     }
+
     for length in (0..bytes.len()).step_by(4096) {
         assert!(read(&bytes[..length]).is_err(), "truncated to {length}");
     }
@@ -102,13 +108,14 @@ fn survives_damaged_files() {
 #[test]
 fn ignores_markers_and_deleted_keys() {
     let at = |revision| ChangeId { revision, sub: 0 };
-    let mut writing = write::BoltWriter::begin(Cursor::new(Vec::new())).unwrap();
-    let mut keys = writing.bucket("key");
-    keys.add(key_of(at(3)), encode(&record(1))).unwrap();
+    let mut writer = write::BoltWriter::begin(Cursor::new(Vec::new())).unwrap();
+    let mut keys = writer.bucket("key");
+    keys.add(encode_revision(at(3)), encode(&record(1))).unwrap();
     let deletion = KeyValue { key: record(1).key, ..KeyValue::default() };
-    keys.add([key_of(at(4)), b"t".to_vec()].concat(), deletion.encode_to_vec()).unwrap();
-    keys.add(key_of(at(500)), Vec::new()).unwrap();
+    keys.add([encode_revision(at(4)), b"t".to_vec()].concat(), deletion.encode_to_vec()).unwrap();
+    keys.add(encode_revision(at(500)), Vec::new()).unwrap();
     keys.finish().unwrap();
-    let (head, records) = read(&writing.finish().unwrap().into_inner()).unwrap();
-    assert_eq!((head.metadata.revision, records.len()), (500, 0));
+
+    let (header, records) = read(&writer.finish().unwrap().into_inner()).unwrap();
+    assert_eq!((header.metadata.revision, records.len()), (500, 0));
 }

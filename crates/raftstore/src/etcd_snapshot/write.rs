@@ -24,7 +24,7 @@ type Element = (Vec<u8>, Vec<u8>);
 /// A bucket that is being written.
 #[derive(Debug)]
 pub(super) struct Bucket<'a, W> {
-    writing: &'a mut BoltWriter<W>,
+    writer: &'a mut BoltWriter<W>,
     name: &'static str,
     leaf: Vec<Element>,
     bytes: usize,
@@ -42,17 +42,20 @@ impl<W: Write + Seek> BoltWriter<W> {
 
     /// Begins a bucket.
     pub(super) fn bucket(&mut self, name: &'static str) -> Bucket<'_, W> {
-        Bucket { writing: self, name, leaf: Vec::new(), bytes: HEAD, pages: Vec::new() }
+        Bucket { writer: self, name, leaf: Vec::new(), bytes: HEAD, pages: Vec::new() }
     }
 
     /// Completes the file.
     pub(super) fn finish(mut self) -> io::Result<W> {
+        // The root bucket is a leaf like any other, whose keys must be in order.
         self.buckets.sort();
         let buckets = std::mem::take(&mut self.buckets);
         let value = |root: u64| [root.to_le_bytes(), [0; 8]].concat();
         let elements: Vec<Element> = buckets.into_iter().map(|(name, root)| (name, value(root))).collect();
         let root = self.leaf(&elements, IS_BUCKET)?;
+
         let free_list = self.page(FREE_LIST, 0, &[])?;
+
         self.file.seek(SeekFrom::Start(0))?;
         for transaction in 0..2 {
             let meta = Meta { page_size: PAGE_SIZE, root, free_list, pages: self.next, transaction };
@@ -60,6 +63,7 @@ impl<W: Write + Seek> BoltWriter<W> {
             page.resize(SIZE, 0);
             self.file.write_all(&page)?;
         }
+
         self.file.flush()?;
         Ok(self.file)
     }
@@ -69,12 +73,13 @@ impl<W: Write + Seek> BoltWriter<W> {
         let mut bodies = Vec::new();
         for (at, (key, value)) in elements.iter().enumerate() {
             let position = (elements.len() - at) * ELEMENT + bodies.len();
-            for number in [flags, long(position)?, long(key.len())?, long(value.len())?] {
+            for number in [flags, to_u32(position)?, to_u32(key.len())?, to_u32(value.len())?] {
                 heads.extend_from_slice(&number.to_le_bytes());
             }
             bodies.extend_from_slice(key);
             bodies.extend_from_slice(value);
         }
+
         heads.append(&mut bodies);
         self.page(LEAF, elements.len(), &heads)
     }
@@ -84,11 +89,12 @@ impl<W: Write + Seek> BoltWriter<W> {
         let mut bodies = Vec::new();
         for (at, (key, page)) in children.iter().enumerate() {
             let position = (children.len() - at) * ELEMENT + bodies.len();
-            heads.extend_from_slice(&long(position)?.to_le_bytes());
-            heads.extend_from_slice(&long(key.len())?.to_le_bytes());
+            heads.extend_from_slice(&to_u32(position)?.to_le_bytes());
+            heads.extend_from_slice(&to_u32(key.len())?.to_le_bytes());
             heads.extend_from_slice(&page.to_le_bytes());
             bodies.extend_from_slice(key);
         }
+
         heads.append(&mut bodies);
         self.page(BRANCH, children.len(), &heads)
     }
@@ -97,10 +103,12 @@ impl<W: Write + Seek> BoltWriter<W> {
     fn page(&mut self, flags: u16, count: usize, content: &[u8]) -> io::Result<u64> {
         let pages = (HEAD + content.len()).div_ceil(SIZE);
         let count = u16::try_from(count).map_err(io::Error::other)?;
-        let head = PageHead { id: self.next, flags, count, overflow: long(pages - 1)? };
+        let head = PageHead { id: self.next, flags, count, overflow: to_u32(pages - 1)? };
+
         self.file.write_all(&head.encode())?;
         self.file.write_all(content)?;
         self.file.write_all(&vec![0; pages * SIZE - HEAD - content.len()])?;
+
         self.next += pages as u64;
         Ok(head.id)
     }
@@ -114,6 +122,7 @@ impl<W: Write + Seek> Bucket<'_, W> {
         if self.bytes + bytes > SIZE && !self.leaf.is_empty() {
             self.end_leaf()?;
         }
+
         self.bytes += bytes;
         self.leaf.push((key, value));
         Ok(())
@@ -124,6 +133,7 @@ impl<W: Write + Seek> Bucket<'_, W> {
         if !self.leaf.is_empty() || self.pages.is_empty() {
             self.end_leaf()?;
         }
+
         let mut level = self.pages;
         while level.len() > 1 {
             let mut above = Vec::new();
@@ -132,12 +142,13 @@ impl<W: Write + Seek> Bucket<'_, W> {
                 // A branch needs at least two children.
                 let count = if rest.len() == CHILDREN + 1 { CHILDREN - 1 } else { CHILDREN.min(rest.len()) };
                 let (children, others) = rest.split_at(count);
-                above.push((children[0].0.clone(), self.writing.branch(children)?));
+                above.push((children[0].0.clone(), self.writer.branch(children)?));
                 rest = others;
             }
             level = above;
         }
-        self.writing.buckets.push((self.name.as_bytes().to_vec(), level[0].1));
+
+        self.writer.buckets.push((self.name.as_bytes().to_vec(), level[0].1));
         Ok(())
     }
 
@@ -145,13 +156,13 @@ impl<W: Write + Seek> Bucket<'_, W> {
         let elements = std::mem::take(&mut self.leaf);
         self.bytes = HEAD;
         let first = elements.first().map(|(key, _)| key.clone()).unwrap_or_default();
-        let page = self.writing.leaf(&elements, 0)?;
+        let page = self.writer.leaf(&elements, 0)?;
         self.pages.push((first, page));
         Ok(())
     }
 }
 
-fn long(number: usize) -> io::Result<u32> {
+fn to_u32(number: usize) -> io::Result<u32> {
     u32::try_from(number).map_err(io::Error::other)
 }
 

@@ -44,6 +44,7 @@ impl FoundState {
                  again with an empty data directory or, if it is the only one, restore a backup"
             ));
         }
+
         let is_sufficient = |index: Option<u64>| index >= self.needed;
         let snapshot = self.snapshots.iter().find(|(_, index)| is_sufficient(Some(*index)));
         let state = self.state.filter(|applied| is_sufficient(*applied));
@@ -63,16 +64,17 @@ impl FoundState {
     }
 
     fn rebuilt(&self, snapshot: Option<&(String, u64)>) -> ExpectedStart {
-        let why = match (self.state_is_damaged, self.state) {
+        let reason = match (self.state_is_damaged, self.state) {
             (true, _) => "the state database is damaged: it is set aside, and a new one is",
             (false, Some(_)) => "the state database is outdated: a new one is",
             (false, None) => "the state database is missing or incomplete: a new one is",
         };
+
         ExpectedStart::Starts(match snapshot {
             Some((name, index)) => {
-                format!("{why} built from snapshots/{name}{}", self.rest(Some(*index)))
+                format!("{reason} built from snapshots/{name}{}", self.rest(Some(*index)))
             }
-            None => format!("{why} built from the beginning{}", self.rest(None)),
+            None => format!("{reason} built from the beginning{}", self.rest(None)),
         })
     }
 
@@ -104,21 +106,21 @@ mod tests {
 
     fn starts(found: &FoundState) -> String {
         match found.expected_start() {
-            ExpectedStart::Starts(how) => how,
+            ExpectedStart::Starts(description) => description,
             other => panic!("{other:?}"),
         }
     }
 
-    fn needs_others(found: &FoundState) -> String {
+    fn needs_snapshot(found: &FoundState) -> String {
         match found.expected_start() {
-            ExpectedStart::NeedsSnapshot(why) => why,
+            ExpectedStart::NeedsSnapshot(reason) => reason,
             other => panic!("{other:?}"),
         }
     }
 
     fn start_error(found: &FoundState) -> String {
         match found.expected_start() {
-            ExpectedStart::Fails(why) => why,
+            ExpectedStart::Fails(reason) => reason,
             other => panic!("{other:?}"),
         }
     }
@@ -127,22 +129,26 @@ mod tests {
     fn uses_the_newest_intact_and_sufficient_state() {
         let good = found();
         assert_eq!(starts(&good), "the state database is used with log entries 26 to 30");
+
         let damaged = FoundState { state: None, state_is_damaged: true, ..found() };
         assert_eq!(
             starts(&damaged),
             "the state database is damaged: it is set aside, and a new one is built from snapshots/b with log \
              entries 21 to 30"
         );
+
         let behind = FoundState { state: Some(Some(15)), ..found() };
         assert!(
             starts(&behind)
                 .starts_with("the state database is outdated: a new one is built from snapshots/b")
         );
+
         let older = FoundState { state: None, snapshots: vec![("a".to_owned(), 10)], ..found() };
         assert!(starts(&older).contains("snapshots/a with log entries 11 to 30"));
-        let young = FoundState { log: Some((0, 3)), ..FoundState::default() };
+
+        let complete_log = FoundState { log: Some((0, 3)), ..FoundState::default() };
         assert_eq!(
-            starts(&young),
+            starts(&complete_log),
             "the state database is missing or incomplete: a new one is built from the beginning with log entries 0 to 3"
         );
     }
@@ -150,9 +156,11 @@ mod tests {
     #[test]
     fn does_not_start_with_missing_entries() {
         let nothing = FoundState { state: None, snapshots: Vec::new(), ..found() };
-        assert!(needs_others(&nothing).contains("up to entry 10"));
+        assert!(needs_snapshot(&nothing).contains("up to entry 10"));
+
         let short = FoundState { state: Some(Some(9)), snapshots: vec![("a".to_owned(), 8)], ..found() };
-        needs_others(&short);
+        needs_snapshot(&short);
+
         let log = FoundState { log_is_damaged: Some("log/1.log".to_owned()), ..found() };
         assert!(start_error(&log).contains("log/1.log is damaged"));
         start_error(&FoundState { identity_is_lost: true, ..found() });

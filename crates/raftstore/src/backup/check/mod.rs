@@ -73,28 +73,32 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     if !is_data_dir {
         return Err(BackupError::NotANode(path.to_owned()));
     }
+
     let directory = LocalDataDir::lock_as_it_is(path)?;
-    let mut checking = Checking { files: Vec::new(), found: FoundState::default() };
-    let identity = checking.identity(&directory)?;
-    checking.log(&directory)?;
-    checking.snapshots(&directory)?;
-    checking.state(&directory, scratch, progress)?;
-    let expected_start = checking.found.expected_start();
-    Ok(CheckReport { identity, files: checking.files, expected_start })
+    let mut checker = Checker { files: Vec::new(), found: FoundState::default() };
+    let identity = checker.identity(&directory)?;
+    checker.log(&directory)?;
+    checker.snapshots(&directory)?;
+    checker.state(&directory, scratch, progress)?;
+
+    let expected_start = checker.found.expected_start();
+    Ok(CheckReport { identity, files: checker.files, expected_start })
 }
 
-struct Checking {
+/// Results of a check so far.
+struct Checker {
     files: Vec<CheckedFile>,
     found: FoundState,
 }
 
-impl Checking {
+impl Checker {
     fn note(&mut self, file: String, condition: FileCondition) {
         self.files.push(CheckedFile { file, condition });
     }
 
     fn identity(&mut self, directory: &LocalDataDir) -> Result<Option<Identity>, BackupError> {
         let file = "member.json".to_owned();
+
         match directory.identity() {
             Ok(Some(identity)) => {
                 let description = format!("member {:x} of cluster {:x}", identity.member, identity.cluster);
@@ -122,23 +126,24 @@ impl Checking {
                 self.found.needed = required_index(&log)
                     .map_err(|source| BackupError::Io { path: directory.log(), source })?;
                 self.found.log = log.range();
-                let what = match log.range() {
+                let description = match log.range() {
                     Some((first, last)) => format!("entries {first} to {last}, {} bytes", log.size()),
                     None => format!("no entries, {} bytes", log.size()),
                 };
-                self.note("log".to_owned(), FileCondition::Good(what));
+                self.note("log".to_owned(), FileCondition::Good(description));
             }
             Err(OpenError::Damaged { file, offset, reason }) => {
                 self.found.log_is_damaged = Some(format!("log/{file}"));
-                let what = format!("at byte {offset}: {reason}");
-                self.note(format!("log/{file}"), FileCondition::Damaged(what));
+                let description = format!("at byte {offset}: {reason}");
+                self.note(format!("log/{file}"), FileCondition::Damaged(description));
             }
             Err(OpenError::Io { file, source }) => {
                 return Err(BackupError::Io { path: directory.log().join(file), source });
             }
         }
-        for what in files.skipped_changes() {
-            self.note("log".to_owned(), FileCondition::Unfinished(what));
+
+        for description in files.skipped_changes() {
+            self.note("log".to_owned(), FileCondition::Unfinished(description));
         }
         Ok(())
     }
@@ -152,14 +157,16 @@ impl Checking {
                     self.found.snapshots.push((name, snapshot.entry_id.index));
                     let revision = snapshot.revision;
                     let index = snapshot.entry_id.index;
-                    let what = format!("revision {revision} at entry {index}, {} bytes", snapshot.size);
-                    self.note(file, FileCondition::Good(what));
+                    let description =
+                        format!("revision {revision} at entry {index}, {} bytes", snapshot.size);
+                    self.note(file, FileCondition::Good(description));
                 }
                 Err(error) => self.note(file, FileCondition::Damaged(error.to_string())),
             }
         }
-        for what in files.skipped_changes() {
-            self.note("snapshots".to_owned(), FileCondition::Unfinished(what));
+
+        for description in files.skipped_changes() {
+            self.note("snapshots".to_owned(), FileCondition::Unfinished(description));
         }
         Ok(())
     }
@@ -175,23 +182,22 @@ impl Checking {
             state::Read::Good(metadata) => {
                 let applied = metadata.applied.map_or(0, |applied| applied.index);
                 self.found.state = Some(metadata.applied.map(|applied| applied.index));
-                let what = format!("revision {} at entry {applied}", metadata.revision);
+                let description = format!("revision {} at entry {applied}", metadata.revision);
+
                 // The state database is flushed before a snapshot is written.
                 let newest = self.found.snapshots.first().map_or(0, |(_, index)| *index);
-                self.note(
-                    "state".to_owned(),
-                    if applied < newest {
-                        FileCondition::Damaged(format!(
-                            "{what}, but there is a snapshot of entry {newest}: the records between them are lost"
-                        ))
-                    } else {
-                        FileCondition::Good(what)
-                    },
-                );
+                let condition = if applied < newest {
+                    FileCondition::Damaged(format!(
+                        "{description}, but there is a snapshot of entry {newest}: the records between them are lost"
+                    ))
+                } else {
+                    FileCondition::Good(description)
+                };
+                self.note("state".to_owned(), condition);
             }
-            state::Read::Damaged(why) => {
+            state::Read::Damaged(reason) => {
                 self.found.state_is_damaged = true;
-                self.note("state".to_owned(), FileCondition::Damaged(why));
+                self.note("state".to_owned(), FileCondition::Damaged(reason));
             }
         }
         Ok(())

@@ -5,7 +5,7 @@ use crate::compression::Compression;
 use crate::counters::Counters;
 use crate::disk::{SledVolume, Volume};
 use crate::files::permissions::file_options;
-use crate::key_index::KeyIndex;
+use crate::key_index::{KeyIndex, Record};
 use crate::records::{LoadError, RecordLimits, Records, StateMetadata};
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -40,14 +40,17 @@ pub(super) fn read(directory: &Path, scratch: &Path, progress: Progress<'_>) -> 
     if !directory.exists() {
         return Ok(Read::None);
     }
+
     let total = size(directory, DEPTH_MAX).map_err(failed(directory))?;
     let copy = Copy::begin(scratch).map_err(failed(scratch))?;
-    let mut done = 0;
+
+    let mut copied = 0;
     let mut report = |bytes| {
-        done += bytes;
-        progress(Stage::Copying, done, total);
+        copied += bytes;
+        progress(Stage::Copying, copied, total);
     };
     copy_directory(directory, &copy.0, DEPTH_MAX, &mut report).map_err(failed(&copy.0))?;
+
     Ok(match load(&copy.0) {
         Ok(Some(metadata)) => Read::Good(metadata),
         Ok(None) => Read::None,
@@ -59,6 +62,7 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     let volume =
         SledVolume::open_in(directory, CACHE_BYTES).map_err(|error| LoadError::Damaged(error.to_string()))?;
     let Some(disk) = volume.open()? else { return Ok(None) };
+
     // These limits do not matter, because nothing is written.
     let limits = RecordLimits {
         recent_bytes: 0,
@@ -67,17 +71,18 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
         write_after: Duration::from_secs(1),
         write_bytes: 1 << 20,
     };
+
     let mut index = KeyIndex::default();
-    let loaded =
-        Records::load(disk, limits, Arc::new(Counters::default()), Compression::default(), &mut |record| {
-            let at = record.version.at;
-            let is_newer = index.push(&record).is_some();
-            if is_newer {
-                Ok(())
-            } else {
-                Err(format!("there are two records of revision {}.{}", at.revision, at.sub))
-            }
-        })?;
+    let mut add_to_index = |record: Record| {
+        if index.push(&record).is_some() {
+            return Ok(());
+        }
+        let at = record.version.at;
+        Err(format!("there are two records of revision {}.{}", at.revision, at.sub))
+    };
+
+    let counters = Arc::new(Counters::default());
+    let loaded = Records::load(disk, limits, counters, Compression::default(), &mut add_to_index)?;
     Ok(loaded.map(|(_, (metadata, _))| metadata))
 }
 
@@ -114,7 +119,7 @@ fn size(directory: &Path, depth: usize) -> io::Result<u64> {
     Ok(total)
 }
 
-fn copy_directory(from: &Path, to: &Path, depth: usize, copied: &mut dyn FnMut(u64)) -> io::Result<()> {
+fn copy_directory(from: &Path, to: &Path, depth: usize, on_copied: &mut dyn FnMut(u64)) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let target = to.join(entry.file_name());
@@ -122,9 +127,9 @@ fn copy_directory(from: &Path, to: &Path, depth: usize, copied: &mut dyn FnMut(u
             kind if kind.is_dir() && entry.file_name() == SET_ASIDE => {}
             kind if kind.is_dir() && depth > 0 => {
                 create_private_directory(&target)?;
-                copy_directory(&entry.path(), &target, depth - 1, copied)?;
+                copy_directory(&entry.path(), &target, depth - 1, on_copied)?;
             }
-            kind if kind.is_file() => copied(copy_file(&entry.path(), &target)?),
+            kind if kind.is_file() => on_copied(copy_file(&entry.path(), &target)?),
             _ => {}
         }
     }
@@ -155,12 +160,15 @@ mod tests {
         fs::create_dir_all(from.join("sub")).unwrap();
         fs::write(from.join("sub/db"), "secret").unwrap();
         fs::set_permissions(from.join("sub/db"), fs::Permissions::from_mode(0o644)).unwrap();
+
         let copy = Copy::begin(&scratch).unwrap();
         copy_directory(&from, &copy.0, DEPTH_MAX, &mut |_| ()).unwrap();
+
         assert_eq!(fs::read(copy.0.join("sub/db")).unwrap(), b"secret");
         assert_eq!(mode(&copy.0) & 0o777, 0o700);
         assert_eq!(mode(&copy.0.join("sub")) & 0o777, 0o700);
         assert_eq!(mode(&copy.0.join("sub/db")) & 0o777, 0o600);
+
         drop(copy);
         fs::remove_dir_all(&scratch).unwrap();
     }
