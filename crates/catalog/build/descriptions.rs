@@ -11,7 +11,7 @@ use std::{fs, io};
 #[derive(Default)]
 struct TextPool {
     text: String,
-    places: HashMap<String, usize>,
+    offsets: HashMap<String, usize>,
 }
 
 /// Descriptions of a definition and of its fields.
@@ -25,45 +25,49 @@ struct Documented {
 /// and our own (lines `DEFINITION FIELD TEXT`) for fields without one.
 pub(crate) fn write(published: &BTreeMap<String, Schema>, own: &Path, out: &Path) -> io::Result<()> {
     let mut definitions: BTreeMap<String, Documented> =
-        published.iter().map(|(name, schema)| (name.clone(), of_schema(schema))).collect();
+        published.iter().map(|(name, schema)| (name.clone(), descriptions_of(schema))).collect();
     for line in fs::read_to_string(own)?.lines() {
         let mut words = line.splitn(3, ' ');
-        if let (Some(definition), Some(field), Some(words)) = (words.next(), words.next(), words.next()) {
+        if let (Some(definition), Some(field), Some(text)) = (words.next(), words.next(), words.next()) {
             let definition = definitions.entry(definition.to_owned()).or_default();
-            definition.fields.insert(field.to_owned(), words.to_owned());
+            definition.fields.insert(field.to_owned(), text.to_owned());
         }
     }
+
     let mut pool = TextPool::default();
     let mut index = String::new();
     for (name, documented) in &definitions {
-        pool.point(&mut index, "", name, &documented.itself);
-        documented.fields.iter().for_each(|(field, words)| pool.point(&mut index, " ", field, words));
+        pool.write_index_line(&mut index, "", name, &documented.itself);
+        for (field, text) in &documented.fields {
+            pool.write_index_line(&mut index, " ", field, text);
+        }
     }
+
     fs::write(out.join("descriptions.text"), &pool.text)?;
     fs::write(out.join("descriptions.index"), index)
 }
 
-fn of_schema(schema: &Schema) -> Documented {
+fn descriptions_of(schema: &Schema) -> Documented {
     let text = |description: Option<&str>| description.unwrap_or_default().trim().to_owned();
     let properties = schema.get("properties").and_then(|properties| properties.as_object());
     let fields = properties.into_iter().flatten();
-    Documented {
-        itself: text(schema.get("description").and_then(|words| words.as_str())),
-        fields: fields
-            .map(|(name, field)| {
-                (name.clone(), text(field.get("description").and_then(|words| words.as_str())))
-            })
-            .collect(),
-    }
+
+    let itself = text(schema.get("description").and_then(|value| value.as_str()));
+    let fields = fields.map(|(name, field)| {
+        let description = field.get("description").and_then(|value| value.as_str());
+        (name.clone(), text(description))
+    });
+    Documented { itself, fields: fields.collect() }
 }
 
 impl TextPool {
-    fn point(&mut self, index: &mut String, indent: &str, name: &str, words: &str) {
-        let start = *self.places.entry(words.to_owned()).or_insert_with(|| {
+    /// Adds `text` to the pool if it is new, and its position to `index`.
+    fn write_index_line(&mut self, index: &mut String, indent: &str, name: &str, text: &str) {
+        let start = *self.offsets.entry(text.to_owned()).or_insert_with(|| {
             let start = self.text.len();
-            self.text.push_str(words);
+            self.text.push_str(text);
             start
         });
-        let _ = writeln!(index, "{indent}{name} {start} {}", words.len());
+        let _ = writeln!(index, "{indent}{name} {start} {}", text.len());
     }
 }

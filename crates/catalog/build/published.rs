@@ -20,6 +20,7 @@ pub(crate) fn schemas() -> BTreeMap<String, Schema> {
     cluster(&mut generator);
     previews(&mut generator);
     machinery(&mut generator);
+
     let schemas = generator.take_definitions(true);
     schemas.into_iter().filter_map(|(name, schema)| Some((name, schema.try_into().ok()?))).collect()
 }

@@ -9,30 +9,33 @@ pub type Amounts = BTreeMap<Str, Quantity>;
 /// Effective requests or limits (`list`) of a pod spec: the sum of its containers and sidecars, or the maximum that an
 /// init container needs together with the sidecars before it, whichever is higher.
 pub fn effective(spec: &Value, list: &str) -> Amounts {
-    total(spec, |container| quantities(&container["resources"][list]))
+    aggregate(spec, |container| quantities(&container["resources"][list]))
 }
 
-/// Like [`effective`], with the amounts of each container from `amounts`.
-pub(crate) fn total(spec: &Value, amounts: impl Fn(&Value) -> Amounts) -> Amounts {
-    let mut running = Amounts::new();
-    let mut kept = Amounts::new();
-    let mut starting = Amounts::new();
+/// Like [`effective`], with the amounts of each container from `amounts_of`.
+pub(crate) fn aggregate(spec: &Value, amounts_of: impl Fn(&Value) -> Amounts) -> Amounts {
+    let mut total = Amounts::new();
     for container in spec.items_at(&["containers"]) {
-        plus(&mut running, &amounts(container));
+        add_resource_list(&mut total, &amounts_of(container));
     }
+
+    // Init containers start one after the other, and sidecars keep running beside all that start later.
+    let mut sidecars = Amounts::new();
+    let mut init_max = Amounts::new();
     for container in spec.items_at(&["initContainers"]) {
-        let mut own = amounts(container);
+        let mut amounts = amounts_of(container);
         if container.text_at(&["restartPolicy"]) == "Always" {
-            plus(&mut running, &own);
-            plus(&mut kept, &own);
-            own.clone_from(&kept);
+            add_resource_list(&mut total, &amounts);
+            add_resource_list(&mut sidecars, &amounts);
+            amounts.clone_from(&sidecars);
         } else {
-            plus(&mut own, &kept);
+            add_resource_list(&mut amounts, &sidecars);
         }
-        most(&mut starting, &own);
+        max_resource_list(&mut init_max, &amounts);
     }
-    most(&mut running, &starting);
-    running
+
+    max_resource_list(&mut total, &init_max);
+    total
 }
 
 /// Quantities of a list of resources, such as `requests`.
@@ -42,21 +45,22 @@ pub fn quantities(list: &Value) -> Amounts {
     members.into_iter().flat_map(Map::iter).filter_map(read).collect()
 }
 
-/// Adds `more` to `sum`.
-pub(crate) fn plus(sum: &mut Amounts, more: &Amounts) {
-    for (name, quantity) in more {
-        match sum.get_mut(name) {
-            Some(had) => had.add(quantity),
-            None => drop(sum.insert(name.clone(), quantity.clone())),
+/// Adds `new_list` to `list`.
+pub(crate) fn add_resource_list(list: &mut Amounts, new_list: &Amounts) {
+    for (name, quantity) in new_list {
+        if let Some(sum) = list.get_mut(name) {
+            sum.add(quantity);
+        } else {
+            list.insert(name.clone(), quantity.clone());
         }
     }
 }
 
-/// Raises `sum` to `other` where that is higher.
-pub(crate) fn most(sum: &mut Amounts, other: &Amounts) {
-    for (name, quantity) in other {
-        if sum.get(name).is_none_or(|had| quantity > had) {
-            sum.insert(name.clone(), quantity.clone());
+/// Raises `list` to `new_list` where that is higher.
+pub(crate) fn max_resource_list(list: &mut Amounts, new_list: &Amounts) {
+    for (name, quantity) in new_list {
+        if list.get(name).is_none_or(|current| quantity > current) {
+            list.insert(name.clone(), quantity.clone());
         }
     }
 }

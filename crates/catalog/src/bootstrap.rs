@@ -22,15 +22,17 @@ pub fn bootstrap() -> Vec<BootstrapObject> {
 fn read(line: &str) -> BootstrapObject {
     let (resource, json) = line.split_once(' ').expect("a plural and an object");
     let mut object = parse(json.as_bytes()).expect("the object is JSON");
+
     if matches!(resource, "clusterroles" | "clusterrolebindings" | "roles" | "rolebindings") {
-        let mut member = |section: &str, key: &str, value: &str| {
-            if let Some(place) = object.entry_at(&["metadata", section, key]) {
-                *place = value.into();
+        let mut set_metadata = |section: &str, key: &str, value: &str| {
+            if let Some(entry) = object.entry_at(&["metadata", section, key]) {
+                *entry = value.into();
             }
         };
-        member("labels", "kubernetes.io/bootstrapping", "rbac-defaults");
-        member("annotations", "rbac.authorization.kubernetes.io/autoupdate", "true");
+        set_metadata("labels", "kubernetes.io/bootstrapping", "rbac-defaults");
+        set_metadata("annotations", "rbac.authorization.kubernetes.io/autoupdate", "true");
     }
+
     if let Some(Value::Map(labels)) = object.entry_at(&["metadata", "labels"]) {
         labels.sort();
     }
@@ -39,7 +41,8 @@ fn read(line: &str) -> BootstrapObject {
     {
         object.take_at(&["metadata", "labels"]);
     }
-    let of = crate::catalog().resources().iter().find(|known| known.names.plural == resource);
-    let group = of.expect("the resource exists").group.clone();
+
+    let definition = crate::catalog().resources().iter().find(|known| known.names.plural == resource);
+    let group = definition.expect("the resource exists").group.clone();
     BootstrapObject { group, resource: resource.into(), object }
 }

@@ -54,10 +54,12 @@ pub(crate) fn joined(texts: &[Value], separator: &str) -> String {
 
 /// The first `max` texts and the number of others; `<unset>` if there are none.
 pub(crate) fn shortened(texts: &[&str], max: usize) -> String {
-    match texts.get(..max) {
-        Some(first) if texts.len() > max => format!("{} + {} more...", first.join(","), texts.len() - max),
-        _ => Some(texts.join(",")).filter(|text| !text.is_empty()).unwrap_or_else(|| "<unset>".to_owned()),
+    if texts.len() > max {
+        return format!("{} + {} more...", texts[..max].join(","), texts.len() - max);
     }
+
+    let text = texts.join(",");
+    if text.is_empty() { "<unset>".to_owned() } else { text }
 }
 
 /// Whether the object has this annotation with this value.
@@ -84,21 +86,22 @@ pub(crate) mod tests {
     /// Compares the table cells of objects with the expected ones; the time is 1000 seconds after 1970.
     pub(crate) fn check(strategy: &dyn Strategy, cases: &[(&str, &str)]) {
         for (object, cells) in cases {
-            let made: Value =
+            let actual: Value =
                 strategy.table_cells(&parse(object.as_bytes()).unwrap(), 1000).into_iter().collect();
-            assert_eq!(made, parse(cells.as_bytes()).unwrap(), "{object}");
+            assert_eq!(actual, parse(cells.as_bytes()).unwrap(), "{object}");
         }
     }
 
     /// Compares defaulted objects with the expected ones, and checks that defaulting is idempotent.
     pub(crate) fn check_default(strategy: &dyn Strategy, version: &str, cases: &[(&str, &str)]) {
         for (object, defaulted) in cases {
-            let mut made = parse(object.as_bytes()).unwrap();
-            strategy.set_defaults(version, &mut made);
-            assert_eq!(made, parse(defaulted.as_bytes()).unwrap(), "{object}");
-            let once = made.clone();
-            strategy.set_defaults(version, &mut made);
-            assert_eq!(made, once, "not idempotent: {object}");
+            let mut actual = parse(object.as_bytes()).unwrap();
+            strategy.set_defaults(version, &mut actual);
+            assert_eq!(actual, parse(defaulted.as_bytes()).unwrap(), "{object}");
+
+            let once = actual.clone();
+            strategy.set_defaults(version, &mut actual);
+            assert_eq!(actual, once, "not idempotent: {object}");
         }
     }
 

@@ -23,6 +23,7 @@ pub fn document_type(api_version: &str, kind: &str) -> Option<Arc<Struct>> {
 static PARTIAL_LIST_V1BETA1: LazyLock<Arc<Struct>> = LazyLock::new(|| {
     let kind = GroupVersion::new("", "v1").with_kind("PartialObjectMetadataList");
     let list = catalog().kind(&kind).expect("the catalog has the types that every group shares");
+
     let mut fields = list.fields().to_vec();
     for field in &mut fields {
         field.number = match field.number {
@@ -31,6 +32,7 @@ static PARTIAL_LIST_V1BETA1: LazyLock<Arc<Struct>> = LazyLock::new(|| {
             other => other,
         };
     }
+
     let go_type = "v1beta1.PartialObjectMetadataList";
     let name = "PartialObjectMetadataList";
     let beta = Struct::new(name, go_type, format!("io.k8s.apimachinery.pkg.apis.meta.{go_type}"), false);

@@ -45,9 +45,10 @@ pub fn set_at(ty: &Struct, object: &mut Value, path: &[&str], value: impl Into<V
         [first, rest @ ..] => {
             let Some((_, field)) = ty.field(first) else { return };
             if map.get(first).is_none_or(Value::is_null) {
-                let made = field.ty.as_struct().map_or_else(Value::map, |ty| decode::zero(ty));
-                decode::set_field(ty, map, first, made);
+                let zero = field.ty.as_struct().map_or_else(Value::map, |ty| decode::zero(ty));
+                decode::set_field(ty, map, first, zero);
             }
+
             let Some(inner) = map.get_mut(first) else { return };
             match &field.ty {
                 Type::Struct(ty) => set_at(ty, inner, rest, value),
@@ -65,27 +66,27 @@ fn insert(map: &mut Value, path: &[&str], value: Value) {
     }
 }
 
-/// Sets the status of `old`, or an empty one, in a kind whose writes of the whole object own a status that they can not
-/// change.
+/// Sets the status to that of `old`, or to an empty one. For kinds in which a write of the whole object can not change
+/// the status, but its field manager still gets the fields.
 pub(crate) fn keep_status(ty: &Struct, object: &mut Value, old: Option<&Value>) {
     let status = old.map_or_else(Value::map, |old| old["status"].clone());
     set(ty, object, "status", status);
 }
 
-/// Restores annotations from `old`, and removes those that it lacks. For annotations that stand for a field of the spec or
-/// status, which a write of the other part can't change.
+/// Restores annotations from `old`, and removes those that it lacks. For annotations that stand for a field of the spec
+/// or status, which a write of the other part can't change.
 pub(crate) fn keep_annotations(object: &mut Value, old: &Value, names: &[&str]) {
     for name in names {
         let path = ["metadata", "annotations", name];
-        let Some(kept) = old.at(&path) else {
+        let Some(old_value) = old.at(&path) else {
             object.take_at(&path);
             continue;
         };
 
-        if object.at(&path) != Some(kept)
-            && let Some(place) = object.entry_at(&path)
+        if object.at(&path) != Some(old_value)
+            && let Some(entry) = object.entry_at(&path)
         {
-            *place = kept.clone();
+            *entry = old_value.clone();
         }
     }
 }
@@ -124,16 +125,17 @@ pub(crate) fn read(value: Value, ty: &Struct) -> Option<Value> {
 /// Object with the field names of its type, which Go's encoding/json reads in any case.
 pub fn canonical_names(value: Value, ty: &Struct) -> Value {
     let Value::Map(mut members) = value else { return value };
-    let mut made = Map::with_capacity(members.len());
+
+    let mut renamed = Map::with_capacity(members.len());
     for (key, value) in members.take() {
         let exact = ty.field(&key).map(|(_, field)| field);
         let field = exact.or_else(|| ty.fields().iter().find(|field| field.name.eq_ignore_ascii_case(&key)));
         match field {
-            Some(field) => made.insert(field.name.clone(), canonical_names_below(value, &field.ty)),
-            None => made.insert(key, value),
+            Some(field) => renamed.insert(field.name.clone(), canonical_names_below(value, &field.ty)),
+            None => renamed.insert(key, value),
         };
     }
-    Value::Map(made)
+    Value::Map(renamed)
 }
 
 fn canonical_names_below(value: Value, ty: &Type) -> Value {

@@ -68,10 +68,12 @@ impl Catalog {
         let types = include_str!(concat!(env!("OUT_DIR"), "/types.facts"));
         let overlay = include_str!(concat!(env!("OUT_DIR"), "/overlay.facts"));
         let definitions = Definitions::read(types, overlay);
+
         let (groups, resources) =
             load::resources::read(include_str!("../data/resources.facts"), &definitions);
         let Definitions { structs, kinds } = definitions;
         let outdated = load::outdated::read(include_str!("../data/outdated.facts"));
+
         Catalog { resources, groups, definitions: structs, kinds, outdated }
     }
 

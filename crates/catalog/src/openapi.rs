@@ -3,7 +3,7 @@
 //! It is parsed when an OpenAPI document is built and dropped afterwards, so that it uses no memory in between.
 
 use crate::{Catalog, catalog};
-use pintle_meta::{GroupVersion, GroupVersionKind, Str, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, Map, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::openapi::Types;
 use std::collections::HashMap;
@@ -64,18 +64,21 @@ pub fn described() -> Described {
     for (kind, ty) in &catalog().kinds {
         kinds.entry(ty.openapi_name.clone()).or_default().push(kind.clone());
     }
-    let mut unions: HashMap<&'static str, Vec<Value>> = HashMap::new();
+
     let known: Vec<GroupVersion> = lines("known ").map(group_version).collect();
     for definition in lines("everywhere ") {
         let kind = definition.rsplit('.').next().unwrap_or_default();
         let all = known.iter().map(|group_version| group_version.with_kind(kind)).collect();
         kinds.insert(Str::from(definition), all);
     }
+    kinds.values_mut().for_each(|kinds| kinds.sort());
+
+    let mut unions: HashMap<&'static str, Vec<Value>> = HashMap::new();
     for line in lines("union ").chain(PRERELEASE_UNIONS) {
         let (definition, words) = line.split_once(' ').expect("a definition and its union");
         unions.entry(definition).or_default().push(union(words));
     }
-    kinds.values_mut().for_each(|kinds| kinds.sort());
+
     Described { descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
 }
 
@@ -94,9 +97,9 @@ fn metadata_description(field: &str) -> Str {
     let (_, definition) = INDEX
         .split_once("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta ")
         .expect("ObjectMeta is described");
-    let mut fields = definition.lines().skip(1).map(place);
-    let (_, words) = fields.find(|(name, _)| name.trim_start() == field).expect("a field of ObjectMeta");
-    words.into()
+    let mut fields = definition.lines().skip(1).map(read_index_line);
+    let (_, text) = fields.find(|(name, _)| name.trim_start() == field).expect("a field of ObjectMeta");
+    text.into()
 }
 
 /// Only the descriptions.
@@ -104,12 +107,12 @@ pub fn descriptions() -> Descriptions {
     let mut all: HashMap<&'static str, Documented> = HashMap::new();
     let mut current = "";
     for line in INDEX.lines() {
-        let (name, words) = place(line);
+        let (name, text) = read_index_line(line);
         match name.strip_prefix(' ') {
-            Some(field) => all.entry(current).or_default().fields.push((field, words)),
+            Some(field) => all.entry(current).or_default().fields.push((field, text)),
             None => {
                 current = name;
-                all.entry(name).or_default().itself = words;
+                all.entry(name).or_default().itself = text;
             }
         }
     }
@@ -120,14 +123,14 @@ impl Descriptions {
     /// Description of a definition, or of one of its fields.
     pub fn get(&self, definition: &str, field: Option<&str>) -> Option<&'static str> {
         let documented = self.0.get(definition)?;
-        let words = match field {
+        let text = match field {
             None => documented.itself,
             Some(field) => {
-                let at = documented.fields.binary_search_by(|(name, _)| (*name).cmp(field)).ok()?;
-                documented.fields[at].1
+                let index = documented.fields.binary_search_by(|(name, _)| (*name).cmp(field)).ok()?;
+                documented.fields[index].1
             }
         };
-        Some(words).filter(|words| !words.is_empty())
+        if text.is_empty() { None } else { Some(text) }
     }
 }
 
@@ -150,8 +153,11 @@ impl Types for Described {
 
     fn describe(&self, definition: &str, field: Option<&str>) -> Option<&str> {
         let description = self.descriptions.get(definition, field);
-        let is_kind = self.kinds.contains_key(definition);
-        description.or_else(|| self.descriptions.get(stand_in(definition, field.filter(|_| is_kind)?), field))
+        if description.is_some() || !self.kinds.contains_key(definition) {
+            return description;
+        }
+
+        self.descriptions.get(fallback_definition(definition, field?), field)
     }
 
     fn describe_value(&self, go_type: &str, value: &str) -> Option<&str> {
@@ -161,7 +167,7 @@ impl Types for Described {
 }
 
 /// Definition whose description is used if there is none: the published types have only one list, for example.
-fn stand_in(definition: &str, field: &str) -> &'static str {
+fn fallback_definition(definition: &str, field: &str) -> &'static str {
     match field {
         "kind" | "apiVersion" => "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions",
         "items" | "metadata" if definition.ends_with("List") => "io.k8s.apimachinery.pkg.apis.meta.v1.List",
@@ -177,7 +183,8 @@ fn group_version(text: &str) -> GroupVersion {
     GroupVersion::parse(text).expect("a valid group version")
 }
 
-fn place(line: &'static str) -> (&'static str, &'static str) {
+/// Name and description that a line of [`INDEX`] refers to.
+fn read_index_line(line: &'static str) -> (&'static str, &'static str) {
     let mut words = line.rsplitn(3, ' ');
     let mut number = || words.next().and_then(|word| word.parse::<usize>().ok()).expect("a place");
     let length = number();
@@ -193,14 +200,13 @@ fn union(words: &str) -> Value {
     let members = words.filter_map(|word| word.split_once('='));
     let members: Vec<(Str, Value)> = members.map(|(field, value)| (field.into(), value.into())).collect();
     let members = Value::Map(members.into_iter().collect());
-    let mut made = Value::map();
-    if let (Some(map), Some(word)) = (made.as_map_mut(), discriminator) {
-        map.insert("discriminator", word);
+
+    let mut union = Map::new();
+    if let Some(discriminator) = discriminator {
+        union.insert("discriminator", discriminator);
     }
-    if let Some(map) = made.as_map_mut() {
-        map.insert("fields-to-discriminateBy", members);
-    }
-    made
+    union.insert("fields-to-discriminateBy", members);
+    Value::Map(union)
 }
 
 #[cfg(test)]

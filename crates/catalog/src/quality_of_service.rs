@@ -14,36 +14,40 @@ type Sums = [Option<Quantity>; 2];
 pub fn quality_of_service(pod: &Value, gates: FeatureGates) -> &'static str {
     let mut requests = Sums::default();
     let mut limits = Sums::default();
-    let mut all_limited = true;
+    let mut is_guaranteed = true;
+
     if gates.is_enabled(Gate::PodLevelResources) && is_set(pod, &["spec", "resources"]) {
-        let whole = &pod["spec"]["resources"];
-        add(&mut requests, whole.get("requests"));
-        let found = add(&mut limits, whole.get("limits"));
-        all_limited = whole["limits"].is_empty() || found == [true; 2];
+        let pod_resources = &pod["spec"]["resources"];
+        add(&mut requests, pod_resources.get("requests"));
+        let found = add(&mut limits, pod_resources.get("limits"));
+        is_guaranteed = pod_resources["limits"].is_empty() || found == [true; 2];
     } else {
         for list in ["containers", "initContainers"] {
             for container in pod.items_at(&["spec", list]) {
                 add(&mut requests, container.at(&["resources", "requests"]));
-                all_limited &= add(&mut limits, container.at(&["resources", "limits"])) == [true; 2];
+                let found = add(&mut limits, container.at(&["resources", "limits"]));
+                is_guaranteed &= found == [true; 2];
             }
         }
     }
+
     if requests == Sums::default() && limits == Sums::default() {
         return "BestEffort";
     }
-    if all_limited && requests == limits { "Guaranteed" } else { "Burstable" }
+    if is_guaranteed && requests == limits { "Guaranteed" } else { "Burstable" }
 }
 
 /// Adds the positive quantities of a list. Returns which resources it has.
 fn add(sums: &mut Sums, list: Option<&Value>) -> [bool; 2] {
     let mut found = [false; 2];
     for (name, value) in list.and_then(Value::as_map).into_iter().flat_map(Map::iter) {
-        let Some(at) = NAMES.iter().position(|known| known == name) else { continue };
+        let Some(index) = NAMES.iter().position(|known| known == name) else { continue };
         let Some(quantity) = Quantity::from_value(value).ok().filter(|quantity| quantity.sign() > 0) else {
             continue;
         };
-        found[at] = true;
-        match &mut sums[at] {
+
+        found[index] = true;
+        match &mut sums[index] {
             Some(sum) => sum.add(&quantity),
             sum => *sum = Some(quantity),
         }

@@ -20,8 +20,8 @@ const VOLUME_SECRETS: [&[&str]; 10] = [
     &["storageos", "secretRef", "name"],
 ];
 
-/// Secrets in a PersistentVolume that kubelets read, and whether their namespace defaults to that of the claim. The other
-/// secrets of `csi` are for controllers.
+/// Secrets in a PersistentVolume that kubelets read, and whether their namespace defaults to that of the claim. The
+/// other secrets of `csi` are for controllers.
 const PERSISTENT_VOLUME_SECRETS: [(&[&str], bool); 10] = [
     (&["cephfs", "secretRef"], true),
     (&["cinder", "secretRef"], false),
@@ -44,6 +44,7 @@ pub fn pod_secrets(pod: &Value) -> impl Iterator<Item = &str> {
     let volumes = pod.items_at(&["spec", "volumes"]).iter().flat_map(|volume| {
         VOLUME_SECRETS.iter().map(|path| volume.text_at(path)).chain(projected(volume, "secret"))
     });
+
     let names = pull_secrets.chain(environment(pod, "secretKeyRef", "secretRef")).chain(volumes);
     names.filter(|name| !name.is_empty())
 }
@@ -76,17 +77,20 @@ fn projected<'a>(volume: &'a Value, source: &'static str) -> impl Iterator<Item 
 ///
 /// Upstream: persistentvolume.VisitPVSecretNames
 pub fn persistent_volume_secrets(volume: &Value) -> impl Iterator<Item = (&str, &str)> {
-    let claim = volume.text_at(&["spec", "claimRef", "namespace"]);
+    let claim_namespace = volume.text_at(&["spec", "claimRef", "namespace"]);
     let spec = volume.get("spec");
+
     let secrets = PERSISTENT_VOLUME_SECRETS.iter().filter_map(move |(path, has_default)| {
         let secret = spec?.at(path)?;
-        let default = if *has_default { claim } else { "" };
+        let default = if *has_default { claim_namespace } else { "" };
         Some((non_empty_or(secret, &["namespace"], default), secret.text_at(&["name"])))
     });
+
     let azure = spec.filter(|spec| is_set(spec, &["azureFile"])).map(|spec| {
-        let namespace = non_empty_or(spec, &["azureFile", "secretNamespace"], claim);
+        let namespace = non_empty_or(spec, &["azureFile", "secretNamespace"], claim_namespace);
         (namespace, spec.text_at(&["azureFile", "secretName"]))
     });
+
     secrets.chain(azure).filter(|(_, name)| !name.is_empty())
 }
 
@@ -107,9 +111,10 @@ mod tests {
             };
             // A volume can also have the namespace of its secret, or a file on the node.
             let is_other = ["Namespace", "File"].iter().any(|end| field.name.ends_with(end));
-            let names_one = field.name == "name" || (field.name.to_lowercase().contains(kind) && !is_other);
+            let is_name = field.name == "name" || (field.name.to_lowercase().contains(kind) && !is_other);
+
             match &field.ty {
-                Type::String if is_reference && names_one => with_field("x".into()),
+                Type::String if is_reference && is_name => with_field("x".into()),
                 Type::Struct(inner) => references(inner, is_reference, kind, &mut with_field),
                 Type::List(list) => {
                     let mut in_list = |value| with_field([value].into_iter().collect());
@@ -129,16 +134,19 @@ mod tests {
     #[test]
     fn every_secret_and_config_map_in_schema_of_pod_is_found() {
         let pod = definition("io.k8s.api.core.v1.Pod");
+
         let mut secrets = 0;
         references(pod, false, "secret", &mut |pod| {
             assert_eq!(pod_secrets(&pod).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
             secrets += 1;
         });
+
         let mut config_maps = 0;
         references(pod, false, "configmap", &mut |pod| {
             assert_eq!(pod_config_maps(&pod).collect::<Vec<_>>(), ["x"], "{}", text(&pod));
             config_maps += 1;
         });
+
         // Two in each kind of container, and those of volumes; one pull secret.
         assert_eq!((secrets, config_maps), (6 + 11 + 1, 6 + 2));
     }
@@ -152,6 +160,7 @@ mod tests {
                 for_controllers.push(text(&volume));
             }
         });
+
         assert_eq!(
             for_controllers,
             [

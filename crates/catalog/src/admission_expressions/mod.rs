@@ -65,11 +65,13 @@ impl Compiler {
                 .with_variable("request", types::request())
                 .with_variable("namespaceObject", types::namespace())
         });
+
         let mut basic =
             COMMON.clone().with_variable("object", object.clone()).with_variable("oldObject", object);
         if let Some(params) = params {
             basic = basic.with_variable("params", params);
         }
+
         let authorizing = basic
             .clone()
             .with_variable("authorizer", Type::opaque("kubernetes.authorization.Authorizer"))
@@ -77,6 +79,7 @@ impl Compiler {
                 "authorizer.requestResource",
                 Type::opaque("kubernetes.authorization.ResourceCheck"),
             );
+
         Compiler { basic, authorizing, patching: OnceLock::new(), variables: Arc::default() }
     }
 
@@ -93,8 +96,9 @@ impl Compiler {
     /// # Errors
     /// kube-apiserver's text.
     pub fn add_variable(&mut self, name: &str, text: &str) -> Result<Program, String> {
-        let compiled = compile_in(&self.authorizing, text).and_then(instantiated);
+        let compiled = compile_in(&self.authorizing, text).and_then(check_constants);
         let ty = compiled.as_ref().map_or(Type::Dyn, |program| variable_type(program.ty()));
+
         // A name of its own lets programs ask for one variable, so that only those are computed that they use.
         self.declare(&format!("{VARIABLE_PREFIX}{name}"), &ty);
         self.variables.0.lock().insert(name.into(), ty);
@@ -115,19 +119,22 @@ impl Compiler {
                 compile_in(self.patching.get_or_init(|| self.authorizing.clone().with_patch_types()), text)
             }
         }?;
-        let found = program.ty();
-        let (fits, wanted) = match purpose {
-            Purpose::Condition => (*found == Type::Bool, "bool"),
-            Purpose::Message => (*found == Type::String, "string"),
-            Purpose::AuditValue => (matches!(found, Type::String | Type::Null), "one of [string null_type]"),
-            Purpose::ApplyConfiguration => (*found == Type::opaque("Object"), "Object"),
-            Purpose::JsonPatch => (*found == Type::list(Type::opaque("JSONPatch")), "list(JSONPatch)"),
+
+        let output_type = program.ty();
+        let (is_expected, expected) = match purpose {
+            Purpose::Condition => (*output_type == Type::Bool, "bool"),
+            Purpose::Message => (*output_type == Type::String, "string"),
+            Purpose::AuditValue => {
+                (matches!(output_type, Type::String | Type::Null), "one of [string null_type]")
+            }
+            Purpose::ApplyConfiguration => (*output_type == Type::opaque("Object"), "Object"),
+            Purpose::JsonPatch => (*output_type == Type::list(Type::opaque("JSONPatch")), "list(JSONPatch)"),
         };
-        if fits {
-            instantiated(program)
-        } else {
-            Err(format!("must evaluate to {wanted} but got {}", type_name(found)))
+        if !is_expected {
+            return Err(format!("must evaluate to {expected} but got {}", type_name(output_type)));
         }
+
+        check_constants(program)
     }
 
     /// Errors of the type checker for an expression with any result.
@@ -138,6 +145,8 @@ impl Compiler {
     fn declare(&mut self, name: &str, ty: &Type) {
         self.basic.declare(name, ty.clone());
         self.authorizing.declare(name, ty.clone());
+
+        // It is a copy of `authorizing`, so it has to be built again with the new variable.
         self.patching.take();
     }
 }
@@ -146,8 +155,11 @@ fn compile_in(environment: &Environment, text: &str) -> Result<Program, String> 
     environment.compile(text).map_err(|error| format!("compilation failed: {error}"))
 }
 
-fn instantiated(program: Program) -> Result<Program, String> {
-    program.constant_error().map_or(Ok(program), Err)
+fn check_constants(program: Program) -> Result<Program, String> {
+    match program.constant_error() {
+        Some(error) => Err(error),
+        None => Ok(program),
+    }
 }
 
 /// Name of a type as cel-go prints it outside of its checker.
@@ -187,16 +199,19 @@ mod tests {
     fn variables_are_declared_in_order() {
         let mut compiler = Compiler::new(false).with_variables();
         assert!(compiler.add_variable("a", "variables.b").unwrap_err().contains("undefined field 'b'"));
+
         compiler.add_variable("b", "1").unwrap();
         assert!(compiler.compile("variables.b > 0 && has(variables.a)", Purpose::Condition).is_ok());
-        let wrong = compiler.compile("variables.b", Purpose::Condition).unwrap_err();
-        assert_eq!(wrong, "must evaluate to bool but got int");
+
+        let error = compiler.compile("variables.b", Purpose::Condition).unwrap_err();
+        assert_eq!(error, "must evaluate to bool but got int");
     }
 
     #[test]
     fn purposes_have_their_own_variables_and_types() {
         let compiler = Compiler::new(false);
         let patch = "[JSONPatch{op: 'remove', path: '/' + jsonpatch.escapeKey('a/b')}]";
+
         for (text, purpose, is_valid) in [
             ("authorizer.requestResource.check('get').allowed()", Purpose::Condition, true),
             ("authorizer.requestResource.check('get').reason()", Purpose::Message, false),

@@ -16,55 +16,58 @@ impl Fields for Listed {
 }
 
 /// Object type with fields of the type string, and others.
-fn object(name: &str, texts: &[&'static str], mut others: Vec<(&'static str, Type)>) -> Type {
-    others.extend(texts.iter().map(|name| (*name, Type::String)));
-    Type::Object(ObjectType { name: format!("kubernetes.{name}").into(), fields: Arc::new(Listed(others)) })
+fn object(name: &str, string_fields: &[&'static str], mut fields: Vec<(&'static str, Type)>) -> Type {
+    fields.extend(string_fields.iter().map(|name| (*name, Type::String)));
+    Type::Object(ObjectType { name: format!("kubernetes.{name}").into(), fields: Arc::new(Listed(fields)) })
 }
 
 /// Type of `request`. Upstream: cel.BuildRequestType
 pub(super) fn request() -> Type {
     let kind = object("GroupVersionKind", &["group", "version", "kind"], Vec::new());
     let resource = object("GroupVersionResource", &["group", "version", "resource"], Vec::new());
-    let texts = Type::list(Type::String);
-    let of_user = vec![("groups", texts.clone()), ("extra", Type::map(Type::String, texts))];
-    let others = vec![
+    let string_list = Type::list(Type::String);
+    let user_fields = vec![("groups", string_list.clone()), ("extra", Type::map(Type::String, string_list))];
+
+    let fields = vec![
         ("kind", kind.clone()),
         ("requestKind", kind),
         ("resource", resource.clone()),
         ("requestResource", resource),
-        ("userInfo", object("UserInfo", &["username", "uid"], of_user)),
+        ("userInfo", object("UserInfo", &["username", "uid"], user_fields)),
         ("dryRun", Type::Bool),
         ("options", Type::Dyn),
     ];
     object(
         "AdmissionRequest",
         &["subResource", "requestSubResource", "name", "namespace", "operation"],
-        others,
+        fields,
     )
 }
 
 /// Type of `namespaceObject`. Upstream: cel.BuildNamespaceType
 pub(super) fn namespace() -> Type {
-    let texts = Type::list(Type::String);
-    let labels = Type::map(Type::String, Type::String);
-    let of_metadata = vec![
-        ("labels", labels.clone()),
-        ("annotations", labels),
+    let string_list = Type::list(Type::String);
+    let string_map = Type::map(Type::String, Type::String);
+    let metadata_fields = vec![
+        ("labels", string_map.clone()),
+        ("annotations", string_map),
         ("creationTimestamp", Type::Timestamp),
         ("deletionTimestamp", Type::Timestamp),
         ("deletionGracePeriodSeconds", Type::Int),
         ("generation", Type::Int),
-        ("finalizers", texts.clone()),
+        ("finalizers", string_list.clone()),
     ];
-    let names = ["name", "generateName", "namespace", "UID", "resourceVersion"];
+    let metadata_strings = ["name", "generateName", "namespace", "UID", "resourceVersion"];
+
     let time = vec![("lastTransitionTime", Type::Timestamp)];
     let condition = object("NamespaceCondition", &["status", "type", "message", "reason"], time);
-    let parts = vec![
-        ("metadata", object("NamespaceMetadata", &names, of_metadata)),
-        ("spec", object("NamespaceSpec", &[], vec![("finalizers", texts)])),
+
+    let fields = vec![
+        ("metadata", object("NamespaceMetadata", &metadata_strings, metadata_fields)),
+        ("spec", object("NamespaceSpec", &[], vec![("finalizers", string_list)])),
         ("status", object("NamespaceStatus", &["phase"], vec![("conditions", Type::list(condition))])),
     ];
-    object("Namespace", &[], parts)
+    object("Namespace", &[], fields)
 }
 
 /// Type of the objects of a kind, for type checking. Dynamic for a custom resource without a schema.
@@ -76,6 +79,7 @@ pub fn type_of_kind(kind: &str, schema: &Arc<Struct>) -> Type {
         return Type::Dyn;
     };
     let Type::Object(members) = declared.ty_named(kind.to_owned()) else { return Type::Dyn };
+
     let fields = Arc::new(CustomFields {
         typed: StructFields { name: kind.to_owned(), ty: Arc::clone(schema) },
         members,
@@ -91,8 +95,8 @@ struct StructFields {
 
 impl Fields for StructFields {
     fn field(&self, name: &str) -> Option<Type> {
-        let is_it = |known: &str| known == name || escape(known).is_some_and(|escaped| escaped == name);
-        let field = self.ty.fields().iter().find(|field| is_it(&field.name))?;
+        let has_name = |known: &str| known == name || escape(known).is_some_and(|escaped| escaped == name);
+        let field = self.ty.fields().iter().find(|field| has_name(&field.name))?;
         of_schema(&format!("{}.{name}", self.name), &field.ty)
     }
 }

@@ -14,6 +14,7 @@ pub(super) fn of(version: &Value) -> Vec<Column> {
     if declared.is_empty() {
         columns.extend(age());
     }
+
     columns.extend(declared.iter().map_while(declared_column));
     columns
 }
@@ -35,6 +36,7 @@ fn declared_column(declared: &Value) -> Option<Column> {
         description => description.into(),
     };
     let priority = declared.get("priority").and_then(Value::as_int).unwrap_or_default();
+
     Some(Column {
         format: Str::from(text("format")),
         priority: i32::try_from(priority).unwrap_or_default(),

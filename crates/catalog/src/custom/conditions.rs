@@ -42,6 +42,7 @@ pub fn set_spec_conditions(crd: &mut Value, now: &str) {
     if !flag_at(crd, &["spec", "preserveUnknownFields"]) && !has_condition(crd, NON_STRUCTURAL) {
         return;
     }
+
     if let Some((status, reason, message)) = non_structural_condition(crd) {
         set_condition(crd, NON_STRUCTURAL, (status, reason, &message), now);
     } else if let Some(Value::List(conditions)) = crd.entry_at(&["status", "conditions"]) {
@@ -56,37 +57,47 @@ fn establish(crd: &mut Value, now: &str) {
     if !is_true(crd, "NamesAccepted") || is_true(crd, "Established") {
         return;
     }
-    let established = if has_invalid_webhook_ca_bundle(crd) {
+
+    let condition_fields = if has_invalid_webhook_ca_bundle(crd) {
         ("False", "InvalidCABundle", "The conversion webhook CABundle is invalid")
     } else {
         ("True", "InitialNamesAccepted", "the initial names have been accepted")
     };
-    set_condition(crd, "Established", established, now);
+    set_condition(crd, "Established", condition_fields, now);
 }
 
 /// Sets a condition: status, reason and message. The time changes with the status.
 ///
 /// Upstream: apihelpers.SetCRDCondition
 pub fn set_condition(crd: &mut Value, kind: &str, (status, reason, message): (&str, &str, &str), now: &str) {
-    let Some(place) = crd.entry_at(&["status", "conditions"]) else { return };
-    let mut conditions: Vec<Value> = place.as_list().map(|list| list.to_vec()).unwrap_or_default();
-    let found = conditions.iter().position(|condition| condition.text_at(&["type"]) == kind);
-    let former = found.map(|at| conditions[at].clone()).unwrap_or_default();
-    let since = former.text_at(&["lastTransitionTime"]);
-    let since = if former.text_at(&["status"]) == status && !since.is_empty() { since } else { now };
-    let mut made = Value::from([
+    let Some(entry) = crd.entry_at(&["status", "conditions"]) else { return };
+    let mut conditions: Vec<Value> = entry.as_list().map(|list| list.to_vec()).unwrap_or_default();
+
+    let index = conditions.iter().position(|condition| condition.text_at(&["type"]) == kind);
+    let existing = index.map(|position| conditions[position].clone()).unwrap_or_default();
+    let transition_time = existing.text_at(&["lastTransitionTime"]);
+    let transition_time = if existing.text_at(&["status"]) == status && !transition_time.is_empty() {
+        transition_time
+    } else {
+        now
+    };
+
+    let mut new_condition = Value::from([
         ("type", kind.into()),
         ("status", status.into()),
-        ("lastTransitionTime", since.into()),
+        ("lastTransitionTime", transition_time.into()),
         ("reason", reason.into()),
         ("message", message.into()),
     ]);
-    if let (Some(made), Some(generation)) = (made.as_map_mut(), former.get("observedGeneration")) {
-        made.insert("observedGeneration", generation.clone());
+    if let (Some(new_condition), Some(generation)) =
+        (new_condition.as_map_mut(), existing.get("observedGeneration"))
+    {
+        new_condition.insert("observedGeneration", generation.clone());
     }
-    match found {
-        Some(at) => conditions[at] = made,
-        None => conditions.push(made),
+
+    match index {
+        Some(position) => conditions[position] = new_condition,
+        None => conditions.push(new_condition),
     }
-    *place = conditions.into_iter().collect();
+    *entry = conditions.into_iter().collect();
 }

@@ -47,6 +47,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
     if !is_true(crd, "NamesAccepted") && !is_true(crd, "Established") {
         return None;
     }
+
     let names = accepted_names(crd)?;
     let group = Str::from(crd.text_at(&["spec", "group"]));
     let is_terminating = crd.deletion_timestamp().is_some();
@@ -54,26 +55,30 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
         "Cluster" => Scope::Cluster,
         _ => Scope::Namespaced,
     };
+
     let declared = crd.items_at(&["spec", "versions"]);
     let keeps_unknown = flag_at(crd, &["spec", "preserveUnknownFields"]);
     let mut versions: Vec<Version> = Vec::with_capacity(declared.len());
-    for (at, version) in declared.iter().enumerate() {
-        let schema = object_type(&names.kind, &group, version.text_at(&["name"]), at, keeps_unknown, source);
+    for (index, version) in declared.iter().enumerate() {
+        let schema =
+            object_type(&names.kind, &group, version.text_at(&["name"]), index, keeps_unknown, source);
         versions.push(Version {
             deprecated: deprecation(crd, version, &group),
             ..self::version(version, &group, &names, scope, schema)
         });
     }
     versions.sort_by(|a, b| compare_versions(&b.name, &a.name));
-    let stored = declared.iter().find(|version| flag_at(version, &["storage"]))?.text_at(&["name"]);
-    let stored = versions.iter().find(|version| version.name == stored)?;
+
+    let storage_name = declared.iter().find(|version| flag_at(version, &["storage"]))?.text_at(&["name"]);
+    let storage_version = versions.iter().find(|version| version.name == storage_name)?;
     let storage = Storage {
         prefix: format!("{group}/{}", names.plural).into(),
-        kind: stored.kind.clone(),
-        schema: Arc::clone(&stored.schema),
+        kind: storage_version.kind.clone(),
+        schema: Arc::clone(&storage_version.schema),
         keeps_empty: true,
         indexed: Vec::new(),
     };
+
     let scales = declared.iter().filter_map(|version| {
         let scale = version.at(&["subresources", "scale"]).filter(|scale| !scale.is_null())?;
         Some(ScaleRules::new(format!("{group}/{}", version.text_at(&["name"])), scale))
@@ -81,6 +86,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
     let schemas: Schemas =
         versions.iter().map(|version| (version.name.clone(), Arc::clone(&version.schema))).collect();
     let has_status = versions.iter().any(|version| version.subresource("status").is_some());
+
     Some(Resource {
         validation: Arc::new(CustomValidation {
             kind: names.kind.clone(),
@@ -127,14 +133,16 @@ fn accepted_names(crd: &Value) -> Option<Names> {
 fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Arc<Struct>) -> Version {
     let name = Str::from(version.text_at(&["name"]));
     let kind = GroupVersionKind::new(group.clone(), name.clone(), names.kind.clone());
+
     let label = |label: &str| SelectableField { label: label.into(), field: label.into() };
     let mut selectable_fields = vec![label("metadata.name")];
     if scope == Scope::Namespaced {
         selectable_fields.push(label("metadata.namespace"));
     }
-    let declared = version.items_at(&["selectableFields"]).iter();
-    selectable_fields
-        .extend(declared.map(|field| label(field.text_at(&["jsonPath"]).trim_start_matches('.'))));
+    for field in version.items_at(&["selectableFields"]) {
+        selectable_fields.push(label(field.text_at(&["jsonPath"]).trim_start_matches('.')));
+    }
+
     Version {
         served: flag_at(version, &["served"]),
         verbs: Verbs::of(Verb::ALL),
@@ -149,12 +157,12 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     }
 }
 
-/// Type of the objects in the version at index `at` of the CRD.
+/// Type of the objects in the version at `index` of the CRD.
 fn object_type(
     kind: &str,
     group: &str,
     version: &str,
-    at: usize,
+    index: usize,
     keeps_unknown: bool,
     source: &CrdSource,
 ) -> Arc<Struct> {
@@ -162,20 +170,22 @@ fn object_type(
     let schema = OpenSchema::new(keeps_unknown, Arc::clone(&METADATA), move || {
         let crd = source();
         let versions = crd.items_at(&["spec", "versions"]);
-        let schema = versions.get(at).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
+        let schema = versions.get(index).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
         schema.cloned().unwrap_or_default()
     });
+
     let reversed: Vec<&str> = group.rsplit('.').collect();
     let openapi_name = format!("{}.{version}.{kind}", reversed.join("."));
-    let made = Struct::new(kind, "unstructured.Unstructured", openapi_name, false);
-    let made = made.with_open_members(Arc::new(schema));
+    let ty = Struct::new(kind, "unstructured.Unstructured", openapi_name, false);
+    let ty = ty.with_open_members(Arc::new(schema));
+
     let fields = vec![
         Field::new("apiVersion", Type::String),
         Field::new("kind", Type::String),
         Field::new("metadata", Type::Struct(Arc::clone(&METADATA))),
     ];
-    made.lay_out(fields, Vec::new());
-    Arc::new(made)
+    ty.lay_out(fields, Vec::new());
+    Arc::new(ty)
 }
 
 /// Metadata of custom objects.
@@ -203,17 +213,19 @@ fn deprecation(crd: &Value, version: &Value, group: &str) -> Option<String> {
     if let Some(text) = version.get("deprecationWarning").and_then(Value::as_str) {
         return Some(text.to_owned());
     }
+
     let name = version.text_at(&["name"]);
     let kind = crd.text_at(&["spec", "names", "kind"]);
     let text = format!("{group}/{name} {kind} is deprecated");
-    let usable = crd.items_at(&["spec", "versions"]).iter().filter(|other| {
+
+    let newer_versions = crd.items_at(&["spec", "versions"]).iter().filter(|other| {
         flag_at(other, &["served"])
             && !flag_at(other, &["deprecated"])
             && compare_versions(name, other.text_at(&["name"])).is_lt()
     });
-    let best = usable.map(|other| other.text_at(&["name"])).max_by(|a, b| compare_versions(a, b));
-    Some(match best {
-        Some(best) => format!("{text}; use {group}/{best} {kind}"),
+    let newest = newer_versions.map(|other| other.text_at(&["name"])).max_by(|a, b| compare_versions(a, b));
+    Some(match newest {
+        Some(newest) => format!("{text}; use {group}/{newest} {kind}"),
         None => text,
     })
 }

@@ -35,6 +35,7 @@ impl<'a> WithCustom<'a> {
                 objects.insert(name.clone(), (&**resource, version));
             }
         }
+
         WithCustom { built_in: described(), objects, lists }
     }
 
@@ -53,7 +54,7 @@ impl<'a> WithCustom<'a> {
     }
 }
 
-/// Schema that is published. Old CRDs can have one that is not structural, which is not.
+/// Schema to publish; null if it is not structural, which old CRDs allow.
 fn schema(version: &Version) -> Value {
     let Some(open) = version.schema.open() else { return Value::Null };
     let schema = open.document();

@@ -22,6 +22,7 @@ const SHAPING: [&str; 7] = [
 pub fn response_hash(crd: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     let mut add = |value: Option<&Value>| to_json(value.unwrap_or(&Value::Null)).hash(&mut hasher);
+
     for path in [
         &["spec", "group"][..],
         &["spec", "scope"],
@@ -35,27 +36,34 @@ pub fn response_hash(crd: &Value) -> u64 {
     for condition in ["NamesAccepted", "Established"] {
         add(Some(&super::is_true(crd, condition).into()));
     }
+
     for version in crd.items_at(&["spec", "versions"]) {
         let mut version = version.clone();
         let schema = version.take_at(&["schema"]).unwrap_or_default();
         add(Some(&version));
         add(Some(&shape(schema.get("openAPIV3Schema").unwrap_or(&Value::Null))));
     }
+
     hasher.finish()
 }
 
 /// Schema without descriptions and checks of values.
 fn shape(schema: &Value) -> Value {
     let Value::Map(schema) = schema else { return schema.clone() };
+
     let mut shaped = Map::new();
     for (key, value) in schema.iter() {
         match (key.as_str(), value) {
-            (key, _) if SHAPING.contains(&key) => drop(shaped.insert(key, value.clone())),
+            (key, _) if SHAPING.contains(&key) => {
+                shaped.insert(key, value.clone());
+            }
             ("properties", Value::Map(members)) => {
                 let members = members.iter().map(|(name, member)| (name.clone(), shape(member)));
                 shaped.insert("properties", members.collect::<Map>());
             }
-            ("items" | "additionalProperties", value) => drop(shaped.insert(key.clone(), shape(value))),
+            ("items" | "additionalProperties", value) => {
+                shaped.insert(key.clone(), shape(value));
+            }
             _ => {}
         }
     }
@@ -81,9 +89,11 @@ mod tests {
             );
             response_hash(&parse(text.as_bytes()).unwrap())
         };
+
         let plain = hash(r#"{"type":"object","properties":{"pattern":{"type":"string"}}}"#, "");
         let checked = r#"{"type":"object","description":"x","required":["a"],"properties":{"pattern":{"type":"string","maxLength":3}}}"#;
         assert_eq!(hash(checked, ""), plain);
+
         for (schema, rest) in [
             (r#"{"type":"object","properties":{"pattern":{"type":"string","default":"a"}}}"#, ""),
             (r#"{"type":"object","properties":{}}"#, ""),

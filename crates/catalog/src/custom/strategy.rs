@@ -5,8 +5,8 @@ use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::types::OpenSchema;
 use pintle_schema::{ConversionWebhook, Strategy, structural};
 
-/// Strategy of a custom resource. Its [`flags`](pintle_schema::resource::StrategyFlags) have most of it. Without a webhook,
-/// all versions have the same members.
+/// Strategy of a custom resource. Its [`flags`](pintle_schema::resource::StrategyFlags) have most of it. Without a
+/// webhook, all versions have the same members.
 ///
 /// Upstream: customresource.customResourceStrategy
 #[derive(Debug)]
@@ -18,7 +18,11 @@ pub(super) struct CustomStrategy {
 /// Conversion webhook of a CRD in v1; `None` if all versions have the same members.
 pub(super) fn webhook(crd: &Value) -> Option<ConversionWebhook> {
     let conversion = crd.at(&["spec", "conversion"])?;
-    let webhook = conversion.get("webhook").filter(|_| conversion.text_at(&["strategy"]) == "Webhook")?;
+    if conversion.text_at(&["strategy"]) != "Webhook" {
+        return None;
+    }
+
+    let webhook = conversion.get("webhook")?;
     let versions = webhook.items_at(&["conversionReviewVersions"]).iter().filter_map(Value::as_str);
     Some(ConversionWebhook {
         client_config: webhook.get("clientConfig").cloned().unwrap_or_default(),

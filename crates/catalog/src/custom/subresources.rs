@@ -8,24 +8,32 @@ use std::sync::Arc;
 
 /// Subresources of a version, whose objects have this kind and schema.
 pub(super) fn of(version: &Value, kind: &GroupVersionKind, schema: &Arc<Struct>) -> Vec<Subresource> {
-    let declared = |name: &str| version.at(&["subresources", name]).filter(|found| !found.is_null());
-    let status = declared("status").map(|_| Subresource {
-        name: "status".into(),
-        kind: kind.clone(),
-        schema: Some(Arc::clone(schema)),
-        verbs: verbs(),
-        resets: vec!["metadata".into(), "spec".into()],
-        access: Access::Documents,
-        view: View::Whole,
-        columns: Vec::new(),
-    });
-    status.into_iter().chain(declared("scale").map(scale)).collect()
+    let declared = |name: &str| version.at(&["subresources", name]).filter(|value| !value.is_null());
+
+    let mut subresources = Vec::new();
+    if declared("status").is_some() {
+        subresources.push(Subresource {
+            name: "status".into(),
+            kind: kind.clone(),
+            schema: Some(Arc::clone(schema)),
+            verbs: verbs(),
+            resets: vec!["metadata".into(), "spec".into()],
+            access: Access::Documents,
+            view: View::Whole,
+            columns: Vec::new(),
+        });
+    }
+    if let Some(paths) = declared("scale") {
+        subresources.push(scale(paths));
+    }
+    subresources
 }
 
 fn scale(declared: &Value) -> Subresource {
     let kind = GroupVersionKind::new("autoscaling", "v1", "Scale");
     let text = |key: &str| declared.text_at(&[key]);
     let names = |key: &str| path(text(key)).map(Str::from).collect();
+
     Subresource {
         name: "scale".into(),
         schema: built_in(&kind),

@@ -21,30 +21,37 @@ const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"ex
 fn tabs(change: impl FnOnce(&mut Value)) -> Option<Resource> {
     let mut crd = parse(CRD.as_bytes()).unwrap();
     change(&mut crd);
-    let given = crd.clone();
-    resource(&crd, 7, &(Arc::new(move || given.clone()) as CrdSource))
+
+    let source_crd = crd.clone();
+    resource(&crd, 7, &(Arc::new(move || source_crd.clone()) as CrdSource))
 }
 
 #[test]
 fn resource_has_everything_that_the_crd_declares() {
     let tabs = tabs(|_| {}).unwrap();
+
     let versions: Vec<(&str, bool)> =
         tabs.versions.iter().map(|version| (version.name.as_str(), version.served)).collect();
     assert_eq!(versions, [("v2", false), ("v1", true), ("v1beta1", true)]);
+
     let beta = tabs.version("v1beta1").unwrap();
     assert_eq!(
         beta.deprecated.as_deref(),
         Some("example.com/v1beta1 Tab is deprecated; use example.com/v1 Tab")
     );
     assert_eq!(tabs.version("v1").unwrap().deprecated, None);
+
     let labels: Vec<&str> = beta.selectable_fields.iter().map(|field| field.label.as_str()).collect();
     assert_eq!(labels, ["metadata.name", "metadata.namespace", "spec.color"]);
+
     let subresources: Vec<&str> = beta.subresources.iter().map(|sub| sub.name.as_str()).collect();
     assert_eq!(subresources, ["status", "scale"]);
     assert!(matches!(&beta.subresources[1].view, View::Scale(paths) if paths.selector.is_empty()));
+
     let storage = tabs.storage.as_ref().unwrap();
     assert_eq!((storage.prefix.as_str(), storage.kind.version.as_str()), ("example.com/tabs", "v1beta1"));
     assert_ne!(tabs.flags, StrategyFlags::default());
+
     let object =
         parse(br#"{"metadata":{"name":"a"},"status":{"conditions":[{"type":"Ready","status":"No"}]}}"#);
     let row = table::row(&tabs, beta, &object.unwrap(), table::IncludeObject::None, "v1", 0);
@@ -62,13 +69,15 @@ fn stored_objects_are_sorted_and_keep_their_version() {
     let tabs = tabs(|_| {}).unwrap();
     let storage = tabs.storage.as_ref().unwrap();
     let served = tabs.version("v1").unwrap();
+
     let stored = br#"{"kind":"Tab","apiVersion":"example.com/v1beta1","spec":{"b":1,"a":{}},
         "metadata":{"name":"x","labels":{"k":5},"uid":"u","unknown":1,"annotations":{"b":"1","a":"2"}}}"#;
     let object = form::from_stored(&tabs, storage, served, stored, 9).unwrap();
     let text = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"annotations":{"a":"2","b":"1"},"generation":1,"name":"x","resourceVersion":"9","uid":"u"},"spec":{"a":{},"b":1}}"#;
     assert_eq!(String::from_utf8(to_json(&object)).unwrap(), text);
-    let gone = br#"{"kind":"Tab","apiVersion":"example.com/v0","metadata":{"name":"x"}}"#;
-    let error = form::from_stored(&tabs, storage, served, gone, 9).unwrap_err();
+
+    let removed_version = br#"{"kind":"Tab","apiVersion":"example.com/v0","metadata":{"name":"x"}}"#;
+    let error = form::from_stored(&tabs, storage, served, removed_version, 9).unwrap_err();
     assert_eq!(error.to_string(), "request to convert CR from an invalid group/version: example.com/v0");
 }
 
@@ -76,6 +85,7 @@ fn stored_objects_are_sorted_and_keep_their_version() {
 fn replicas_and_types_are_validated() {
     let tabs = tabs(|_| {}).unwrap();
     let schema = &tabs.version("v1beta1").unwrap().schema;
+
     for (members, errors) in [
         (r#""kind":"Tab","spec":{"replicas":1}"#, &[][..]),
         (
@@ -95,13 +105,15 @@ fn replicas_and_types_are_validated() {
     ] {
         let text = format!(r#"{{"apiVersion":"example.com/v1beta1","metadata":{{"name":"a"}},{members}}}"#);
         let object = parse(text.as_bytes()).unwrap();
-        let mut found = ErrorList::new();
+
+        let mut actual = ErrorList::new();
         tabs.validation.validate(
             &FieldValue::root(&object, schema),
             &ValidationContext::default(),
-            &mut found,
+            &mut actual,
         );
-        assert_eq!(found.iter().map(ToString::to_string).collect::<Vec<_>>(), errors, "{members}");
+
+        assert_eq!(actual.iter().map(ToString::to_string).collect::<Vec<_>>(), errors, "{members}");
     }
 }
 
@@ -109,6 +121,7 @@ fn replicas_and_types_are_validated() {
 fn finalizers_without_a_domain_are_warned_of() {
     let tabs = tabs(|_| {}).unwrap();
     let schema = &tabs.version("v1").unwrap().schema;
+
     let object = |finalizers: &str| {
         parse(format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#).as_bytes()).unwrap()
     };
@@ -116,6 +129,7 @@ fn finalizers_without_a_domain_are_warned_of() {
     let old = object(r#"["old"]"#);
     let new = FieldValue::root(&new, schema);
     let old = FieldValue::root(&old, schema);
+
     let warnings = tabs.validation.warnings(&new, Some(&old));
     let common = "to avoid accidental conflicts with other finalizer writers";
     assert_eq!(
@@ -133,6 +147,7 @@ fn finalizers_without_a_domain_are_warned_of() {
 #[test]
 fn terminating_crd_forbids_creates() {
     assert_eq!(tabs(|_| {}).unwrap().validation.create_forbidden(), None);
+
     let terminating = tabs(|crd| {
         *crd.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2026-01-01T00:00:00Z".into();
     });

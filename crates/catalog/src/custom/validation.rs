@@ -63,31 +63,36 @@ impl ScaleRules {
     }
 
     /// Upstream: customresource.ValidateScaleSpec
-    fn spec(&self, object: &Value, errors: &mut ErrorList) {
+    fn validate_scale_spec(&self, object: &Value, errors: &mut ErrorList) {
         errors.extend(replicas_error(&self.spec_replicas, object));
     }
 
     /// Upstream: customresource.ValidateScaleStatus
-    fn status(&self, object: &Value, errors: &mut ErrorList) {
+    fn validate_scale_status(&self, object: &Value, errors: &mut ErrorList) {
         errors.extend(replicas_error(&self.status_replicas, object));
-        if let Some(other) = value_at(object, &self.selector).filter(|found| found.as_str().is_none()) {
-            let detail = wrong_type(&self.selector, other, "string");
+
+        if let Some(selector) = value_at(object, &self.selector)
+            && selector.as_str().is_none()
+        {
+            let detail = wrong_type(&self.selector, selector, "string");
             errors.push(FieldError::invalid(self.selector.as_str(), &Value::from(""), detail));
         }
     }
 }
 
 impl CustomValidation {
-    /// Error of the kind. If there is one, nothing else is validated. The version was compared when the body was decoded.
+    /// Error of the kind. If there is one, nothing else is validated. The version was compared when the body was
+    /// decoded.
     fn kind_error(&self, object: &Value) -> Option<FieldError> {
-        let detail = || format!("must be {}", self.kind);
-        let is_wrong = object.kind() != self.kind.as_str();
-        is_wrong.then(|| FieldError::invalid("kind", &Value::from(object.kind()), detail()))
+        if object.kind() == self.kind.as_str() {
+            return None;
+        }
+        Some(FieldError::invalid("kind", &Value::from(object.kind()), format!("must be {}", self.kind)))
     }
 
-    /// Errors by the schema of the version: values, replicas, embedded objects, lists, and validation rules. Earlier errors
-    /// of this object begin at `errors_before`.
-    fn by_schema(
+    /// Validates by the schema of the version: values, replicas, embedded objects, lists, and validation rules. Earlier
+    /// errors of this object begin at `errors_before`.
+    fn validate_by_schema(
         &self,
         object: &Value,
         old: Option<&Value>,
@@ -101,25 +106,29 @@ impl CustomValidation {
             object.api_version().split_once('/').and_then(|(_, version)| schema_of(&self.schemas, version));
         if let Some(reason) = open.and_then(OpenSchema::compile_error) {
             let detail = format!("the schema of the CRD does not compile, and must be corrected: {reason}");
-            return errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
+            errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
+            return;
         }
 
         let schema = open.and_then(OpenSchema::structural);
         if let Some(schema) = schema {
             validate_values(schema, object, old, scope, errors);
         }
+
         if let Some(scale) = self.scale(object) {
             if scope == Scope::Object {
-                scale.spec(object, errors);
+                scale.validate_scale_spec(object, errors);
             }
-            scale.status(object, errors);
+            scale.validate_scale_status(object, errors);
         }
+
         if let Some(schema) = schema {
             if scope == Scope::Object {
                 validate_embedded_metadata(schema, object, errors);
             }
             validate_lists(schema, object, old, errors);
         }
+
         let Some(rules) = open.and_then(OpenSchema::rules) else { return };
         if errors[errors_before..].iter().any(|error| BLOCKING.contains(&error.kind)) {
             let detail = "some validation rules were not checked because the object was invalid; correct the existing \
@@ -137,12 +146,14 @@ impl CustomValidation {
 
 impl Validation for CustomValidation {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        if let Some(wrong) = self.kind_error(object.value()) {
-            return errors.push(wrong);
+        if let Some(error) = self.kind_error(object.value()) {
+            errors.push(error);
+            return;
         }
+
         let errors_before = errors.len();
         metadata_with_any_finalizer(object, ctx, errors);
-        self.by_schema(object.value(), None, Scope::Object, errors_before, errors);
+        self.validate_by_schema(object.value(), None, Scope::Object, errors_before, errors);
     }
 
     fn validate_update(
@@ -152,13 +163,16 @@ impl Validation for CustomValidation {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        if let Some(wrong) = self.kind_error(object.value()) {
-            return errors.push(wrong);
+        if let Some(error) = self.kind_error(object.value()) {
+            errors.push(error);
+            return;
         }
+
         let errors_before = errors.len();
         metadata_update_with_any_finalizer(object, old, errors);
+
         let scope = if ctx.subresource == "status" { Scope::Status } else { Scope::Object };
-        self.by_schema(object.value(), Some(old.value()), scope, errors_before, errors);
+        self.validate_by_schema(object.value(), Some(old.value()), scope, errors_before, errors);
     }
 
     fn create_forbidden(&self) -> Option<&'static str> {
@@ -167,10 +181,11 @@ impl Validation for CustomValidation {
 
     /// Upstream: customresource.generateWarningsFromObj
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        let known: BTreeSet<&str> = old.map(|old| old.value().finalizers().collect()).unwrap_or_default();
+        let old_finalizers: BTreeSet<&str> =
+            old.map(|old| old.value().finalizers().collect()).unwrap_or_default();
         let added: BTreeSet<&str> =
-            object.value().finalizers().filter(|name| !known.contains(name)).collect();
-        added.into_iter().flat_map(finalizer_warnings).collect()
+            object.value().finalizers().filter(|name| !old_finalizers.contains(name)).collect();
+        added.into_iter().flat_map(validate_kube_finalizer_name).collect()
     }
 
     fn subresource_warnings(
@@ -184,9 +199,10 @@ impl Validation for CustomValidation {
 }
 
 /// Upstream: customresource.validateKubeFinalizerName
-fn finalizer_warnings(name: &str) -> Vec<String> {
+fn validate_kube_finalizer_name(name: &str) -> Vec<String> {
     let warning = |text: &str| format!("metadata.finalizers: {}: {text}", pintle_meta::field::go_quote(name));
     let mut warnings: Vec<String> = names::qualified_name(name).iter().map(|text| warning(text)).collect();
+
     if !name.contains('/') && !STANDARD_FINALIZERS.contains(&name) {
         let path = if name.contains('.') { " including a path (/)" } else { "" };
         warnings.push(warning(&format!(
@@ -197,11 +213,12 @@ fn finalizer_warnings(name: &str) -> Vec<String> {
 }
 
 fn replicas_error(field: &Str, object: &Value) -> Option<FieldError> {
-    let found = value_at(object, field)?;
+    let value = value_at(object, field)?;
     let invalid =
-        |shown: i64, detail: String| FieldError::invalid(field.as_str(), &Value::Int(shown), detail);
-    Some(match found.as_int() {
-        None => invalid(0, wrong_type(field, found, "int64")),
+        |replicas: i64, detail: String| FieldError::invalid(field.as_str(), &Value::Int(replicas), detail);
+
+    Some(match value.as_int() {
+        None => invalid(0, wrong_type(field, value, "int64")),
         Some(count) if count < 0 => invalid(count, "should be a non-negative integer".to_owned()),
         Some(count) if count > i64::from(i32::MAX) => {
             invalid(count, format!("should be less than or equal to {}", i32::MAX))
@@ -218,10 +235,10 @@ fn value_at<'a>(object: &'a Value, field: &str) -> Option<&'a Value> {
 }
 
 /// Error of apimachinery's accessors of unstructured objects.
-fn wrong_type(field: &str, found: &Value, wanted: &str) -> String {
+fn wrong_type(field: &str, value: &Value, expected: &str) -> String {
     format!(
-        "{field} accessor error: {} is of the type {}, expected {wanted}",
-        go_map_text(found),
-        found.go_type()
+        "{field} accessor error: {} is of the type {}, expected {expected}",
+        go_map_text(value),
+        value.go_type()
     )
 }

@@ -15,10 +15,12 @@ fn rank(version: &str) -> Option<(u8, u64, u64)> {
     let rest = version.strip_prefix('v')?;
     let end = rest.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(rest.len());
     let (major, rest) = rest.split_at(end);
+
     let number = |digits: &str| {
         let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-        is_number.then(|| digits.parse().ok()).flatten()
+        if is_number { digits.parse::<u64>().ok() } else { None }
     };
+
     let (maturity, minor) = match (rest.strip_prefix("beta"), rest.strip_prefix("alpha")) {
         _ if rest.is_empty() => (2, 0),
         (Some(minor), _) => (1, number(minor)?),
@@ -38,6 +40,7 @@ mod tests {
             ["v10", "v2", "v1", "v11beta2", "v10beta3", "v3beta1", "v12alpha1", "v11alpha2", "foo1", "foo10"];
         let mut sorted = order;
         sorted.reverse();
+
         sorted.sort_by(|a, b| compare_versions(b, a));
         assert_eq!(sorted, order);
     }

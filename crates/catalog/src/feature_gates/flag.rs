@@ -64,7 +64,7 @@ impl GateFlag {
             if resolved.gates.is_enabled(gate)
                 && let Some(dependency) = self.disabled_dependency(gate)
             {
-                resolved.lacks_dependency(gate, dependency);
+                resolved.handle_disabled_dependency(gate, dependency);
             }
         }
         resolved
@@ -72,12 +72,12 @@ impl GateFlag {
 
     /// Setting of a gate: by its name, or else by `AllAlpha` or `AllBeta`.
     fn setting(&self, gate: Gate) -> Option<bool> {
-        let of_stage = match gate.definition().stage {
+        let stage_setting = match gate.definition().stage {
             Stage::Alpha => self.known.get(&Gate::AllAlpha),
             Stage::Beta => self.known.get(&Gate::AllBeta),
             Stage::Stable | Stage::Deprecated => None,
         };
-        self.known.get(&gate).or(of_stage).copied()
+        self.known.get(&gate).or(stage_setting).copied()
     }
 
     /// A disabled gate that this one depends on, directly or through others.
@@ -122,7 +122,7 @@ impl ResolvedGates {
         self.warnings.push(format!("{name}={is_enabled} has no effect: {ignored_because}"));
     }
 
-    fn lacks_dependency(&mut self, gate: Gate, dependency: Gate) {
+    fn handle_disabled_dependency(&mut self, gate: Gate, dependency: Gate) {
         let name = gate.name();
         let dependency = dependency.name();
 

@@ -23,6 +23,7 @@ pub fn bootstrap(gates: FeatureGates) -> Vec<BootstrapObject> {
         let [kind, gate, role, ref rule @ ..] = words[..] else {
             panic!("a line has a gate and a role: {line}")
         };
+
         let is_enabled = gates.is_enabled(Gate::named(gate).expect("the line names a gate"));
         if kind == "role" {
             set_role(&mut objects, role, is_enabled);
@@ -44,21 +45,23 @@ fn set_role(objects: &mut Vec<BootstrapObject>, name: &str, is_enabled: bool) {
     }
 
     let role = Value::from([("metadata", metadata(name))]);
-    let reference =
+    let role_ref =
         Value::from([("apiGroup", RBAC.into()), ("kind", "ClusterRole".into()), ("name", name.into())]);
     let subjects = Value::from_iter([subject(name)]);
-    let binding = Value::from([("metadata", metadata(name)), ("subjects", subjects), ("roleRef", reference)]);
+    let binding = Value::from([("metadata", metadata(name)), ("subjects", subjects), ("roleRef", role_ref)]);
+
     objects.push(BootstrapObject { group: RBAC.into(), resource: ROLES.into(), object: role });
     objects.push(BootstrapObject { group: RBAC.into(), resource: BINDINGS.into(), object: binding });
 }
 
 /// A rule that the role has by default moves to the end too, so that the rules are in the order of the file.
 fn set_rule(objects: &mut [BootstrapObject], role: &str, rule: Value, is_enabled: bool) {
-    let found = objects.iter_mut().find(|default| default.resource == ROLES && default.object.name() == role);
-    let Some(Value::Map(role)) = found.map(|default| &mut default.object) else { return };
+    let bootstrap_role =
+        objects.iter_mut().find(|default| default.resource == ROLES && default.object.name() == role);
+    let Some(Value::Map(role)) = bootstrap_role.map(|default| &mut default.object) else { return };
 
-    let present = role.get("rules").map_or(&[][..], |rules| rules.items_at(&[]));
-    let mut rules: Vec<Value> = present.iter().filter(|other| **other != rule).cloned().collect();
+    let old_rules = role.get("rules").map_or(&[][..], |rules| rules.items_at(&[]));
+    let mut rules: Vec<Value> = old_rules.iter().filter(|other| **other != rule).cloned().collect();
     if is_enabled {
         rules.push(rule);
     }

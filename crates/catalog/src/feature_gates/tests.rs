@@ -32,6 +32,7 @@ fn defaults_and_gates_of_other_components_cause_no_warning() {
         ("WatchListClient", false),
         ("UnauthenticatedHTTP2DOSMitigation", true),
     ]);
+
     assert_eq!(resolved.warnings, [""; 0]);
     assert!(!resolved.gates.is_enabled(Gate::RotateKubeletServerCertificate));
 }
@@ -47,6 +48,7 @@ fn settings_without_effect_cause_a_warning_and_change_nothing() {
         ("APIServingWithRoutine", true),
     ] {
         let resolved = resolve(&[(name, is_enabled)]);
+
         assert_eq!(resolved.gates, FeatureGates::default(), "{name}");
         assert!(matches!(&resolved.warnings[..], [only] if only.starts_with(name)), "{resolved:?}");
     }
@@ -81,6 +83,7 @@ fn name_wins_over_stage_and_the_last_setting_wins() {
         ("AllBeta", false),
         ("EnvFiles", true),
     ]);
+
     let gates = resolved.gates;
     assert!(gates.is_enabled(Gate::ContainerStopSignals) && !gates.is_enabled(Gate::HPAScaleToZero));
     assert!(gates.is_enabled(Gate::EnvFiles) && !gates.is_enabled(Gate::HostnameOverride));

@@ -43,7 +43,9 @@ impl Deprecation {
     /// `None` if the kind is not deprecated in this version.
     pub(super) fn of(kind: &GroupVersionKind) -> Option<&'static Deprecation> {
         let api_version = kind.group_version().to_string();
-        DEPRECATIONS.iter().find(|it| it.api_version == api_version && it.kinds.contains(&kind.kind.as_str()))
+        DEPRECATIONS.iter().find(|deprecation| {
+            deprecation.api_version == api_version && deprecation.kinds.contains(&kind.kind.as_str())
+        })
     }
 
     /// Warning for each request to `kind`.
@@ -90,7 +92,10 @@ mod tests {
         let versions = catalog().resources().iter().flat_map(|resource| &resource.versions);
         let warnings: Vec<&str> = versions.filter_map(|version| version.deprecated.as_deref()).collect();
 
-        assert_eq!(warnings.len(), DEPRECATIONS.iter().map(|it| it.kinds.len()).sum::<usize>());
+        assert_eq!(
+            warnings.len(),
+            DEPRECATIONS.iter().map(|deprecation| deprecation.kinds.len()).sum::<usize>()
+        );
         for warning in [
             "v1 ComponentStatus is deprecated in v1.19+",
             "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",

@@ -42,7 +42,10 @@ impl Flags {
             map_marker: MapMarker::default(),
             patch: Patch::default(),
         };
-        words.for_each(|word| flags.set(word));
+
+        for word in words {
+            flags.set(word);
+        }
         flags
     }
 

@@ -24,19 +24,21 @@ impl Overlay {
     pub(super) fn read(text: &str) -> Overlay {
         let mut package = "";
         let mut overlay = Overlay::default();
+
         for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let (word, rest) = line.split_once(' ').expect("a line has a field and its default");
-            if word == "package" {
-                package = rest;
-                continue;
+            match word {
+                "package" => package = rest,
+                "empty" => {
+                    let is_new = overlay.empties.insert(format!("{package}.{rest}"));
+                    assert!(is_new, "{package}.{rest} stands twice");
+                }
+                field => {
+                    let default = parse(rest.as_bytes()).expect("defaults are JSON");
+                    let previous = overlay.defaults.insert(format!("{package}.{field}"), default);
+                    assert!(previous.is_none(), "{package}.{field} has two defaults");
+                }
             }
-            if word == "empty" {
-                assert!(overlay.empties.insert(format!("{package}.{rest}")), "{package}.{rest} stands twice");
-                continue;
-            }
-            let default = parse(rest.as_bytes()).expect("defaults are JSON");
-            let twice = overlay.defaults.insert(format!("{package}.{word}"), default).is_some();
-            assert!(!twice, "{package}.{word} has two defaults");
         }
         overlay
     }
@@ -47,13 +49,13 @@ impl Overlay {
     }
 
     /// Removes the field from [`Overlay::empties`]; returns whether it was there.
-    pub(super) fn tells_empty(&mut self, package: &str, owner: &str, field: &str) -> bool {
+    pub(super) fn take_empty(&mut self, package: &str, owner: &str, field: &str) -> bool {
         self.empties.remove(&format!("{package}.{owner}.{field}"))
     }
 
     /// Panics if a fact is left, because its field does not exist.
     pub(super) fn check_all_used(&self) {
-        let left: Vec<_> = self.defaults.keys().chain(&self.empties).collect();
-        assert!(left.is_empty(), "the overlay has unknown fields: {left:?}");
+        let unused: Vec<_> = self.defaults.keys().chain(&self.empties).collect();
+        assert!(unused.is_empty(), "the overlay has unknown fields: {unused:?}");
     }
 }

@@ -32,6 +32,7 @@ pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Re
     let descriptions = ColumnDescriptions::read();
     let mut groups = Vec::new();
     let mut resources = Vec::new();
+
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next() {
         if let Some(rest) = line.strip_prefix("group ") {
@@ -45,6 +46,7 @@ pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Re
             resources.push(Arc::new(resource(rest, &body, definitions, &descriptions)));
         }
     }
+
     (groups, resources)
 }
 
@@ -59,7 +61,8 @@ fn resource(
         panic!("a resource has five words: {heading}")
     };
     let group = group(group_word);
-    let mut made = Resource {
+
+    let mut resource = Resource {
         group: group.clone(),
         names: Names {
             plural: plural.into(),
@@ -79,22 +82,23 @@ fn resource(
         validation: validation::of(&group, kind).into(),
         strategy: strategy::of(&group, kind).into(),
     };
+
     let mut columns = Vec::new();
     for line in body {
         let (word, rest) = line.trim_start().split_once(' ').unwrap_or((line.trim_start(), ""));
         match word {
-            "short" => made.names.short_names = names(rest),
-            "categories" => made.names.categories = names(rest),
-            "store" => made.storage = Some(storage(rest, definitions)),
-            "strategy" => made.flags = StrategyFlags { graceful_deletion: false, ..strategy_flags(rest) },
-            "graceful" => made.flags.graceful_deletion = true,
+            "short" => resource.names.short_names = names(rest),
+            "categories" => resource.names.categories = names(rest),
+            "store" => resource.storage = Some(storage(rest, definitions)),
+            "strategy" => resource.flags = StrategyFlags { graceful_deletion: false, ..strategy_flags(rest) },
+            "graceful" => resource.flags.graceful_deletion = true,
             "column" => columns.push(column(rest)),
-            "version" => made.versions.push(version(rest, &group, definitions)),
+            "version" => resource.versions.push(version(rest, &group, definitions)),
             "fields" => {
-                last(&mut made.versions).selectable_fields = rest.split(',').map(selectable).collect()
+                last(&mut resource.versions).selectable_fields = rest.split(',').map(selectable).collect()
             }
             "sub" => {
-                let version = last(&mut made.versions);
+                let version = last(&mut resource.versions);
                 let mut sub = subresource(rest, &version.kind, definitions);
                 if let Some(schema) = &sub.schema {
                     descriptions.fill(&mut sub.columns, &sub.kind.kind, schema);
@@ -104,12 +108,15 @@ fn resource(
             other => panic!("unknown line {other:?}"),
         }
     }
+
     if columns.is_empty() {
         columns = default_columns();
     }
-    descriptions.fill(&mut columns, kind, &made.versions[0].schema);
-    made.versions.iter_mut().for_each(|version| version.columns.clone_from(&columns));
-    made
+    descriptions.fill(&mut columns, kind, &resource.versions[0].schema);
+    for version in &mut resource.versions {
+        version.columns.clone_from(&columns);
+    }
+    resource
 }
 
 fn last(versions: &mut [Version]) -> &mut Version {
@@ -134,21 +141,24 @@ fn storage(text: &str, definitions: &Definitions) -> Storage {
     let prefix = word();
     let kind = kind(word());
     let indexed = words.next().map(names).unwrap_or_default();
-    let schema = definitions.kinds.get(&kind).unwrap_or_else(|| panic!("no facts of {kind}"));
+
+    let schema = schema_of(&kind, definitions);
     let keeps_empty = is_json_stored(&kind);
-    Storage { prefix: prefix.into(), schema: Arc::clone(schema), keeps_empty, indexed, kind }
+    Storage { prefix: prefix.into(), schema, keeps_empty, indexed, kind }
 }
 
 fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
     let words: Vec<&str> = text.split(' ').collect();
     let [name, served, kind, verb_words] = words[..] else { panic!("a version has four words: {text}") };
+
     let kind = GroupVersionKind::new(group.clone(), name, kind);
-    let schema = definitions.kinds.get(&kind).unwrap_or_else(|| panic!("no facts of {kind}"));
+    let schema = schema_of(&kind, definitions);
     let deprecation = Deprecation::of(&kind);
+
     Version {
         name: name.into(),
         served: served == "on",
-        schema: Arc::clone(schema),
+        schema,
         verbs: verbs(verb_words),
         columns: Vec::new(),
         selectable_fields: Vec::new(),
@@ -166,16 +176,20 @@ fn subresource(text: &str, owner: &GroupVersionKind, definitions: &Definitions) 
     let kind_text = word();
     let verb_words = word();
     let kind = kind(kind_text);
+
     let mut resets = Vec::new();
     let mut access = Access::default();
     for word in words {
         match word.split_once('=').unwrap_or((word, "")) {
             ("resets", members) => resets = names(members),
             ("connect", path) => access = Access::Connect { subpath: path == "subpath" },
-            ("text", options) => access = Access::Text { options: options_schema(options, definitions) },
+            ("text", options) => {
+                access = Access::Text { options: schema_of(&self::kind(options), definitions) }
+            }
             (other, _) => panic!("unknown option {other:?} of a subresource"),
         }
     }
+
     let schema = definitions.kinds.get(&kind).cloned();
     let verbs = verbs(verb_words);
     let view = match kind.kind.as_str() {
@@ -186,6 +200,7 @@ fn subresource(text: &str, owner: &GroupVersionKind, definitions: &Definitions) 
         _ => View::Action,
     };
     let columns = if matches!(view, View::Scale(_)) { scale_columns() } else { Vec::new() };
+
     Subresource { name: name.into(), schema, kind, verbs, resets, access, view, columns }
 }
 
@@ -209,9 +224,8 @@ fn scale_columns() -> Vec<Column> {
     columns.map(column).into()
 }
 
-fn options_schema(text: &str, definitions: &Definitions) -> Arc<Struct> {
-    let kind = kind(text);
-    Arc::clone(definitions.kinds.get(&kind).unwrap_or_else(|| panic!("no facts of {kind}")))
+fn schema_of(kind: &GroupVersionKind, definitions: &Definitions) -> Arc<Struct> {
+    Arc::clone(definitions.kinds.get(kind).unwrap_or_else(|| panic!("no facts of {kind}")))
 }
 
 fn verbs(text: &str) -> Verbs {
@@ -224,28 +238,28 @@ fn selectable(text: &str) -> SelectableField {
 }
 
 fn strategy_flags(text: &str) -> StrategyFlags {
-    let mut made = StrategyFlags::default();
+    let mut flags = StrategyFlags::default();
     for word in text.split(' ') {
         match word.split_once('=').unwrap_or((word, "")) {
-            ("create-on-update", _) => made.create_on_update = true,
-            ("unconditional", _) => made.unconditional_update = true,
-            ("generation", rule) => made.generation = generation(rule),
-            ("name", "path-segment") => made.name = NameRule::PathSegment,
-            ("name", "label") => made.name = NameRule::Label,
-            ("name", _) => made.name = NameRule::Own,
-            ("orphan", _) => made.propagation = Propagation::Orphan,
-            ("no-gc", _) => made.propagation = Propagation::Unsupported,
-            ("expires", _) => made.expires = true,
+            ("create-on-update", _) => flags.create_on_update = true,
+            ("unconditional", _) => flags.unconditional_update = true,
+            ("generation", rule) => flags.generation = generation(rule),
+            ("name", "path-segment") => flags.name = NameRule::PathSegment,
+            ("name", "label") => flags.name = NameRule::Label,
+            ("name", _) => flags.name = NameRule::Own,
+            ("orphan", _) => flags.propagation = Propagation::Orphan,
+            ("no-gc", _) => flags.propagation = Propagation::Unsupported,
+            ("expires", _) => flags.expires = true,
             ("returns-deleted", documented) => {
-                made.returns_deleted_object = true;
-                made.documents_status = documented == "status";
+                flags.returns_deleted_object = true;
+                flags.documents_status = documented == "status";
             }
-            ("resets", members) => made.resets = names(members),
+            ("resets", members) => flags.resets = names(members),
             ("", _) => {}
             (other, _) => panic!("unknown strategy flag {other:?}"),
         }
     }
-    made
+    flags
 }
 
 fn generation(rule: &str) -> Generation {

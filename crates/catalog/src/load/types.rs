@@ -54,24 +54,27 @@ impl Definitions {
         overlay: &str,
     ) -> Definitions {
         let mut overlay = Overlay::read(overlay);
-        let mut all = split(text);
+        let mut struct_lines = split(text);
         // First, because claim templates copy its fields.
-        all.sort_by_key(|lines| lines.name != "ObjectMeta");
-        structs.extend(all.iter().map(|lines| {
+        struct_lines.sort_by_key(|lines| lines.name != "ObjectMeta");
+
+        // Types refer to each other, so all of them are created before any gets its fields.
+        structs.extend(struct_lines.iter().map(|lines| {
             let openapi_name = Str::from(format!("{}.{}", lines.package, lines.name));
             let go_type = format!("{}.{}", go_package(lines.package), lines.name);
             (openapi_name.clone(), Arc::new(Struct::new(lines.name, go_type, openapi_name, lines.atomic)))
         }));
+
         let mut kinds = HashMap::new();
-        for lines in &all {
+        for lines in &struct_lines {
             let ty = &structs[format!("{}.{}", lines.package, lines.name).as_str()];
             lay_out(ty, lines, &structs, &mut overlay);
-            if ty.field("kind").is_some_and(|(_, field)| field.go_name == "TypeMeta.Kind") {
-                kinds.extend(
-                    group_version(lines.package).map(|gv| (gv.with_kind(lines.name), Arc::clone(ty))),
-                );
+            let is_kind = ty.field("kind").is_some_and(|(_, field)| field.go_name == "TypeMeta.Kind");
+            if is_kind && let Some(version) = group_version(lines.package) {
+                kinds.insert(version.with_kind(lines.name), Arc::clone(ty));
             }
         }
+
         overlay.check_all_used();
         Definitions { structs, kinds }
     }
@@ -79,19 +82,19 @@ impl Definitions {
 
 fn split(text: &str) -> Vec<Lines<'_>> {
     let mut package = "";
-    let mut all = Vec::new();
+    let mut struct_lines = Vec::new();
     for line in text.lines() {
         if let Some(member) = line.strip_prefix("  ") {
-            let lines: &mut Lines<'_> = all.last_mut().expect("members follow a struct");
+            let lines: &mut Lines<'_> = struct_lines.last_mut().expect("members follow a struct");
             lines.members.push(member);
         } else if let Some(name) = line.strip_prefix("package ") {
             package = name;
         } else if let Some(name) = line.strip_prefix("struct ") {
             let (name, atomic) = name.strip_suffix(" atomic").map_or((name, false), |name| (name, true));
-            all.push(Lines { package, name, atomic, members: Vec::new() });
+            struct_lines.push(Lines { package, name, atomic, members: Vec::new() });
         }
     }
-    all
+    struct_lines
 }
 
 fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, overlay: &mut Overlay) {
@@ -102,11 +105,13 @@ fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, 
             ty.print_as(names.split(',').map(printed).collect());
             continue;
         }
+
         let mut words = member.split(' ');
         let mut word = || words.next().expect("a member has a name, a type and a number");
         let name = word();
         let ty = word();
         let number = word();
+
         if name == "inline" {
             let target = word();
             let embedded = resolve(target.trim_start_matches('@'), lines.package);
@@ -114,18 +119,19 @@ fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, 
             let number = number.parse().expect("an inlined struct has a number");
             inlines.push(Inline { go_name: ty.into(), ty: Arc::clone(embedded), number });
         } else {
-            let mut made = field(name, ty, number, words, lines.package, structs);
-            made.implied = overlay.take(lines.package, lines.name, name);
-            if overlay.tells_empty(lines.package, lines.name, name) {
-                assert_eq!(made.omit, Omit::Empty, "{}.{name} is printed when it is empty", lines.name);
-                made.omit = Omit::Nil;
+            let mut field = field(name, ty, number, words, lines.package, structs);
+            field.implied = overlay.take(lines.package, lines.name, name);
+            if overlay.take_empty(lines.package, lines.name, name) {
+                assert_eq!(field.omit, Omit::Empty, "{}.{name} is printed when it is empty", lines.name);
+                field.omit = Omit::Nil;
             }
             if name == "metadata" && CLAIM_TEMPLATES.contains(&lines.name) {
-                made.ty = with_empty_lists(made.ty.as_struct().expect("metadata is a struct"));
+                field.ty = with_empty_lists(field.ty.as_struct().expect("metadata is a struct"));
             }
-            fields.push(made);
+            fields.push(field);
         }
     }
+
     ty.lay_out(fields, inlines);
 }
 
@@ -158,17 +164,15 @@ fn field<'a>(
     structs: &HashMap<Str, Arc<Struct>>,
 ) -> Field {
     let flags = flags::Flags::read(words);
-    let ty = type_of(
-        expression,
-        package,
-        structs,
-        &List { list_marker: flags.list_marker.clone(), boxed: flags.boxed },
-    );
+    let list = List { list_marker: flags.list_marker.clone(), boxed: flags.boxed };
+    let ty = type_of(expression, package, structs, &list);
+
     // `[]byte` is not a list here, but can have the marker of atomic lists.
-    let whole = matches!(ty, Type::Bytes) && flags.list_marker == ListMarker::Atomic;
-    let map_marker = if whole { MapMarker::Atomic } else { flags.map_marker };
+    let is_atomic_bytes = matches!(ty, Type::Bytes) && flags.list_marker == ListMarker::Atomic;
+    let map_marker = if is_atomic_bytes { MapMarker::Atomic } else { flags.map_marker };
     let go_type = flags.go_type.unwrap_or_else(|| Str::from(go_type(&ty, package)));
     let thousandths = go_type == RESOURCE_LIST && package == CORE;
+
     Field {
         name: name.into(),
         ty,
@@ -196,6 +200,7 @@ struct List {
 fn type_of(text: &str, package: &str, structs: &HashMap<Str, Arc<Struct>>, list: &List) -> Type {
     // Protobuf has no repeated field in a repeated field or map, so the inner list is a message.
     let inner = List { list_marker: ListMarker::Unset, boxed: true };
+
     if let Some(item) = text.strip_prefix("[]") {
         let (pointer_items, item) = item.strip_prefix('*').map_or((false, item), |item| (true, item));
         let item = type_of(item, package, structs, &inner);
@@ -210,6 +215,7 @@ fn type_of(text: &str, package: &str, structs: &HashMap<Str, Arc<Struct>>, list:
         let name = resolve(name, package);
         return Type::Struct(Arc::clone(structs.get(&name).unwrap_or_else(|| panic!("no facts of {name}"))));
     }
+
     match text {
         "bool" => Type::Bool,
         "string" => Type::String,
@@ -257,7 +263,7 @@ fn go_type(ty: &Type, package: &str) -> String {
     }
 }
 
-fn special_go_type(special: Special, own: &str) -> String {
+fn special_go_type(special: Special, package: &str) -> String {
     match special {
         Special::Time => "v1.Time".to_owned(),
         Special::MicroTime => "v1.MicroTime".to_owned(),
@@ -266,10 +272,10 @@ fn special_go_type(special: Special, own: &str) -> String {
         Special::IntOrString => "intstr.IntOrString".to_owned(),
         Special::RawExtension => "runtime.RawExtension".to_owned(),
         Special::FieldsV1 => "v1.FieldsV1".to_owned(),
-        Special::Json => format!("{own}.JSON"),
-        Special::SchemaOrArray => format!("{own}.JSONSchemaPropsOrArray"),
-        Special::SchemaOrBool => format!("{own}.JSONSchemaPropsOrBool"),
-        Special::SchemaOrStrings => format!("{own}.JSONSchemaPropsOrStringArray"),
+        Special::Json => format!("{package}.JSON"),
+        Special::SchemaOrArray => format!("{package}.JSONSchemaPropsOrArray"),
+        Special::SchemaOrBool => format!("{package}.JSONSchemaPropsOrBool"),
+        Special::SchemaOrStrings => format!("{package}.JSONSchemaPropsOrStringArray"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Checks of the level `baseline`.
 
-use super::pod::{Pod, collect, named, plural, quoted, users};
+use super::pod::{Pod, insert_all, join_quote, noun_with_names, pluralize, subject_and_verb};
 use super::{Violation, violation};
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
@@ -52,32 +52,41 @@ fn is_allowed(pod: &Pod<'_>, allowed: &[(&str, u64)], value: &str) -> bool {
 
 /// Type of an AppArmor or seccomp profile, if it is set and does not confine the container.
 fn unconfined(profile: &Value) -> Option<&str> {
-    Some(profile.text_at(&["type"]))
-        .filter(|ty| !profile.is_null() && !matches!(*ty, "RuntimeDefault" | "Localhost"))
+    let ty = profile.text_at(&["type"]);
+    let is_allowed = profile.is_null() || matches!(ty, "RuntimeDefault" | "Localhost");
+    if is_allowed { None } else { Some(ty) }
 }
 
 pub(super) fn app_armor_profile(pod: &Pod<'_>) -> Option<Violation> {
     let mut types = BTreeSet::new();
-    let setters = pod.setters("appArmorProfile", |profile| collect(&mut types, unconfined(profile)));
-    let is_bad = |(key, value): &(&str, &str)| {
-        key.starts_with("container.apparmor.security.beta.kubernetes.io/")
-            && !(matches!(*value, "" | "runtime/default") || value.starts_with("localhost/"))
+    let setters = pod.setters("appArmorProfile", |profile| insert_all(&mut types, unconfined(profile)));
+
+    let is_forbidden = |(key, value): &(&str, &str)| {
+        let is_allowed = matches!(*value, "" | "runtime/default") || value.starts_with("localhost/");
+        key.starts_with("container.apparmor.security.beta.kubernetes.io/") && !is_allowed
     };
-    let annotations = shown(pod.annotations().filter(is_bad));
-    let by_annotations = (!annotations.is_empty()).then(|| plural("annotation", annotations.len()));
-    let setters =
-        setters.into_iter().chain(by_annotations).reduce(|first, second| format!("{first} and {second}"))?;
+    let annotations = format_annotations(pod.annotations().filter(is_forbidden));
+
+    let mut bad_setters = Vec::from_iter(setters);
+    if !annotations.is_empty() {
+        bad_setters.push(pluralize("annotation", annotations.len()));
+    }
+    if bad_setters.is_empty() {
+        return None;
+    }
+
+    let setters = bad_setters.join(" and ");
     let values: Vec<&str> = types.into_iter().chain(annotations.iter().map(String::as_str)).collect();
     let reason = if values.len() == 1 { "forbidden AppArmor profile" } else { "forbidden AppArmor profiles" };
-    violation(reason, format!("{setters} must not set AppArmor profile type to {}", quoted(values)))
+    violation(reason, format!("{setters} must not set AppArmor profile type to {}", join_quote(values)))
 }
 
 /// `key="value"` for each annotation, sorted.
-fn shown<'a>(annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
-    let mut shown: Vec<String> =
+fn format_annotations<'a>(annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+    let mut texts: Vec<String> =
         annotations.map(|(key, value)| format!("{key}={}", go_quote(value))).collect();
-    shown.sort();
-    shown
+    texts.sort();
+    texts
 }
 
 pub(super) fn capabilities(pod: &Pod<'_>) -> Option<Violation> {
@@ -88,42 +97,42 @@ pub(super) fn capabilities(pod: &Pod<'_>) -> Option<Violation> {
 pub(super) fn added_capabilities(pod: &Pod<'_>, allowed: &[&str]) -> Option<String> {
     let mut added = BTreeSet::new();
     let containers = pod.containers_with("capabilities", |capabilities| {
-        collect(&mut added, capabilities.texts_at(&["add"]).filter(|name| !allowed.contains(name)))
+        insert_all(&mut added, capabilities.texts_at(&["add"]).filter(|name| !allowed.contains(name)))
     })?;
-    Some(format!("{containers} must not include {} in securityContext.capabilities.add", quoted(added)))
+    Some(format!("{containers} must not include {} in securityContext.capabilities.add", join_quote(added)))
 }
 
 pub(super) fn host_namespaces(pod: &Pod<'_>) -> Option<Violation> {
     let shared = ["hostNetwork", "hostPID", "hostIPC"]
         .into_iter()
         .filter(|field| pod.spec[*field].as_bool() == Some(true));
-    violation(
-        "host namespaces",
-        shared.map(|field| format!("{field}=true")).reduce(|a, b| format!("{a}, {b}"))?,
-    )
+    let detail = shared.map(|field| format!("{field}=true")).reduce(|a, b| format!("{a}, {b}"))?;
+    violation("host namespaces", detail)
 }
 
 pub(super) fn host_path_volumes(pod: &Pod<'_>) -> Option<Violation> {
     let volumes = pod.spec.items_at(&["volumes"]).iter().filter(|volume| !volume["hostPath"].is_null());
     let names: Vec<&str> = volumes.map(|volume| volume.text_at(&["name"])).collect();
-    violation("hostPath volumes", named("volume", &names)?)
+    violation("hostPath volumes", noun_with_names("volume", &names)?)
 }
 
 pub(super) fn host_ports(pod: &Pod<'_>) -> Option<Violation> {
     let mut ports = BTreeSet::new();
     let containers = pod.containers_where(|container| {
         let numbers = container.items_at(&["ports"]).iter().filter_map(|port| port["hostPort"].as_int());
-        collect(&mut ports, numbers.filter(|port| *port != 0).map(|port| port.to_string()))
+        insert_all(&mut ports, numbers.filter(|port| *port != 0).map(|port| port.to_string()))
     });
-    let users = users("container", &containers)?;
-    let noun = plural("hostPort", ports.len());
-    violation("hostPort", format!("{users} {noun} {}", Vec::from_iter(ports).join(", ")))
+
+    let containers_use = subject_and_verb("container", &containers)?;
+    let noun = pluralize("hostPort", ports.len());
+    violation("hostPort", format!("{containers_use} {noun} {}", Vec::from_iter(ports).join(", ")))
 }
 
 pub(super) fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(34) {
         return None;
     }
+
     let mut hosts = BTreeSet::new();
     let mut containers = pod.containers_where(|container| {
         let probes = ["livenessProbe", "readinessProbe", "startupProbe"].map(|name| &container[name]);
@@ -131,12 +140,13 @@ pub(super) fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
             probes.into_iter().chain(["postStart", "preStop"].map(|name| &container["lifecycle"][name]));
         let used = handlers
             .flat_map(|handler| ["httpGet", "tcpSocket"].map(|action| handler.text_at(&[action, "host"])));
-        collect(&mut hosts, used.filter(|host| !host.is_empty()))
+        insert_all(&mut hosts, used.filter(|host| !host.is_empty()))
     });
     containers.sort_unstable();
-    let users = users("container", &containers)?;
-    let noun = plural("probe or lifecycle host", hosts.len());
-    violation("probe or lifecycle host", format!("{users} {noun} {}", quoted(hosts)))
+
+    let containers_use = subject_and_verb("container", &containers)?;
+    let noun = pluralize("probe or lifecycle host", hosts.len());
+    violation("probe or lifecycle host", format!("{containers_use} {noun} {}", join_quote(hosts)))
 }
 
 pub(super) fn privileged(pod: &Pod<'_>) -> Option<Violation> {
@@ -150,11 +160,12 @@ pub(super) fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
 
 pub(super) fn unmasked_proc_mount(pod: &Pod<'_>) -> Option<Violation> {
     let mut types = BTreeSet::new();
-    let containers = pod
-        .containers_with("procMount", |ty| collect(&mut types, ty.as_str().filter(|ty| *ty != "Default")))?;
+    let containers = pod.containers_with("procMount", |ty| {
+        insert_all(&mut types, ty.as_str().filter(|ty| *ty != "Default"))
+    })?;
     violation(
         "procMount",
-        format!("{containers} must not set securityContext.procMount to {}", quoted(types)),
+        format!("{containers} must not set securityContext.procMount to {}", join_quote(types)),
     )
 }
 
@@ -162,12 +173,18 @@ pub(super) fn se_linux_options(pod: &Pod<'_>) -> Option<Violation> {
     let mut types = BTreeSet::new();
     let mut fields = BTreeSet::new();
     let setters = pod.setters("seLinuxOptions", |options| {
-        let ty = Some(options.text_at(&["type"])).filter(|ty| !is_allowed(pod, &SE_LINUX_TYPES, ty));
-        let set = ["user", "role"].into_iter().filter(|field| !options.text_at(&[field]).is_empty());
-        collect(&mut types, ty) | collect(&mut fields, set)
+        let forbidden_type =
+            Some(options.text_at(&["type"])).filter(|ty| !is_allowed(pod, &SE_LINUX_TYPES, ty));
+        let set_fields = ["user", "role"].into_iter().filter(|field| !options.text_at(&[field]).is_empty());
+        let has_forbidden_type = insert_all(&mut types, forbidden_type);
+        let has_forbidden_field = insert_all(&mut fields, set_fields);
+        has_forbidden_type || has_forbidden_field
     })?;
+
+    // Reversed, because kube-apiserver reports `user` before `role`.
     let fields = fields.into_iter().rev().map(|field| format!("{field} may not be set"));
-    let problems: Vec<String> = named("type", &Vec::from_iter(types)).into_iter().chain(fields).collect();
+    let problems: Vec<String> =
+        noun_with_names("type", &Vec::from_iter(types)).into_iter().chain(fields).collect();
     let detail = format!("{setters} set forbidden securityContext.seLinuxOptions: {}", problems.join("; "));
     violation("seLinuxOptions", detail)
 }
@@ -176,23 +193,31 @@ pub(super) fn seccomp_profile(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(19) {
         return seccomp_annotations(pod);
     }
+
     let mut types = BTreeSet::new();
-    let setters = pod.setters("seccompProfile", |profile| collect(&mut types, unconfined(profile)))?;
-    let detail = format!("{setters} must not set securityContext.seccompProfile.type to {}", quoted(types));
+    let setters = pod.setters("seccompProfile", |profile| insert_all(&mut types, unconfined(profile)))?;
+    let detail =
+        format!("{setters} must not set securityContext.seccompProfile.type to {}", join_quote(types));
     violation("seccompProfile", detail)
 }
 
 fn seccomp_annotations(pod: &Pod<'_>) -> Option<Violation> {
     let names: BTreeSet<&str> = pod.containers_where(|_| true).into_iter().collect();
-    let is_bad = |(key, value): &(&str, &str)| {
+    let is_forbidden = |(key, value): &(&str, &str)| {
         let container = key.strip_prefix("container.seccomp.security.alpha.kubernetes.io/");
         let is_profile = *key == "seccomp.security.alpha.kubernetes.io/pod"
             || container.is_some_and(|name| names.contains(name));
-        is_profile
-            && !(matches!(*value, "runtime/default" | "docker/default") || value.starts_with("localhost/"))
+        let is_allowed =
+            matches!(*value, "runtime/default" | "docker/default") || value.starts_with("localhost/");
+        is_profile && !is_allowed
     };
-    let annotations = Some(shown(pod.annotations().filter(is_bad))).filter(|shown| !shown.is_empty())?;
-    let noun = plural("annotation", annotations.len());
+
+    let annotations = format_annotations(pod.annotations().filter(is_forbidden));
+    if annotations.is_empty() {
+        return None;
+    }
+
+    let noun = pluralize("annotation", annotations.len());
     violation("seccompProfile", format!("forbidden {noun} {}", annotations.join(", ")))
 }
 

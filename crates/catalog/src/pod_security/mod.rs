@@ -57,14 +57,15 @@ pub fn violations(standard: Standard, pod: &Value) -> Vec<Violation> {
     let is_replaced = |since: Option<u64>| {
         standard.level == Level::Restricted && since.is_some_and(|since| pod.is_since(since))
     };
-    let applies = CHECKS.iter().filter(|(level, _, since)| *level <= standard.level && !is_replaced(*since));
-    applies.filter_map(|(_, check, _)| check(&pod)).collect()
+
+    let checks = CHECKS.iter().filter(|(level, _, since)| *level <= standard.level && !is_replaced(*since));
+    checks.filter_map(|(_, check, _)| check(&pod)).collect()
 }
 
 /// Violations with their details, as errors and warnings show them.
 pub fn describe(violations: &[Violation]) -> String {
-    let each = violations.iter().map(|Violation { reason, detail }| format!("{reason} ({detail})"));
-    each.collect::<Vec<_>>().join(", ")
+    let texts = violations.iter().map(|Violation { reason, detail }| format!("{reason} ({detail})"));
+    texts.collect::<Vec<_>>().join(", ")
 }
 
 fn violation(reason: &'static str, detail: String) -> Option<Violation> {

@@ -43,24 +43,31 @@ impl<'a> Pod<'a> {
             .flat_map(move |list| spec.items_at(&[list]))
     }
 
-    /// Names of the containers that `is_bad` selects.
-    pub(super) fn containers_where(&self, is_bad: impl FnMut(&&'a Value) -> bool) -> Vec<&'a str> {
-        self.containers().filter(is_bad).map(|container| container.text_at(&["name"])).collect()
+    /// Names of the containers that `is_forbidden` selects.
+    pub(super) fn containers_where(&self, is_forbidden: impl FnMut(&&'a Value) -> bool) -> Vec<&'a str> {
+        self.containers().filter(is_forbidden).map(|container| container.text_at(&["name"])).collect()
     }
 
     /// `container "a"`, if there are containers with a bad value in this field of their security context.
     pub(super) fn containers_with(
         &self,
         field: &str,
-        mut is_bad: impl FnMut(&'a Value) -> bool,
+        mut is_forbidden: impl FnMut(&'a Value) -> bool,
     ) -> Option<String> {
-        named("container", &self.containers_where(|container| is_bad(&container["securityContext"][field])))
+        noun_with_names(
+            "container",
+            &self.containers_where(|container| is_forbidden(&container["securityContext"][field])),
+        )
     }
 
     /// `pod and container "a"`: who has a bad value in this field of the security context.
-    pub(super) fn setters(&self, field: &str, mut is_bad: impl FnMut(&'a Value) -> bool) -> Option<String> {
-        let is_by_pod = is_bad(&self.spec["securityContext"][field]);
-        match (is_by_pod, self.containers_with(field, is_bad)) {
+    pub(super) fn setters(
+        &self,
+        field: &str,
+        mut is_forbidden: impl FnMut(&'a Value) -> bool,
+    ) -> Option<String> {
+        let is_set_by_pod = is_forbidden(&self.spec["securityContext"][field]);
+        match (is_set_by_pod, self.containers_with(field, is_forbidden)) {
             (true, Some(containers)) => Some(format!("pod and {containers}")),
             (true, None) => Some("pod".to_owned()),
             (false, containers) => containers,
@@ -74,26 +81,36 @@ impl<'a> Pod<'a> {
     }
 }
 
-/// Adds `found` to `all`. Returns whether there is any.
-pub(super) fn collect<T: Ord>(all: &mut BTreeSet<T>, found: impl IntoIterator<Item = T>) -> bool {
-    found.into_iter().map(|value| all.insert(value)).count() > 0
+/// Adds `values` to `set`. Returns whether there are any.
+pub(super) fn insert_all<T: Ord>(set: &mut BTreeSet<T>, values: impl IntoIterator<Item = T>) -> bool {
+    let mut has_values = false;
+    for value in values {
+        set.insert(value);
+        has_values = true;
+    }
+    has_values
 }
 
 /// `"a", "b"`
-pub(super) fn quoted(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+pub(super) fn join_quote(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     texts.into_iter().map(|text| format!("\"{}\"", text.as_ref())).collect::<Vec<_>>().join(", ")
 }
 
 /// `container "a"` or `containers "a", "b"`; `None` without names.
-pub(super) fn named(noun: &str, names: &[&str]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("{} {}", plural(noun, names.len()), quoted(names)))
+pub(super) fn noun_with_names(noun: &str, names: &[&str]) -> Option<String> {
+    if names.is_empty() {
+        return None;
+    }
+    Some(format!("{} {}", pluralize(noun, names.len()), join_quote(names)))
 }
 
 /// `container "a" uses` or `containers "a", "b" use`; `None` without names.
-pub(super) fn users(noun: &str, names: &[&str]) -> Option<String> {
-    Some(format!("{} {}", named(noun, names)?, if names.len() == 1 { "uses" } else { "use" }))
+pub(super) fn subject_and_verb(noun: &str, names: &[&str]) -> Option<String> {
+    let subject = noun_with_names(noun, names)?;
+    let verb = if names.len() == 1 { "uses" } else { "use" };
+    Some(format!("{subject} {verb}"))
 }
 
-pub(super) fn plural(noun: &str, count: usize) -> String {
+pub(super) fn pluralize(noun: &str, count: usize) -> String {
     format!("{noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -85,6 +85,7 @@ impl Version {
         if text == "latest" {
             return Ok(Version::Latest);
         }
+
         let minor = text.strip_prefix("v1.").and_then(|minor| minor.parse::<i64>().ok());
         let version = minor.and_then(|minor| u64::try_from(minor).ok()).map(Version::Minor);
         // The comparison rejects signs and leading zeros.
@@ -103,13 +104,13 @@ impl Mode {
 
     /// Values of the labels for the level and the version.
     pub fn labels(self, namespace: &Value) -> (Option<&str>, Option<&str>) {
-        let own = |suffix: &str| {
-            let is_it = |key: &str| {
+        let label_with_suffix = |suffix: &str| {
+            let has_suffix = |key: &str| {
                 key.strip_prefix(PREFIX).and_then(|rest| rest.strip_prefix(self.as_str())) == Some(suffix)
             };
-            namespace.labels()?.iter().find(|(key, _)| is_it(key))?.1.as_str()
+            namespace.labels()?.iter().find(|(key, _)| has_suffix(key))?.1.as_str()
         };
-        (own(""), own("-version"))
+        (label_with_suffix(""), label_with_suffix("-version"))
     }
 }
 
@@ -131,10 +132,10 @@ impl Policy {
 
     /// Whether both have the same effect.
     pub fn is_equivalent(&self, other: &Policy) -> bool {
-        let same = |(a, b): (&Standard, &Standard)| {
+        let is_same = |(a, b): (&Standard, &Standard)| {
             a == b || (a.level, b.level) == (Level::Privileged, Level::Privileged)
         };
-        self.0.iter().zip(&other.0).all(same)
+        self.0.iter().zip(&other.0).all(is_same)
     }
 
     /// Policy of a namespace if this is the default one, and the errors in its labels. An invalid level is enforced as
@@ -148,37 +149,38 @@ impl Policy {
         }
 
         for mode in Mode::ALL {
-            let mut invalid = |suffix: &str, value: &str, why: &str| {
+            let mut invalid = |suffix: &str, value: &str, detail: &str| {
                 let path = format!("metadata.labels[{PREFIX}{}{suffix}]", mode.as_str());
-                errors.push(FieldError::invalid(path, &value.into(), why));
+                errors.push(FieldError::invalid(path, &value.into(), detail));
             };
+
             let standard = &mut self.0[mode as usize];
             let (level, version) = mode.labels(namespace);
             if let Some(text) = level {
-                standard.level = Level::parse(text).unwrap_or_else(|why| {
-                    invalid("", text, why);
+                standard.level = Level::parse(text).unwrap_or_else(|detail| {
+                    invalid("", text, detail);
                     if mode == Mode::Enforce { Level::Restricted } else { Level::Privileged }
                 });
             }
             if let Some(text) = version {
                 standard.version = Version::parse(text)
-                    .inspect_err(|why| invalid("-version", text, why))
+                    .inspect_err(|detail| invalid("-version", text, detail))
                     .unwrap_or_default();
             }
         }
+
         // A namespace that enforces a level also warns about workloads whose pods would be rejected.
         let is_enforced = Mode::Enforce.labels(namespace).0.is_some_and(|text| Level::parse(text).is_ok());
         let enforced = self.get(Mode::Enforce);
         let warned = self.get(Mode::Warn);
-        if let (None, version) = Mode::Warn.labels(namespace)
+        if let (None, version_label) = Mode::Warn.labels(namespace)
             && is_enforced
             && enforced.level > warned.level
         {
-            self.set(
-                Mode::Warn,
-                Standard { version: version.map_or(enforced.version, |_| warned.version), ..enforced },
-            );
+            let version = if version_label.is_some() { warned.version } else { enforced.version };
+            self.set(Mode::Warn, Standard { version, ..enforced });
         }
+
         (self, errors)
     }
 }

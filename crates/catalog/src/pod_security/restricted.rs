@@ -1,6 +1,6 @@
 //! Checks of the level `restricted`.
 
-use super::pod::{Pod, plural, quoted, users};
+use super::pod::{Pod, join_quote, pluralize, subject_and_verb};
 use super::{Violation, baseline, violation};
 use pintle_meta::Value;
 use std::collections::BTreeSet;
@@ -21,6 +21,7 @@ pub(super) fn privilege_escalation(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(8) || pod.is_windows() {
         return None;
     }
+
     let containers = pod.containers_with("allowPrivilegeEscalation", |flag| flag.as_bool() != Some(false))?;
     let detail = format!("{containers} must set securityContext.allowPrivilegeEscalation=false");
     violation("allowPrivilegeEscalation != false", detail)
@@ -30,13 +31,18 @@ pub(super) fn capabilities(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(22) || pod.is_windows() {
         return None;
     }
-    let keeping = pod.containers_with("capabilities", |capabilities| {
+
+    let missing_drop_all = pod.containers_with("capabilities", |capabilities| {
         !capabilities.texts_at(&["drop"]).any(|name| name == "ALL")
     });
-    let keeping = keeping
-        .map(|containers| format!(r#"{containers} must set securityContext.capabilities.drop=["ALL"]"#));
-    let details = keeping.into_iter().chain(baseline::added_capabilities(pod, &["NET_BIND_SERVICE"]));
-    violation("unrestricted capabilities", details.reduce(|first, second| format!("{first}; {second}"))?)
+
+    let mut details = Vec::new();
+    if let Some(containers) = missing_drop_all {
+        details.push(format!(r#"{containers} must set securityContext.capabilities.drop=["ALL"]"#));
+    }
+    details.extend(baseline::added_capabilities(pod, &["NET_BIND_SERVICE"]));
+
+    if details.is_empty() { None } else { violation("unrestricted capabilities", details.join("; ")) }
 }
 
 pub(super) fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
@@ -45,6 +51,7 @@ pub(super) fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
 
 pub(super) fn volumes(pod: &Pod<'_>) -> Option<Violation> {
     let is_allowed = |volume: &&Value| VOLUME_TYPES.iter().any(|ty| !volume[*ty].is_null());
+
     let mut names = Vec::new();
     let mut types = BTreeSet::new();
     for volume in pod.spec.items_at(&["volumes"]).iter().filter(|volume| !is_allowed(volume)) {
@@ -53,15 +60,17 @@ pub(super) fn volumes(pod: &Pod<'_>) -> Option<Violation> {
             volume.as_map().and_then(|members| members.iter().find(|(_, member)| member.as_map().is_some()));
         types.insert(source.map_or("unknown", |(ty, _)| ty.as_str()));
     }
-    let users = users("volume", &names)?;
-    let noun = plural("restricted volume type", types.len());
-    violation("restricted volume types", format!("{users} {noun} {}", quoted(types)))
+
+    let volumes_use = subject_and_verb("volume", &names)?;
+    let noun = pluralize("restricted volume type", types.len());
+    violation("restricted volume types", format!("{volumes_use} {noun} {}", join_quote(types)))
 }
 
 pub(super) fn run_as_non_root(pod: &Pod<'_>) -> Option<Violation> {
     if pod.has_user_namespace() {
         return None;
     }
+
     let detail = match pod.setters("runAsNonRoot", |flag| flag.as_bool() == Some(false)) {
         Some(setters) => format!("{setters} must not set securityContext.runAsNonRoot=false"),
         None => format!(
@@ -76,6 +85,7 @@ pub(super) fn run_as_user(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(23) || pod.has_user_namespace() {
         return None;
     }
+
     let setters = pod.setters("runAsUser", |user| user.as_int() == Some(0))?;
     violation("runAsUser=0", format!("{setters} must not set runAsUser=0"))
 }
@@ -84,6 +94,7 @@ pub(super) fn seccomp_profile(pod: &Pod<'_>) -> Option<Violation> {
     if !pod.is_since(19) || pod.is_windows() {
         return None;
     }
+
     baseline::seccomp_profile(pod).or_else(|| {
         let containers = pod.containers_without("seccompProfile")?;
         let detail = format!(r#"pod or {containers} must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost""#);

@@ -5,7 +5,7 @@ fn reasons(level: Level, minor: u64, spec: &str) -> Vec<&'static str> {
     let pod = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
     violations(Standard { level, version: Version::Minor(minor) }, &pod)
         .iter()
-        .map(|found| found.reason)
+        .map(|violation| violation.reason)
         .collect()
 }
 
@@ -15,6 +15,7 @@ fn restricted_grows_with_the_version() {
     let counts = [0, 8, 19, 22, 99].map(|minor| reasons(Level::Restricted, minor, plain).len());
     assert_eq!(counts, [1, 2, 3, 4, 4]);
     assert!(reasons(Level::Baseline, 99, plain).is_empty());
+
     let windows = r#"{"os":{"name":"windows"},"containers":[{"name":"a"}]}"#;
     assert_eq!(reasons(Level::Restricted, 24, windows).len(), 4);
     assert_eq!(reasons(Level::Restricted, 25, windows), ["runAsNonRoot != true"]);
@@ -36,6 +37,7 @@ fn details_name_the_pod_and_its_containers() {
         r#"{{"spec":{{"securityContext":{options},"containers":[{{"name":"a","securityContext":{options}}}]}}}}"#
     );
     let standard = Standard { level: Level::Baseline, version: Version::Latest };
+
     assert_eq!(
         describe(&violations(standard, &parse(pod.as_bytes()).unwrap())),
         "seLinuxOptions (pod and container \"a\" set forbidden securityContext.seLinuxOptions: type \"x\"; \
@@ -50,11 +52,13 @@ fn invalid_labels_are_enforced_as_restricted() {
         Policy::default()
             .of_namespace(&parse(format!(r#"{{"metadata":{{"labels":{labels}}}}}"#).as_bytes()).unwrap())
     };
-    let shown = |policy: Policy| Mode::ALL.map(|mode| policy.get(mode).to_string());
+    let standards = |policy: Policy| Mode::ALL.map(|mode| policy.get(mode).to_string());
+
     let (invalid, errors) = policy(r#"{"@enforce":"x","@audit":"y","@warn-version":"v1.05"}"#);
-    assert_eq!(shown(invalid), ["restricted:latest", "privileged:latest", "privileged:latest"]);
+    assert_eq!(standards(invalid), ["restricted:latest", "privileged:latest", "privileged:latest"]);
     assert_eq!(errors.len(), 3);
+
     let (valid, errors) = policy(r#"{"@enforce":"baseline","@enforce-version":"v1.30"}"#);
-    assert_eq!(shown(valid), ["baseline:v1.30", "privileged:latest", "baseline:v1.30"]);
+    assert_eq!(standards(valid), ["baseline:v1.30", "privileged:latest", "baseline:v1.30"]);
     assert!(errors.is_empty());
 }

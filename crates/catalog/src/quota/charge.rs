@@ -2,7 +2,7 @@
 
 use super::scope::Scope;
 use super::{Evaluator, EvaluatorKind, pods};
-use crate::amounts::{Amounts, plus, quantities};
+use crate::amounts::{Amounts, add_resource_list, quantities};
 use pintle_meta::{GroupResource, Object, Str, Value};
 
 /// Create or update of an object.
@@ -52,15 +52,16 @@ impl Change {
         quotas: &[&Value],
         limited: &[LimitedResource],
     ) -> Result<Vec<(usize, Amounts)>, ChargeError> {
-        let mut counting = Vec::new();
-        for (at, quota) in quotas.iter().enumerate() {
+        let mut interesting_quotas = Vec::new();
+        for (index, quota) in quotas.iter().enumerate() {
             if let Some(limits) = self.limits(quota).map_err(ChargeError::Forbidden)? {
-                counting.push((at, *quota, limits));
+                interesting_quotas.push((index, *quota, limits));
             }
         }
-        if counting.is_empty() && limited.is_empty() {
+        if interesting_quotas.is_empty() && limited.is_empty() {
             return Ok(Vec::new());
         }
+
         let usage = self.evaluator.usage(&self.object, self.now_unix_seconds);
         let negative = names(usage.iter().filter(|(_, quantity)| quantity.sign() < 0).map(|(name, _)| name));
         if !negative.is_empty() {
@@ -68,29 +69,30 @@ impl Change {
                 "quota usage is negative for resource(s): {negative}"
             )));
         }
-        let whole = self.increase(&usage, None);
-        let increase = self.increase(&usage, self.old.as_ref());
+
+        let full_usage = self.increase(&usage, None);
+        let delta_usage = self.increase(&usage, self.old.as_ref());
         // An object that enters the scopes of a quota is new to it.
-        let is_known =
+        let matched_before =
             |quota: &Value| self.old.as_ref().is_some_and(|old| self.evaluator.is_in_scopes(quota, old));
-        let is_new_to_any = counting.iter().any(|(_, quota, _)| !is_known(quota));
-        if increase.is_empty() && !is_new_to_any {
+        let is_new_to_any = interesting_quotas.iter().any(|(_, quota, _)| !matched_before(quota));
+        if delta_usage.is_empty() && !is_new_to_any {
             return Ok(Vec::new());
         }
-        self.check_coverage(
-            quotas,
-            &usage,
-            |name| counting.iter().any(|(_, _, limits)| limits.contains_key(name)),
-            limited,
-        )?;
+
+        let is_covered =
+            |name: &Str| interesting_quotas.iter().any(|(_, _, limits)| limits.contains_key(name));
+        self.check_coverage(quotas, &usage, is_covered, limited)?;
+
         let mut charged = Vec::new();
-        for (at, quota, _) in counting {
+        for (index, quota, _) in interesting_quotas {
             // A claim also pays for the extended resource of a class that does not exist yet.
             let limits = quantities(&quota["status"]["hard"]);
-            let mut requested = if is_known(quota) { increase.clone() } else { whole.clone() };
+            let mut requested = if matched_before(quota) { delta_usage.clone() } else { full_usage.clone() };
             requested.retain(|name, _| limits.contains_key(name));
             if !requested.is_empty() {
-                charged.push((at, self.add(quota, &limits, requested).map_err(ChargeError::Forbidden)?));
+                let used = self.add(quota, &limits, requested).map_err(ChargeError::Forbidden)?;
+                charged.push((index, used));
             }
         }
         Ok(charged)
@@ -103,11 +105,13 @@ impl Change {
         if limits.is_empty() || !self.evaluator.is_in_scopes(quota, &self.object) {
             return Ok(None);
         }
+
         if self.evaluator.kind == EvaluatorKind::Pods
-            && let Some(why) = pods::unspecified(&self.object, &limits, self.evaluator.gates)
+            && let Some(reason) = pods::unspecified(&self.object, &limits, self.evaluator.gates)
         {
-            return Err(format!("failed quota: {}: {why}", quota.name()));
+            return Err(format!("failed quota: {}: {reason}", quota.name()));
         }
+
         if limits.keys().any(|name| quota["status"]["used"].get(name).is_none()) {
             return Err(format!(
                 "status unknown for quota: {}, resources: {}",
@@ -118,33 +122,38 @@ impl Change {
         Ok(Some(limits))
     }
 
-    /// What `usage` has more than `old` uses.
+    /// Amounts by which `usage` exceeds that of `old`.
     fn increase(&self, usage: &Amounts, old: Option<&Value>) -> Amounts {
-        let before = old.map(|old| self.evaluator.usage(old, self.now_unix_seconds)).unwrap_or_default();
+        let old_usage = old.map(|old| self.evaluator.usage(old, self.now_unix_seconds)).unwrap_or_default();
+
         let mut increase = usage.clone();
         increase.retain(|name, quantity| {
-            before.get(name).into_iter().for_each(|before| quantity.sub(before));
+            if let Some(old_quantity) = old_usage.get(name) {
+                quantity.sub(old_quantity);
+            }
             quantity.sign() > 0
         });
         increase
     }
 
     fn add(&self, quota: &Value, limits: &Amounts, requested: Amounts) -> Result<Amounts, String> {
-        let before = quantities(&quota["status"]["used"]);
-        let mut used = before.clone();
-        plus(&mut used, &requested);
+        let old_used = quantities(&quota["status"]["used"]);
+        let mut used = old_used.clone();
+        add_resource_list(&mut used, &requested);
+
         let exceeded: Vec<&Str> =
             requested.keys().filter(|name| used.get(*name) > limits.get(*name)).collect();
         if exceeded.is_empty() || self.is_status {
             return Ok(used);
         }
-        let shown = |amounts: &Amounts| {
-            let each = exceeded.iter().filter_map(|name| Some(format!("{name}={}", amounts.get(*name)?)));
-            each.collect::<Vec<_>>().join(",")
+
+        let pretty_print = |amounts: &Amounts| {
+            let texts = exceeded.iter().filter_map(|name| Some(format!("{name}={}", amounts.get(*name)?)));
+            texts.collect::<Vec<_>>().join(",")
         };
-        let requested = shown(&requested);
-        let used = shown(&before);
-        let limited = shown(limits);
+        let requested = pretty_print(&requested);
+        let used = pretty_print(&old_used);
+        let limited = pretty_print(limits);
         Err(format!(
             "exceeded quota: {}, requested: {requested}, used: {used}, limited: {limited}",
             quota.name()
@@ -159,14 +168,19 @@ impl Change {
         is_covered: impl Fn(&Str) -> bool,
         limited: &[LimitedResource],
     ) -> Result<(), ChargeError> {
-        let own = limited.iter().filter(|limited| limited.resource == self.evaluator.resource);
-        let is_limited =
-            |name: &str| own.clone().flat_map(|own| &own.match_contains).any(|part| name.contains(part));
+        let limited_resources = limited.iter().filter(|limited| limited.resource == self.evaluator.resource);
+        let is_limited = |name: &str| {
+            limited_resources
+                .clone()
+                .flat_map(|limited| &limited.match_contains)
+                .any(|part| name.contains(part))
+        };
         let used = usage.iter().filter(|(_, quantity)| quantity.sign() > 0).map(|(name, _)| name);
         let uncovered = names(used.filter(|name| is_limited(name) && !is_covered(name)));
         if !uncovered.is_empty() {
             return Err(ChargeError::Forbidden(format!("insufficient quota to consume: {uncovered}")));
         }
+
         let selects = |scope: &Scope<'_>| self.evaluator.is_in_scope(scope, &self.object);
         let covered: Vec<&str> = quotas
             .iter()
@@ -177,6 +191,7 @@ impl Change {
         let scopes = limited.iter().flat_map(|limited| &limited.match_scopes).map(Scope::of).filter(selects);
         let uncovered: Vec<String> =
             scopes.filter(|scope| !covered.contains(&scope.name)).map(|scope| scope.to_string()).collect();
+
         if uncovered.is_empty() {
             return Ok(());
         }

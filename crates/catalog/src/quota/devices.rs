@@ -4,7 +4,7 @@
 //! Upstream: core.claimEvaluator
 
 use super::{count, pods};
-use crate::amounts::{Amounts, most, plus};
+use crate::amounts::{Amounts, add_resource_list, max_resource_list};
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::{Object, Str, Value};
 use std::collections::BTreeMap;
@@ -91,7 +91,10 @@ impl ExtendedResources {
             extended.insert(format!("requests.{IMPLICIT_PREFIX}{class}").into(), devices.clone());
             if let Some(name) = self.names.get(&class).filter(|name| !name.is_empty()) {
                 // Several classes may have one name.
-                plus(&mut extended, &Amounts::from([(format!("requests.{name}").into(), devices.clone())]));
+                add_resource_list(
+                    &mut extended,
+                    &Amounts::from([(format!("requests.{name}").into(), devices.clone())]),
+                );
             }
             usage.insert(format!("{class}{CLASS_SUFFIX}").into(), devices);
         }
@@ -102,8 +105,8 @@ impl ExtendedResources {
 
         let counted = exemption_key(claim).and_then(|key| self.counted.get(&key));
         for (name, mut devices) in extended {
-            if let Some(of_pod) = counted.and_then(|counted| counted.get(&name)) {
-                devices.sub(of_pod);
+            if let Some(pod_usage) = counted.and_then(|counted| counted.get(&name)) {
+                devices.sub(pod_usage);
             }
             if devices.sign() > 0 {
                 usage.insert(name, devices);
@@ -122,16 +125,16 @@ fn devices_by_class(claim: &Value) -> Amounts {
 
         // Any of the alternatives may be chosen.
         let alternatives = request.items_at(&["firstAvailable"]).iter().chain(exactly);
-        let mut worst = Amounts::new();
+        let mut max_devices = Amounts::new();
         for requested in alternatives.filter(|requested| !requested.is_null()) {
             let devices = match requested.text_at(&["allocationMode"]) {
                 "All" => DEVICES_MAX,
                 _ => requested["count"].as_int().unwrap_or_default(),
             };
             let class = requested.text_at(&["deviceClassName"]);
-            most(&mut worst, &Amounts::from([(class.into(), count(devices))]));
+            max_resource_list(&mut max_devices, &Amounts::from([(class.into(), count(devices))]));
         }
-        plus(&mut sum, &worst);
+        add_resource_list(&mut sum, &max_devices);
     }
     sum
 }

@@ -14,7 +14,7 @@ mod tests;
 pub use charge::{Change, ChargeError, LimitedResource};
 pub use devices::ExtendedResources;
 
-use crate::amounts::{Amounts, plus};
+use crate::amounts::{Amounts, add_resource_list};
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::quantity::Format;
 use pintle_meta::{GroupResource, Quantity, Str, Value};
@@ -84,14 +84,17 @@ impl Evaluator {
 
     /// Whether objects of the resource use what a quota limits under this name.
     pub fn measures(&self, name: &str) -> bool {
-        self.is_count(name)
-            || match self.kind {
-                EvaluatorKind::Pods => pods::measures(name),
-                EvaluatorKind::Services => services::NAMES.contains(&name),
-                EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
-                EvaluatorKind::DeviceClaims => self.extended.measures(name),
-                EvaluatorKind::CountOnly => false,
-            }
+        if self.is_count(name) {
+            return true;
+        }
+
+        match self.kind {
+            EvaluatorKind::Pods => pods::measures(name),
+            EvaluatorKind::Services => services::NAMES.contains(&name),
+            EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
+            EvaluatorKind::DeviceClaims => self.extended.measures(name),
+            EvaluatorKind::CountOnly => false,
+        }
     }
 
     /// Whether only the number of objects matters, so that they need not be decoded.
@@ -108,6 +111,7 @@ impl Evaluator {
             EvaluatorKind::DeviceClaims => self.extended.usage(object),
             EvaluatorKind::CountOnly => Amounts::new(),
         };
+
         usage.insert(format!("count/{}", self.resource).into(), count(1));
         if self.is_count(&self.resource.resource) {
             usage.insert(self.resource.resource.clone(), count(1));
@@ -120,7 +124,7 @@ impl Evaluator {
         if self.is_in_scopes(quota, object) {
             let mut usage = self.usage(object, now_unix_seconds);
             usage.retain(|name, _| used.contains_key(name));
-            plus(used, &usage);
+            add_resource_list(used, &usage);
         }
     }
 

@@ -3,7 +3,7 @@
 use super::count;
 use super::devices::IMPLICIT_PREFIX;
 use super::scope::Scope;
-use crate::amounts::{Amounts, most, plus, quantities, total};
+use crate::amounts::{Amounts, add_resource_list, aggregate, max_resource_list, quantities};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
@@ -18,7 +18,7 @@ const REQUIRED: [&str; 6] =
 
 pub(super) fn measures(name: &str) -> bool {
     match (name.strip_prefix("requests."), name.strip_prefix("limits.")) {
-        (Some(requested), _) => is_standard(requested) || is_extended(requested),
+        (Some(requested), _) => is_standard(requested) || is_extended_resource_name_for_quota(requested),
         (_, Some(limited)) => COMPUTE.contains(&limited),
         _ => name == "pods" || is_standard(name),
     }
@@ -28,7 +28,7 @@ fn is_standard(name: &str) -> bool {
     COMPUTE.contains(&name) || name.starts_with("hugepages-")
 }
 
-fn is_extended(name: &str) -> bool {
+fn is_extended_resource_name_for_quota(name: &str) -> bool {
     name.starts_with(IMPLICIT_PREFIX) || (name.contains('/') && !name.contains("kubernetes.io/"))
 }
 
@@ -37,25 +37,30 @@ pub(super) fn usage(pod: &Value, now_unix_seconds: i64, gates: FeatureGates) -> 
     if has_ended(pod, now_unix_seconds) {
         return Amounts::new();
     }
+
     let mut requests = effective(pod, "requests", gates);
     let mut limits = effective(pod, "limits", gates);
+
     let mut overhead = quantities(&pod["spec"]["overhead"]);
-    plus(&mut requests, &overhead);
+    add_resource_list(&mut requests, &overhead);
     // A resource without a limit stays unlimited.
     overhead.retain(|name, _| limits.get(name).is_some_and(|limit| !limit.is_zero()));
-    plus(&mut limits, &overhead);
-    let mut usage = by_quota_name(requests, limits);
+    add_resource_list(&mut limits, &overhead);
+
+    let mut usage = pod_compute_usage(requests, limits);
     usage.insert("pods".into(), count(1));
     usage
 }
 
 /// Whether the pod has finished, or its node has failed to stop it in time. Upstream: core.QuotaV1Pod
 fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
-    let deleted = pod.deletion_timestamp().and_then(|text| Time::parse(text).ok());
-    let end =
-        deleted.zip(pod.deletion_grace_period_seconds()).map(|(at, grace)| at.unix().saturating_add(grace));
-    matches!(pod.text_at(&["status", "phase"]), "Failed" | "Succeeded")
-        || end.is_some_and(|end| now_unix_seconds > end)
+    let is_terminal = matches!(pod.text_at(&["status", "phase"]), "Failed" | "Succeeded");
+
+    let deletion_time = pod.deletion_timestamp().and_then(|text| Time::parse(text).ok());
+    let grace_period = pod.deletion_grace_period_seconds();
+    let deadline = deletion_time.zip(grace_period).map(|(time, grace)| time.unix().saturating_add(grace));
+
+    is_terminal || deadline.is_some_and(|deadline| now_unix_seconds > deadline)
 }
 
 /// Requests or limits of the whole pod. While a container is resized, the higher of its old and new values count.
@@ -80,20 +85,21 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> Amounts {
         }
     }
 
-    let mut amounts = total(spec, |container| {
-        let wanted = quantities(&container["resources"][list]);
-        let Some(status) = statuses.get(container.text_at(&["name"])) else { return wanted };
+    let mut amounts = aggregate(spec, |container| {
+        let desired = quantities(&container["resources"][list]);
+        let Some(status) = statuses.get(container.text_at(&["name"])) else { return desired };
 
-        let mut amounts = if is_infeasible { Amounts::new() } else { wanted };
-        most(&mut amounts, &quantities(&status["resources"][list]));
+        let mut amounts = if is_infeasible { Amounts::new() } else { desired };
+        max_resource_list(&mut amounts, &quantities(&status["resources"][list]));
         if list == "requests" {
-            most(&mut amounts, &quantities(&status["allocatedResources"]));
+            max_resource_list(&mut amounts, &quantities(&status["allocatedResources"]));
         }
         amounts
     });
+
     if gates.is_enabled(Gate::PodLevelResources) {
-        amounts
-            .extend(quantities(&spec["resources"][list]).into_iter().filter(|(name, _)| is_pod_level(name)));
+        let pod_level = quantities(&spec["resources"][list]);
+        amounts.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
     }
     amounts
 }
@@ -103,16 +109,17 @@ fn is_pod_level(name: &str) -> bool {
 }
 
 /// Upstream: core.podComputeUsageHelper
-fn by_quota_name(requests: Amounts, limits: Amounts) -> Amounts {
+fn pod_compute_usage(requests: Amounts, limits: Amounts) -> Amounts {
     let mut usage = Amounts::new();
     for (name, quantity) in requests {
-        if is_standard(&name) || is_extended(&name) {
+        if is_standard(&name) || is_extended_resource_name_for_quota(&name) {
             usage.insert(format!("requests.{name}").into(), quantity.clone());
         }
         if is_standard(&name) {
             usage.insert(name, quantity);
         }
     }
+
     let limits = limits.into_iter().filter(|(name, _)| COMPUTE.contains(&name.as_str()));
     usage.extend(limits.map(|(name, quantity)| (Str::from(format!("limits.{name}")), quantity)));
     usage
@@ -121,21 +128,24 @@ fn by_quota_name(requests: Amounts, limits: Amounts) -> Amounts {
 /// Error for containers that lack a value for a limited resource. Upstream: core.podEvaluator.Constraints
 pub(super) fn unspecified(pod: &Value, limited: &Amounts, gates: FeatureGates) -> Option<String> {
     let spec = &pod["spec"];
-    let of_pod = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
-    let has_pod_level = of_pod.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name));
+    let pod_level = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
+    let has_pod_level = pod_level.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name));
     if has_pod_level && gates.is_enabled(Gate::PodLevelResources) {
         return None;
     }
-    let missing = REQUIRED.into_iter().filter(|name| limited.contains_key(*name)).filter_map(|name| {
+
+    let mut missing = Vec::new();
+    for name in REQUIRED.into_iter().filter(|name| limited.contains_key(*name)) {
         let (list, resource) = name.split_once('.').unwrap_or(("requests", name));
         let containers = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items_at(&[list]));
         let without = containers.filter(|container| container["resources"][list].get(resource).is_none());
         let names: BTreeSet<&str> = without.map(|container| container.text_at(&["name"])).collect();
-        (!names.is_empty()).then(|| format!("{name} for: {}", Vec::from_iter(names).join(",")))
-    });
-    missing
-        .reduce(|first, second| format!("{first}; {second}"))
-        .map(|missing| format!("must specify {missing}"))
+        if !names.is_empty() {
+            missing.push(format!("{name} for: {}", Vec::from_iter(names).join(",")));
+        }
+    }
+
+    if missing.is_empty() { None } else { Some(format!("must specify {}", missing.join("; "))) }
 }
 
 pub(super) fn is_terminating(pod: &Value) -> bool {
@@ -147,18 +157,19 @@ pub(super) fn is_in_scope(scope: &Scope<'_>, pod: &Value, gates: FeatureGates) -
         "" => quality_of_service(pod, gates) == "BestEffort",
         class => class == "BestEffort",
     };
+
     match scope.name {
         "Terminating" => is_terminating(pod),
         "NotTerminating" => !is_terminating(pod),
         "BestEffort" => is_best_effort(),
         "NotBestEffort" => !is_best_effort(),
         "PriorityClass" => scope.selects(pod.text_at(&["spec", "priorityClassName"])),
-        "CrossNamespacePodAffinity" => has_affinity_across_namespaces(pod),
+        "CrossNamespacePodAffinity" => uses_cross_namespace_pod_affinity(pod),
         _ => false,
     }
 }
 
-fn has_affinity_across_namespaces(pod: &Value) -> bool {
+fn uses_cross_namespace_pod_affinity(pod: &Value) -> bool {
     ["podAffinity", "podAntiAffinity"].into_iter().any(|kind| {
         let affinity = &pod["spec"]["affinity"][kind];
         let preferred = affinity.items_at(&["preferredDuringSchedulingIgnoredDuringExecution"]).iter();

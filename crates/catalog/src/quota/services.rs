@@ -16,6 +16,7 @@ pub(super) fn usage(service: &Value) -> Amounts {
         "LoadBalancer" | "NodePort" => ports.len(),
         _ => 0,
     };
+
     let numbers = [i64::from(ty == "LoadBalancer"), i64::try_from(node_ports).unwrap_or(i64::MAX)];
     NAMES.into_iter().zip(numbers).map(|(name, number)| (name.into(), count(number))).collect()
 }

@@ -14,9 +14,10 @@ fn change(group: &str, resource: &str, object: &str, old: Option<&str>) -> Chang
 fn charged(change: &Change, spec: &str, name: &str, hard: &str, used: &str) -> String {
     let status = format!(r#"{{"hard":{{"{name}":"{hard}"}},"used":{{"{name}":"{used}"}}}}"#);
     let quota = json(&format!(r#"{{"metadata":{{"name":"q"}},"spec":{spec},"status":{status}}}"#));
+
     match change.charge(&[&quota], &[]) {
         Ok(charged) => charged.first().map_or("free".to_owned(), |(_, used)| used[name].to_string()),
-        Err(ChargeError::Forbidden(why) | ChargeError::UncoveredScopes(why)) => why,
+        Err(ChargeError::Forbidden(message) | ChargeError::UncoveredScopes(message)) => message,
     }
 }
 
@@ -26,6 +27,7 @@ fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
         "initContainers":[{"resources":{"requests":{"cpu":"5"}}}],
         "containers":[{"resources":{"requests":{"cpu":"2","a.io/gpu":"1"},"limits":{"cpu":"3"}}}]}}"#;
     let pod = change("", "pods", pod, None);
+
     assert_eq!(
         String::from_utf8(to_json(&to_document(&pod.evaluator.usage(&pod.object, 0)))).unwrap(),
         r#"{"count/pods":"1","cpu":"6","limits.cpu":"4","memory":"1Mi","pods":"1","requests.a.io/gpu":"1","requests.cpu":"6","requests.memory":"1Mi"}"#
@@ -37,6 +39,7 @@ fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
 fn updates_pay_the_increase_and_status_is_never_rejected() {
     let claim = |size: &str| format!(r#"{{"spec":{{"resources":{{"requests":{{"storage":"{size}"}}}}}}}}"#);
     let grown = change("", "persistentvolumeclaims", &claim("3Gi"), Some(&claim("1Gi")));
+
     assert_eq!(charged(&grown, "{}", "requests.storage", "4Gi", "2Gi"), "4Gi");
     assert_eq!(
         charged(&grown, "{}", "requests.storage", "4Gi", "3Gi"),
@@ -74,8 +77,9 @@ fn limited_resources_need_a_quota() {
         match_contains: Vec::new(),
         match_scopes: vec![scope],
     }];
-    let why = "insufficient quota to match these scopes: [{PriorityClass In [high]}]";
-    assert_eq!(pod.charge(&[], &limited), Err(ChargeError::UncoveredScopes(why.to_owned())));
+
+    let message = "insufficient quota to match these scopes: [{PriorityClass In [high]}]";
+    assert_eq!(pod.charge(&[], &limited), Err(ChargeError::UncoveredScopes(message.to_owned())));
     assert_eq!(pod.charge(&[&json(r#"{"spec":{"scopes":["PriorityClass"]}}"#)], &limited), Ok(Vec::new()));
 }
 
@@ -117,6 +121,7 @@ fn device_claim(name: &str) -> Change {
             "spec":{{"devices":{{"requests":[{{"exactly":{{"deviceClassName":"a","count":3}}}}]}}}}}}"#
     );
     let mut claim = change("resource.k8s.io", "resourceclaims", &claim, None);
+
     let class = json(r#"{"metadata":{"name":"a"},"spec":{"extendedResourceName":"a.io/gpu"}}"#);
     claim.evaluator.extended_resources().unwrap().add_class(&class);
     claim
@@ -132,6 +137,7 @@ fn devices_count_under_all_names_of_their_class() {
     ] {
         assert_eq!(charged(&claim, "{}", name, "4", "1"), "4", "{name}");
     }
+
     for name in
         ["requests.deviceclass.resource.kubernetes.io/b", "requests.b.io/gpu", "a.io/gpu", "requests."]
     {
