@@ -2,6 +2,7 @@
 
 use pintle_meta::Value;
 use pintle_meta::time::{Duration, MicroTime, Time, human_duration};
+use std::collections::BTreeSet;
 
 /// Time since `time` in kubectl's format; `<unknown>` if it is not set.
 pub(crate) fn age(time: Option<&Value>, now_unix_seconds: i64) -> String {
@@ -42,6 +43,11 @@ pub(crate) fn flag_at(object: &Value, path: &[&str]) -> bool {
     object.at(path).and_then(Value::as_bool).unwrap_or_default()
 }
 
+/// Value at `path`; `None` if it is missing or null.
+pub(crate) fn non_null_at<'a>(object: &'a Value, path: &[&str]) -> Option<&'a Value> {
+    object.at(path).filter(|value| !value.is_null())
+}
+
 /// Whether the value at `path` exists and is not null.
 pub(crate) fn is_set(object: &Value, path: &[&str]) -> bool {
     object.at(path).is_some_and(|value| !value.is_null())
@@ -60,6 +66,13 @@ pub(crate) fn shortened(texts: &[&str], max: usize) -> String {
 
     let text = texts.join(",");
     if text.is_empty() { "<unset>".to_owned() } else { text }
+}
+
+/// Addresses or host names of the `ingress` entries of a load balancer, sorted and without duplicates.
+pub(crate) fn load_balancer_addresses(ingress: &[Value]) -> String {
+    let addresses = ingress.iter().map(|entry| non_empty_or(entry, &["ip"], entry.text_at(&["hostname"])));
+    let addresses: BTreeSet<&str> = addresses.filter(|address| !address.is_empty()).collect();
+    Vec::from_iter(addresses).join(",")
 }
 
 /// Whether the object has this annotation with this value.

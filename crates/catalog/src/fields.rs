@@ -58,6 +58,14 @@ pub fn set_at(ty: &Struct, object: &mut Value, path: &[&str], value: impl Into<V
     }
 }
 
+/// Sets the value at `path`, and creates its parents. Unlike [`set_at`], it does not keep the order of the fields: the
+/// caller of a conversion restores that.
+pub(crate) fn put(object: &mut Value, path: &[&str], value: impl Into<Value>) {
+    if let Some(entry) = object.entry_at(path) {
+        *entry = value.into();
+    }
+}
+
 /// Sets a key of a map, which is sorted by key.
 fn insert(map: &mut Value, path: &[&str], value: Value) {
     if let (Value::Map(map), [key]) = (map, path) {

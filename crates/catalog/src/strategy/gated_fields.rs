@@ -37,7 +37,6 @@ impl GatedFields {
 
     /// Whether a write of `object` loses a field.
     pub(super) fn drops_from(&self, object: &Value, old: Option<&Value>, gates: FeatureGates) -> bool {
-        let has_any = |value: &Value, paths: &[&str]| paths.iter().any(|path| has(value, path));
         if gates.is_enabled(self.gate) {
             return false;
         }
@@ -48,6 +47,8 @@ impl GatedFields {
         if is_shared && self.evidence == self.paths {
             return false;
         }
+
+        let has_any = |value: &Value, paths: &[&str]| paths.iter().any(|path| has(value, path));
         has_any(object, self.paths) && !old.is_some_and(|old| has_any(old, self.evidence))
     }
 }
@@ -92,6 +93,7 @@ pub(super) fn has(value: &Value, path: &str) -> bool {
     if let Some(name) = step.strip_suffix('?') {
         return has(value.get(name).unwrap_or(value), rest);
     }
+
     match (step, value) {
         ("*", Value::List(items)) => items.iter().any(|item| has(item, rest)),
         ("*", Value::Map(map)) => map.values().any(|item| has(item, rest)),
@@ -113,7 +115,7 @@ pub(super) fn has(value: &Value, path: &str) -> bool {
 /// texts.
 fn split(text: &str, separator: u8) -> (&str, &str) {
     match text.bytes().position(|byte| byte == separator) {
-        Some(at) => (&text[..at], &text[at + 1..]),
+        Some(index) => (&text[..index], &text[index + 1..]),
         None => (text, ""),
     }
 }
@@ -129,8 +131,10 @@ pub(super) fn remove(value: &mut Value, path: &str) {
 
     let names = step.trim_end_matches('?');
     if step.ends_with('?') && value.get(names).is_none() {
-        return remove(value, rest);
+        remove(value, rest);
+        return;
     }
+
     match value {
         Value::List(items) => items.make_mut().iter_mut().for_each(|item| remove(item, rest)),
         Value::Map(map) => {
@@ -157,7 +161,7 @@ mod tests {
         parse(text.as_bytes()).unwrap()
     }
 
-    fn written(table: &[GatedFields], old: Option<&str>, is_enabled: bool) -> Value {
+    fn after_write(table: &[GatedFields], old: Option<&str>, is_enabled: bool) -> Value {
         let mut object = json(SENT);
         let gates = FeatureGates::default().with(Gate::HPAScaleToZero, is_enabled);
         drop_gated(table, &mut object, old.map(json).as_ref(), gates);
@@ -166,9 +170,9 @@ mod tests {
 
     #[test]
     fn fields_are_dropped_only_while_the_gate_is_off() {
-        assert_eq!(written(&FIELDS, None, true), json(SENT));
-        assert_eq!(written(&FIELDS, None, false), json(DROPPED));
-        assert_eq!(written(&FIELDS, Some(DROPPED), false), json(DROPPED));
+        assert_eq!(after_write(&FIELDS, None, true), json(SENT));
+        assert_eq!(after_write(&FIELDS, None, false), json(DROPPED));
+        assert_eq!(after_write(&FIELDS, Some(DROPPED), false), json(DROPPED));
     }
 
     #[test]
@@ -183,10 +187,10 @@ mod tests {
 
     #[test]
     fn stored_values_survive_a_gate_that_is_turned_off() {
-        assert_eq!(written(&FIELDS, Some(r#"{"map":{"x":{"a":false}}}"#), false), json(SENT));
+        assert_eq!(after_write(&FIELDS, Some(r#"{"map":{"x":{"a":false}}}"#), false), json(SENT));
 
         let by_other = [FIELDS[0].kept_by(&["other"])];
-        assert_eq!(written(&by_other, Some(DROPPED), false), json(SENT));
-        assert_eq!(written(&by_other, Some(r#"{"list":[{"a":1}]}"#), false), json(DROPPED));
+        assert_eq!(after_write(&by_other, Some(DROPPED), false), json(SENT));
+        assert_eq!(after_write(&by_other, Some(r#"{"list":[{"a":1}]}"#), false), json(DROPPED));
     }
 }

@@ -7,20 +7,27 @@ pub(super) fn pull_policy(image: &str) -> &'static str {
 
 /// Tag of an image; `latest` if it has neither tag nor digest, `None` if the reference is invalid.
 fn tag(image: &str) -> Option<&str> {
+    // 64 hexadecimal digits are the ID of an image, which is not a reference.
     if image.len() == 64 && image.bytes().all(|byte| matches!(byte, b'a'..=b'f' | b'0'..=b'9')) {
         return None;
     }
-    let (named, digest) =
-        image.split_once('@').map_or((image, None), |(named, digest)| (named, Some(digest)));
-    let (domain, rest) = split_domain(named);
+
+    let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
+    let (domain, rest) = split_domain(name);
     let (path, tag) = rest.split_once(':').map_or((rest, None), |(path, tag)| (path, Some(tag)));
+
     let length = domain.unwrap_or(IMPLIED_DOMAIN).len() + 1 + path.len();
-    let sound = domain.is_none_or(is_domain)
+    let is_valid = domain.is_none_or(is_domain)
         && length <= NAME_MAX
         && path.split('/').all(is_component)
         && tag.is_none_or(is_tag)
         && digest.is_none_or(is_digest);
-    sound.then(|| tag.unwrap_or(if digest.is_some() { "" } else { "latest" }))
+    if !is_valid {
+        return None;
+    }
+
+    let default_tag = if digest.is_some() { "" } else { "latest" };
+    Some(tag.unwrap_or(default_tag))
 }
 
 /// Default domain.
@@ -29,61 +36,66 @@ const IMPLIED_DOMAIN: &str = "docker.io";
 const NAME_MAX: usize = 255;
 
 /// The first part is a domain if it has a dot, a port or uppercase letters, or is `localhost`.
-fn split_domain(named: &str) -> (Option<&str>, &str) {
-    match named.split_once('/') {
+fn split_domain(name: &str) -> (Option<&str>, &str) {
+    match name.split_once('/') {
         Some((first, rest))
             if first.contains(['.', ':']) || first == "localhost" || first.to_lowercase() != first =>
         {
             (Some(first), rest)
         }
-        _ => (None, named),
+        _ => (None, name),
     }
 }
 
 fn is_domain(text: &str) -> bool {
     let (host, port) = match text.rfind(':') {
-        Some(at) if !text.ends_with(']') => (&text[..at], Some(&text[at + 1..])),
+        Some(index) if !text.ends_with(']') => (&text[..index], Some(&text[index + 1..])),
         _ => (text, None),
     };
-    let digits = |port: &str| !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
-    let label = |label: &str| {
-        let inner = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-        !label.is_empty() && label.bytes().all(inner) && !label.starts_with('-') && !label.ends_with('-')
+
+    let is_port = |port: &str| !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
+    let is_label = |label: &str| {
+        let is_label_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        !label.is_empty()
+            && label.bytes().all(is_label_byte)
+            && !label.starts_with('-')
+            && !label.ends_with('-')
     };
-    let address = |host: &str| {
+    let is_ipv6_address = |host: &str| {
         let inside = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         inside.is_some_and(|inside| inside.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b':'))
     };
-    port.is_none_or(digits) && (address(host) || host.split('.').all(label))
+
+    port.is_none_or(is_port) && (is_ipv6_address(host) || host.split('.').all(is_label))
 }
 
 /// Lowercase letters and digits, separated by `.`, `_`, `__` or dashes.
 fn is_component(text: &str) -> bool {
-    let plain = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-    let separators = text.as_bytes().split(plain).filter(|run| !run.is_empty());
-    let ends = [text.bytes().next(), text.bytes().next_back()];
-    ends.iter().all(|end| end.as_ref().is_some_and(plain))
-        && separators
-            .into_iter()
-            .all(|run| matches!(run, b"." | b"_" | b"__") || run.iter().all(|byte| *byte == b'-'))
+    let is_alphanumeric = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+    let is_separator =
+        |run: &[u8]| matches!(run, b"." | b"_" | b"__") || run.iter().all(|byte| *byte == b'-');
+
+    let bytes = text.as_bytes();
+    bytes.first().is_some_and(is_alphanumeric)
+        && bytes.last().is_some_and(is_alphanumeric)
+        && bytes.split(is_alphanumeric).filter(|run| !run.is_empty()).all(is_separator)
 }
 
 fn is_tag(text: &str) -> bool {
-    let word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+    let is_word_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     text.len() <= 128
-        && text.bytes().next().is_some_and(word)
-        && text.bytes().all(|byte| word(byte) || matches!(byte, b'.' | b'-'))
+        && text.bytes().next().is_some_and(is_word_byte)
+        && text.bytes().all(|byte| is_word_byte(byte) || matches!(byte, b'.' | b'-'))
 }
 
 fn is_digest(text: &str) -> bool {
-    let length = match text.split_once(':') {
-        Some(("sha256", _)) => 64,
-        Some(("sha384", _)) => 96,
-        Some(("sha512", _)) => 128,
+    let (length, value) = match text.split_once(':') {
+        Some(("sha256", value)) => (64, value),
+        Some(("sha384", value)) => (96, value),
+        Some(("sha512", value)) => (128, value),
         _ => return false,
     };
-    let hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-    text.split_once(':').is_some_and(|(_, value)| value.len() == length && value.bytes().all(hex))
+    value.len() == length && value.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 #[cfg(test)]

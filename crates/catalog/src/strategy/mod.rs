@@ -47,7 +47,7 @@ pub fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy>
 
 /// Strategy of a kind.
 pub fn of(group: &str, kind: &str) -> Box<dyn Strategy> {
-    let found = match group {
+    let strategy = match group {
         "" => core::of(kind),
         "admissionregistration.k8s.io" => admissionregistration::of(kind),
         "apiextensions.k8s.io" => apiextensions::of(kind),
@@ -70,5 +70,5 @@ pub fn of(group: &str, kind: &str) -> Box<dyn Strategy> {
         "storagemigration.k8s.io" => storagemigration::of(kind),
         _ => None,
     };
-    found.unwrap_or_else(|| Box::new(DefaultStrategy))
+    strategy.unwrap_or_else(|| Box::new(DefaultStrategy))
 }

@@ -80,14 +80,15 @@ mod tests {
     #[test]
     fn drops_disabled_fields_unless_old_object_has_them() {
         let spec = parse(SPEC.as_bytes()).unwrap();
-        let mut made = spec.clone();
-        drop_disabled(&mut made, None, &[], FeatureGates::default());
+        let mut created = spec.clone();
+        drop_disabled(&mut created, None, &[], FeatureGates::default());
         assert_eq!(
-            String::from_utf8(to_json(&made)).unwrap(),
+            String::from_utf8(to_json(&created)).unwrap(),
             r#"{"containers":[{}],"volumes":[{"projected":{"sources":[{}]}}]}"#
         );
-        let mut kept = spec.clone();
-        drop_disabled(&mut kept, Some(&spec), &[], FeatureGates::default());
-        assert_eq!(kept, spec);
+
+        let mut updated = spec.clone();
+        drop_disabled(&mut updated, Some(&spec), &[], FeatureGates::default());
+        assert_eq!(updated, spec);
     }
 }

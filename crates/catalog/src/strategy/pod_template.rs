@@ -45,19 +45,27 @@ pub(super) fn default_template(object: &mut Value, path: &[&str]) {
 /// Sets the defaults of the pod spec at `path` that depend on other fields.
 pub(super) fn default_spec(object: &mut Value, path: &[&str]) {
     let Some(spec) = object.at(path) else { return };
-    let volumes = has_incomplete_volume(spec);
+    let has_incomplete_volume = has_incomplete_volume(spec);
     let account = account_to_set(spec);
-    let containers = CONTAINERS.map(|list| spec.items_at(&[list]).iter().any(lacks_policy));
-    if !volumes && account.is_none() && containers == [false; 3] {
+    let is_incomplete = CONTAINERS.map(|list| spec.items_at(&[list]).iter().any(lacks_policy));
+    // Editing copies shared values, so a spec that has all defaults is left alone.
+    if !has_incomplete_volume && account.is_none() && is_incomplete == [false; 3] {
         return;
     }
+
     let Some(spec) = at_mut(object, path) else { return };
-    if volumes {
+    if has_incomplete_volume {
         items_mut(spec, &["volumes"]).iter_mut().for_each(default_volume);
     }
-    for (list, _) in CONTAINERS.iter().zip(containers).filter(|(_, incomplete)| *incomplete) {
-        items_mut(spec, &[list]).iter_mut().for_each(|container| default_policy(container, list));
+
+    for (list, is_incomplete) in CONTAINERS.into_iter().zip(is_incomplete) {
+        if is_incomplete {
+            for container in items_mut(spec, &[list]) {
+                default_policy(container, list);
+            }
+        }
     }
+
     if let Some(account) = account {
         let ty = definition("io.k8s.api.core.v1.PodSpec");
         set(ty, spec, "serviceAccountName", account.clone());
@@ -71,6 +79,7 @@ pub(super) fn drop_outdated(object: &mut Value, path: &[&str]) {
     if !annotations.is_some_and(|map| OUTDATED.iter().any(|key| map.contains_key(key))) {
         return;
     }
+
     let Some(Value::Map(meta)) = at_mut(object, path) else { return };
     if let Some(Value::Map(annotations)) = meta.get_mut("annotations") {
         annotations.retain(|key, _| !OUTDATED.contains(&key));
@@ -92,9 +101,13 @@ pub(super) fn names_and_images(spec: Option<&Value>) -> [Value; 2] {
 /// `serviceAccount` is a deprecated alias of `serviceAccountName`; both have the same value.
 fn account_to_set(spec: &Value) -> Option<Value> {
     let name = spec.text_at(&["serviceAccountName"]);
-    let old = spec.text_at(&["serviceAccount"]);
-    let wanted = if name.is_empty() { old } else { name };
-    (name != old).then(|| wanted.into())
+    let alias = spec.text_at(&["serviceAccount"]);
+    if name == alias {
+        return None;
+    }
+
+    let account = if name.is_empty() { alias } else { name };
+    Some(account.into())
 }
 
 fn has_incomplete_volume(spec: &Value) -> bool {
@@ -113,6 +126,7 @@ fn default_volume(volume: &mut Value) {
     if is_without_source(volume) {
         set(definition("io.k8s.api.core.v1.Volume"), volume, "emptyDir", Value::map());
     }
+
     if lacks_image_policy(volume)
         && let Some(image) = at_mut(volume, &["image"])
     {
@@ -143,7 +157,7 @@ mod tests {
 
     #[test]
     fn defaults_are_idempotent() {
-        for (spec, completed) in [
+        for (spec, expected) in [
             (r#"{}"#, r#"{}"#),
             (r#"{"volumes":[{"name":"a"}]}"#, r#"{"volumes":[{"name":"a","emptyDir":{}}]}"#),
             (
@@ -170,7 +184,7 @@ mod tests {
             let mut object = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
             for _ in 0..2 {
                 default_spec(&mut object, &["spec"]);
-                assert_eq!(String::from_utf8(to_json(&object["spec"])).unwrap(), completed);
+                assert_eq!(String::from_utf8(to_json(&object["spec"])).unwrap(), expected);
             }
         }
     }

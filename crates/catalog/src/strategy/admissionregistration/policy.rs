@@ -1,5 +1,6 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
+use crate::cells::non_null_at;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -9,9 +10,11 @@ pub(super) struct Policy;
 
 impl Strategy for Policy {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let kind = object.at(&["spec", "paramKind"]).filter(|kind| !kind.is_null());
-        let kind = kind.map(|kind| format!("{}/{}", kind.text_at(&["apiVersion"]), kind.text_at(&["kind"])));
-        vec![kind.unwrap_or_else(|| "<unset>".to_owned()).into()]
+        let param_kind = match non_null_at(object, &["spec", "paramKind"]) {
+            Some(kind) => format!("{}/{}", kind.text_at(&["apiVersion"]), kind.text_at(&["kind"])),
+            None => "<unset>".to_owned(),
+        };
+        vec![param_kind.into()]
     }
 }
 

@@ -10,21 +10,21 @@ pub(super) struct PolicyBinding;
 
 impl Strategy for PolicyBinding {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let reference = object.at(&["spec", "paramRef"]);
-        vec![reference.and_then(parameters).unwrap_or_else(|| "<unset>".to_owned()).into()]
+        let param_ref = object.at(&["spec", "paramRef"]);
+        vec![param_ref.and_then(format_param_ref).unwrap_or_else(|| "<unset>".to_owned()).into()]
     }
 }
 
 /// `namespace/name`, `*/name` if the namespace is that of the request, or the selector as Go prints it.
-fn parameters(reference: &Value) -> Option<String> {
-    match (reference.text_at(&["namespace"]), reference.text_at(&["name"])) {
-        (_, "") => reference.get("selector").filter(|selector| !selector.is_null()).map(go_text),
+fn format_param_ref(param_ref: &Value) -> Option<String> {
+    match (param_ref.text_at(&["namespace"]), param_ref.text_at(&["name"])) {
+        (_, "") => param_ref.get("selector").filter(|selector| !selector.is_null()).map(format_selector),
         ("", name) => Some(format!("*/{name}")),
         (namespace, name) => Some(format!("{namespace}/{name}")),
     }
 }
 
-fn go_text(selector: &Value) -> String {
+fn format_selector(selector: &Value) -> String {
     let labels: BTreeMap<&str, &str> = selector
         .get("matchLabels")
         .and_then(Value::as_map)
@@ -33,14 +33,16 @@ fn go_text(selector: &Value) -> String {
         .map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
         .collect();
     let labels: String = labels.iter().map(|(key, value)| format!("{key}: {value},")).collect();
-    let expressions: String = selector.items_at(&["matchExpressions"]).iter().map(go_requirement).collect();
+    let expressions: String =
+        selector.items_at(&["matchExpressions"]).iter().map(format_requirement).collect();
+
     format!(
         "&LabelSelector{{MatchLabels:map[string]string{{{labels}}},\
          MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
     )
 }
 
-fn go_requirement(requirement: &Value) -> String {
+fn format_requirement(requirement: &Value) -> String {
     let values: Vec<&str> =
         requirement.items_at(&["values"]).iter().map(|value| value.as_str().unwrap_or_default()).collect();
     format!(

@@ -22,6 +22,7 @@ impl Strategy for CustomResourceDefinition {
                 "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.{version}.{name}"
             ))
         };
+
         if let Some(spec) = object.as_map_mut().and_then(|object| object.get_mut("spec")) {
             if version == "v1beta1" {
                 convert::default_v1beta1(spec, ty("CustomResourceDefinitionSpec"));
@@ -30,6 +31,7 @@ impl Strategy for CustomResourceDefinition {
                 default_names(names, ty("CustomResourceDefinitionNames"));
             }
         }
+
         if object.items_at(&["status", "storedVersions"]).is_empty() {
             add_stored_version(object);
         }
@@ -73,13 +75,14 @@ impl Strategy for CustomResourceDefinition {
             finalizers.push(CLEANUP.to_owned());
         }
         object.set_finalizers(finalizers.iter().map(String::as_str));
-        let since = object.deletion_timestamp().unwrap_or_default().to_owned();
+
+        let deletion_time = object.deletion_timestamp().unwrap_or_default().to_owned();
         let pending = (
             "True",
             "InstanceDeletionPending",
             "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon",
         );
-        set_condition(object, "Terminating", pending, &since);
+        set_condition(object, "Terminating", pending, &deletion_time);
     }
 
     /// The first delete adds the finalizer.
@@ -102,12 +105,12 @@ impl Strategy for CustomResourceDefinition {
 
 /// Adds the storage version to `status.storedVersions`.
 fn add_stored_version(object: &mut Value) {
-    let Some(stored) = storage_version(object) else { return };
+    let Some(version) = storage_version(object) else { return };
     let mut versions = object.items_at(&["status", "storedVersions"]).to_vec();
-    if !versions.contains(&stored)
+    if !versions.contains(&version)
         && let Some(status) = object.entry_at(&["status"])
     {
-        versions.push(stored);
+        versions.push(version);
         let versions: Value = versions.into_iter().collect();
         fields::set(fields::definition(STATUS), status, "storedVersions", versions);
     }
@@ -118,6 +121,7 @@ fn default_names(names: &mut Value, ty: &pintle_schema::Struct) {
     if kind.is_empty() {
         return;
     }
+
     if names.text_at(&["singular"]).is_empty() {
         fields::set(ty, names, "singular", kind.to_lowercase());
     }
@@ -169,9 +173,11 @@ mod tests {
     #[test]
     fn delete_adds_finalizer_and_condition() {
         let mut object = parse(br#"{"metadata":{"finalizers":["a/b"],"deletionTimestamp":"then"}}"#).unwrap();
+
         for _ in 0..2 {
             CustomResourceDefinition.mark_terminating(&mut object);
         }
+
         assert_eq!(object.finalizers().collect::<Vec<_>>(), ["a/b", CLEANUP]);
         let conditions = object.items_at(&["status", "conditions"]);
         assert_eq!((conditions.len(), conditions[0].text_at(&["lastTransitionTime"])), (1, "then"));
@@ -187,12 +193,14 @@ mod tests {
         };
         let mut object = crd(r#"["v1"]"#);
         let old = object.clone();
+
         CustomResourceDefinition.prepare_for_subresource_update(
             &mut object,
             &old,
             &ValidationContext::default(),
         );
         assert_eq!(object, old);
+
         for _ in 0..2 {
             CustomResourceDefinition.prepare_for_update(&mut object, &old, &ValidationContext::default());
             assert_eq!(object, crd(r#"["v1","v2"]"#));

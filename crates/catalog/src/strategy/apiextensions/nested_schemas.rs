@@ -3,7 +3,7 @@
 //! These fields may also be a list or a boolean, so decoding keeps them as they came. Go decodes them like any
 //! schema, but without reporting the unknown members that it drops.
 
-use crate::fields;
+use crate::fields::{self, at_mut};
 use pintle_meta::Value;
 use pintle_schema::{Struct, decode};
 
@@ -17,9 +17,9 @@ const LEVELS_MAX: usize = 16;
 /// Upstream: v1.JSONSchemaPropsOrArray.UnmarshalJSON, v1.JSONSchemaPropsOrBool.UnmarshalJSON
 pub(super) fn decode_all(crd: &mut Value) {
     let ty = fields::definition(SCHEMA);
-    let Some(Value::List(versions)) = field_mut(crd, &["spec", "versions"]) else { return };
+    let Some(Value::List(versions)) = at_mut(crd, &["spec", "versions"]) else { return };
     for version in versions.make_mut() {
-        if let Some(schema) = field_mut(version, &["schema", "openAPIV3Schema"]) {
+        if let Some(schema) = at_mut(version, &["schema", "openAPIV3Schema"]) {
             decode_below(ty, schema, LEVELS_MAX);
         }
     }
@@ -64,8 +64,4 @@ fn decode_below(ty: &Struct, schema: &mut Value, levels: usize) {
             _ => {}
         }
     }
-}
-
-fn field_mut<'a>(value: &'a mut Value, path: &[&str]) -> Option<&'a mut Value> {
-    path.iter().try_fold(value, |value, key| value.as_map_mut()?.get_mut(key))
 }

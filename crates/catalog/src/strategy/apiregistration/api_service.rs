@@ -1,6 +1,6 @@
 //! APIService.
 
-use crate::cells::{condition, is_set};
+use crate::cells::{condition, is_set, non_null_at};
 use crate::fields::{definition, set_at};
 use pintle_meta::Value;
 use pintle_meta::time::Time;
@@ -16,6 +16,7 @@ impl Strategy for ApiService {
         if is_set(object, &["spec", "service"]) {
             return;
         }
+
         let ty = definition("io.k8s.kube-aggregator.pkg.apis.apiregistration.v1.APIService");
         let condition = Value::from([
             ("type", "Available".into()),
@@ -28,10 +29,11 @@ impl Strategy for ApiService {
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let service = object.at(&["spec", "service"]).filter(|service| !service.is_null());
-        let service = service
-            .map(|service| format!("{}/{}", service.text_at(&["namespace"]), service.text_at(&["name"])));
-        vec![service.unwrap_or_else(|| "Local".to_owned()).into(), available(object).into()]
+        let service = match non_null_at(object, &["spec", "service"]) {
+            Some(service) => format!("{}/{}", service.text_at(&["namespace"]), service.text_at(&["name"])),
+            None => "Local".to_owned(),
+        };
+        vec![service.into(), available(object).into()]
     }
 
     fn status_has_table(&self) -> bool {

@@ -19,6 +19,7 @@ impl Strategy for StorageVersion {
         let servers: Vec<String> =
             object.items_at(&["status", "storageVersions"]).iter().map(server).collect();
         let servers: Vec<&str> = servers.iter().map(String::as_str).collect();
+
         vec![
             text_or(object, &["status", "commonEncodingVersion"], "<unset>").into(),
             shortened(&servers, SERVERS_MAX).into(),

@@ -12,10 +12,10 @@ use std::num::IntErrorKind;
 pub(super) fn number(object: &Value, key: &str) -> Option<Result<i64, String>> {
     let text = object.at(&["metadata", "annotations", key])?.as_str().unwrap_or_default();
     Some(text.parse::<i64>().map_err(|error| {
-        let why = match error.kind() {
+        let reason = match error.kind() {
             IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => "value out of range",
             _ => "invalid syntax",
         };
-        format!("strconv.ParseInt: parsing {}: {why}", go_quote(text))
+        format!("strconv.ParseInt: parsing {}: {reason}", go_quote(text))
     }))
 }

@@ -20,6 +20,7 @@ fn controller_text(owner: &Value) -> String {
     let kind = owner.text_at(&["kind"]);
     let name = owner.text_at(&["name"]);
     let group = GroupVersion::parse(owner.text_at(&["apiVersion"])).map(|version| version.group);
+
     match group {
         Ok(group) if !group.is_empty() => format!("{}/{name}", format!("{kind}.{group}").to_lowercase()),
         _ if kind.is_empty() => name.to_owned(),

@@ -25,10 +25,10 @@ impl Strategy for DaemonSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
         default_rolling_update(object);
-        let text = object.text_at(&GENERATION);
-        let number = generation(object).to_string();
-        if text != number {
-            set_at(ty(), object, &GENERATION, number);
+
+        let canonical = generation(object).to_string();
+        if object.text_at(&GENERATION) != canonical {
+            set_at(ty(), object, &GENERATION, canonical);
         }
     }
 
@@ -56,17 +56,19 @@ impl Strategy for DaemonSet {
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_disabled(object, None, &POD_SPEC, ctx.gates);
-        let first = generation(object).max(1);
-        set_at(ty(), object, &GENERATION, first.to_string());
+        let template_generation = generation(object).max(1);
+        set_at(ty(), object, &GENERATION, template_generation.to_string());
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
-        let new = FieldValue::root(object, ty());
-        let before = FieldValue::root(old, ty());
-        let changed = !new.get("spec.template").is_equal(&before.get("spec.template"));
-        let number = generation(old).saturating_add(i64::from(changed));
-        set_at(ty(), object, &GENERATION, number.to_string());
+
+        let new_set = FieldValue::root(object, ty());
+        let old_set = FieldValue::root(old, ty());
+        let has_new_template = !new_set.get("spec.template").is_equal(&old_set.get("spec.template"));
+
+        let template_generation = generation(old).saturating_add(i64::from(has_new_template));
+        set_at(ty(), object, &GENERATION, template_generation.to_string());
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
@@ -78,6 +80,7 @@ fn default_rolling_update(object: &mut Value) {
     if object.text_at(&["spec", "updateStrategy", "type"]) != "RollingUpdate" {
         return;
     }
+
     for (member, default) in [("maxUnavailable", 1), ("maxSurge", 0)] {
         let path = ["spec", "updateStrategy", "rollingUpdate", member];
         if !is_set(object, &path) {
@@ -123,7 +126,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_template_generation() {
-        for (count, error) in [
+        for (annotation, error) in [
             ("\"-7\"", None),
             ("\"x\"", Some(r#"strconv.ParseInt: parsing "x": invalid syntax"#)),
             ("\"\"", Some(r#"strconv.ParseInt: parsing "": invalid syntax"#)),
@@ -132,10 +135,11 @@ mod tests {
                 Some(r#"strconv.ParseInt: parsing "9223372036854775808": value out of range"#),
             ),
         ] {
-            let text = format!(r#"{{"metadata":{{"annotations":{{"{}":{count}}}}}}}"#, GENERATION[2]);
+            let text = format!(r#"{{"metadata":{{"annotations":{{"{}":{annotation}}}}}}}"#, GENERATION[2]);
             let set = parse(text.as_bytes()).unwrap();
-            assert_eq!(DaemonSet.conversion_error(&set).as_deref(), error, "{count}");
+            assert_eq!(DaemonSet.conversion_error(&set).as_deref(), error, "{annotation}");
         }
+
         assert_eq!(DaemonSet.conversion_error(&Value::map()), None);
     }
 
@@ -144,9 +148,11 @@ mod tests {
         let mut set = parse(br#"{"spec":{"template":{"spec":{}}}}"#).unwrap();
         DaemonSet.prepare_for_create(&mut set, &ValidationContext::default());
         assert_eq!(set.text_at(&GENERATION), "1");
+
         let mut same = set.clone();
         DaemonSet.prepare_for_update(&mut same, &set, &ValidationContext::default());
         assert_eq!(same.text_at(&GENERATION), "1");
+
         let mut other = parse(br#"{"spec":{"template":{"spec":{"nodeName":"n"}}}}"#).unwrap();
         DaemonSet.prepare_for_update(&mut other, &set, &ValidationContext::default());
         assert_eq!(other.text_at(&GENERATION), "2");

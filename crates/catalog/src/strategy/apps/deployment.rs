@@ -3,7 +3,7 @@
 use super::annotations::number;
 use crate::cells::{count_at, is_set};
 use crate::feature_gates::Gate;
-use crate::fields::{at_mut, definition, keep_annotations, set_at};
+use crate::fields::{at_mut, definition, keep_annotations, put, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -30,9 +30,11 @@ pub(super) struct Deployment;
 impl Strategy for Deployment {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
+
         if object.text_at(&["spec", "strategy", "type"]) != "RollingUpdate" {
             return;
         }
+
         let ty = definition("io.k8s.api.apps.v1.Deployment");
         for (member, default) in ROLLING {
             let path = ["spec", "strategy", "rollingUpdate", member];
@@ -55,7 +57,11 @@ impl Strategy for Deployment {
 
     fn conversion_error(&self, object: &Value) -> Option<String> {
         let text = object.text_at(&["metadata", "annotations", ROLLBACK]);
-        let error = number(object, ROLLBACK).filter(|_| !text.is_empty())?.err()?;
+        if text.is_empty() {
+            return None;
+        }
+
+        let error = number(object, ROLLBACK)?.err()?;
         Some(format!("failed to parse annotation[{ROLLBACK}]={text} as int64: {error}"))
     }
 
@@ -81,27 +87,24 @@ impl Strategy for Deployment {
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let ready = count_at(object, &["status", "readyReplicas"]);
-        let wanted = count_at(object, &["spec", "replicas"]);
+        let desired = count_at(object, &["spec", "replicas"]);
         let [names, images] = names_and_images(object.at(&POD_SPEC));
-        vec![format!("{ready}/{wanted}").into(), names, images, selector(&object["spec"]["selector"]).into()]
+        vec![format!("{ready}/{desired}").into(), names, images, selector(&object["spec"]["selector"]).into()]
     }
 }
 
 /// kube-apiserver converts the revision to an integer and back, so that `+07` becomes `7`.
 fn canonical_rollback(object: &mut Value) {
     let Some(annotations) = at_mut(object, &["metadata", "annotations"]) else { return };
-    match annotations.text_at(&[ROLLBACK]).parse::<i64>() {
-        Ok(revision) => set_text(annotations, ROLLBACK, &revision.to_string()),
+    let Ok(revision) = annotations.text_at(&[ROLLBACK]).parse::<i64>() else {
         // An empty text is not a revision.
-        Err(_) => drop(annotations.take_at(&[ROLLBACK])),
-    }
-}
+        annotations.take_at(&[ROLLBACK]);
+        return;
+    };
 
-fn set_text(annotations: &mut Value, key: &str, text: &str) {
-    if annotations.text_at(&[key]) != text
-        && let Some(place) = annotations.entry_at(&[key])
-    {
-        *place = text.into();
+    let canonical = revision.to_string();
+    if annotations.text_at(&[ROLLBACK]) != canonical {
+        put(annotations, &[ROLLBACK], canonical);
     }
 }
 
@@ -143,16 +146,18 @@ mod tests {
 
     #[test]
     fn converts_rollback_annotation_to_integer() {
-        let with = |text: &str| {
+        let with_annotation = |text: &str| {
             let annotations = Value::from([(ROLLBACK, Value::from(text))]);
             Value::from([("metadata", Value::from([("annotations", annotations)]))])
         };
+
         assert_eq!(
-            Deployment.conversion_error(&with("x")).unwrap(),
+            Deployment.conversion_error(&with_annotation("x")).unwrap(),
             r#"failed to parse annotation[deprecated.deployment.rollback.to]=x as int64: strconv.ParseInt: parsing "x": invalid syntax"#
         );
+
         for (sent, stored) in [("+07", Some("7")), ("3", Some("3")), ("", None)] {
-            let mut object = with(sent);
+            let mut object = with_annotation(sent);
             assert_eq!(Deployment.conversion_error(&object), None);
             Deployment.prepare_for_create(&mut object, &ValidationContext::default());
             let text = object.at(&["metadata", "annotations", ROLLBACK]).and_then(Value::as_str);

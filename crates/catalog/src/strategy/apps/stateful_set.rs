@@ -60,9 +60,9 @@ impl Strategy for StatefulSet {
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let ready = count_at(object, &["status", "readyReplicas"]);
-        let wanted = count_at(object, &["spec", "replicas"]);
+        let desired = count_at(object, &["spec", "replicas"]);
         let [names, images] = names_and_images(object.at(&POD_SPEC));
-        vec![format!("{ready}/{wanted}").into(), names, images]
+        vec![format!("{ready}/{desired}").into(), names, images]
     }
 }
 
@@ -73,6 +73,7 @@ fn default_strategy(object: &mut Value, gates: FeatureGates) {
         "RollingUpdate" if is_set(object, &PARTITION[..3]) => {}
         _ => return,
     }
+
     if !is_set(object, &PARTITION) {
         set_at(ty(), object, &PARTITION, 0);
     }
@@ -83,14 +84,18 @@ fn default_strategy(object: &mut Value, gates: FeatureGates) {
 
 /// Sets kind and apiVersion of claim templates, also if the client has set others.
 fn default_claims(object: &mut Value) {
-    const IS: [(&str, &str); 2] = [("kind", "PersistentVolumeClaim"), ("apiVersion", "v1")];
-    let says = |claim: &Value| IS.iter().all(|(member, value)| claim.text_at(&[member]) == *value);
-    if object.items_at(&["spec", "volumeClaimTemplates"]).iter().all(says) {
+    const TYPE_META: [(&str, &str); 2] = [("kind", "PersistentVolumeClaim"), ("apiVersion", "v1")];
+    let has_type_meta =
+        |claim: &Value| TYPE_META.iter().all(|(member, value)| claim.text_at(&[member]) == *value);
+    if object.items_at(&["spec", "volumeClaimTemplates"]).iter().all(has_type_meta) {
         return;
     }
+
     let ty = definition("io.k8s.api.core.v1.PersistentVolumeClaim");
     for claim in items_mut(object, &["spec", "volumeClaimTemplates"]) {
-        IS.iter().for_each(|(member, value)| set(ty, claim, member, *value));
+        for (member, value) in TYPE_META {
+            set(ty, claim, member, value);
+        }
     }
 }
 

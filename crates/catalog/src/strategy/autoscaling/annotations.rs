@@ -11,43 +11,46 @@ pub(super) const ALL: [&str; 4] = [METRICS, BEHAVIOR, CURRENT_METRICS, CONDITION
 pub(super) const OF_SPEC: [&str; 2] = [METRICS, BEHAVIOR];
 pub(super) const OF_STATUS: [&str; 2] = [CURRENT_METRICS, CONDITIONS];
 
-/// Whether the object has one of them.
-pub(super) fn present(object: &Value) -> bool {
+/// Whether the object has any of the annotations in [`ALL`].
+pub(super) fn has_any(object: &Value) -> bool {
     let annotations = object.at(&["metadata", "annotations"]);
     annotations.is_some_and(|annotations| ALL.iter().any(|name| annotations.get(name).is_some()))
 }
 
-/// Removes all of them.
-pub(super) fn drop(object: &mut Value) {
-    if present(object) {
-        ALL.iter().for_each(|name| drop_one(object, name));
+/// Removes the annotations in [`ALL`].
+pub(super) fn remove_all(object: &mut Value) {
+    if has_any(object) {
+        for name in ALL {
+            remove(object, name);
+        }
     }
 }
 
-/// Removes one of them.
-pub(super) fn drop_one(object: &mut Value, name: &str) {
-    let gone = object.take_at(&["metadata", "annotations", name]);
-    let empty = object.at(&["metadata", "annotations"]).is_some_and(Value::is_empty);
-    if gone.is_some() && empty {
+/// Removes an annotation, and `metadata.annotations` if it was the last one.
+pub(super) fn remove(object: &mut Value, name: &str) {
+    let removed = object.take_at(&["metadata", "annotations", name]);
+    let is_empty = object.at(&["metadata", "annotations"]).is_some_and(Value::is_empty);
+    if removed.is_some() && is_empty {
         object.take_at(&["metadata", "annotations"]);
     }
 }
 
-/// Text of one of them.
+/// Value of an annotation.
 pub(super) fn get<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object.at(&["metadata", "annotations", name])?.as_str()
 }
 
-/// Adds some of them, sorted by name.
+/// Adds annotations, and sorts all by name.
 pub(super) fn add(object: &mut Value, texts: Vec<(&str, String)>) {
     if texts.is_empty() {
         return;
     }
-    let Some(place) = object.entry_at(&["metadata", "annotations"]) else { return };
-    if place.is_null() {
-        *place = Value::Map(Map::new());
+
+    let Some(entry) = object.entry_at(&["metadata", "annotations"]) else { return };
+    if entry.is_null() {
+        *entry = Value::Map(Map::new());
     }
-    if let Value::Map(annotations) = place {
+    if let Value::Map(annotations) = entry {
         annotations.extend(texts.into_iter().map(|(name, text)| (name.into(), text.into())));
         annotations.sort();
     }

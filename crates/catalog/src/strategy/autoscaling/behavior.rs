@@ -1,6 +1,7 @@
 //! `behavior` of an autoscaler: defaults, and its form in the annotation of v1, which is the JSON of kube-apiserver's
 //! internal type.
 
+use crate::cells::non_null_at;
 use crate::fields;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Value};
@@ -19,26 +20,27 @@ const DIRECTIONS: [(&str, &str); 2] = [("ScaleUp", "scaleUp"), ("ScaleDown", "sc
 pub(super) fn default(behavior: &mut Value) {
     let ty = fields::definition("io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerBehavior");
     for (_, direction) in DIRECTIONS {
-        let mut rules = behavior.get(direction).filter(|rules| !rules.is_null()).cloned();
-        fill(rules.get_or_insert_with(Value::map), direction == "scaleUp");
-        fields::set(ty, behavior, direction, rules.unwrap_or_default());
+        let mut rules = non_null_at(behavior, &[direction]).cloned().unwrap_or_else(Value::map);
+        default_rules(&mut rules, direction == "scaleUp");
+        fields::set(ty, behavior, direction, rules);
     }
 }
 
 /// Scaling up starts at once, by four pods or 100 percent. Scaling down can remove all pods, after a window that the
 /// controller has a default for.
-fn fill(rules: &mut Value, up: bool) {
+fn default_rules(rules: &mut Value, is_scale_up: bool) {
     let ty = fields::definition("io.k8s.api.autoscaling.v2.HPAScalingRules");
-    let unset = |rules: &Value, name: &str| rules.get(name).is_none_or(Value::is_null);
-    if up && unset(rules, "stabilizationWindowSeconds") {
+    let is_unset = |rules: &Value, name: &str| rules.get(name).is_none_or(Value::is_null);
+
+    if is_scale_up && is_unset(rules, "stabilizationWindowSeconds") {
         fields::set(ty, rules, "stabilizationWindowSeconds", 0);
     }
-    if unset(rules, "selectPolicy") {
+    if is_unset(rules, "selectPolicy") {
         fields::set(ty, rules, "selectPolicy", "Max");
     }
-    if unset(rules, "policies") {
+    if is_unset(rules, "policies") {
         let percent = policy("Percent", 100);
-        let policies: Value = if up {
+        let policies: Value = if is_scale_up {
             [policy("Pods", 4), percent].into_iter().collect()
         } else {
             [percent].into_iter().collect()
@@ -53,7 +55,7 @@ fn policy(kind: &str, value: i64) -> Value {
 
 /// Annotation for `behavior` of v2. It has all fields, null if they are not set.
 pub(super) fn to_text(behavior: &Value) -> String {
-    let text = renamed(behavior, &DIRECTIONS, |rules| {
+    let internal = renamed(behavior, &DIRECTIONS, |rules| {
         renamed(rules, &RULE, |value| match value {
             Value::List(policies) => {
                 policies.iter().map(|policy| renamed(policy, &POLICY, Value::clone)).collect()
@@ -61,18 +63,19 @@ pub(super) fn to_text(behavior: &Value) -> String {
             other => other.clone(),
         })
     });
-    String::from_utf8_lossy(&to_json(&text)).into_owned()
+    String::from_utf8_lossy(&to_json(&internal)).into_owned()
 }
 
-fn renamed(from: &Value, names: &[(&str, &str)], below: impl Fn(&Value) -> Value) -> Value {
+fn renamed(from: &Value, names: &[(&str, &str)], convert: impl Fn(&Value) -> Value) -> Value {
     if from.is_null() {
         return Value::Null;
     }
-    let mut made = Map::with_capacity(names.len());
-    for (name, in_v2) in names {
-        made.push((*name).into(), from.get(in_v2).map_or(Value::Null, &below));
+
+    let mut fields = Map::with_capacity(names.len());
+    for (name, v2_name) in names {
+        fields.push((*name).into(), from.get(v2_name).map_or(Value::Null, &convert));
     }
-    Value::Map(made)
+    Value::Map(fields)
 }
 
 /// `behavior` of v2 from the annotation, with defaults for missing directions; `None` if Go cannot decode it or it is
@@ -84,10 +87,11 @@ pub(super) fn from_text(text: &str) -> Option<Value> {
     if behavior.is_empty() {
         return None;
     }
+
     for (_, direction) in DIRECTIONS {
         if behavior.get(direction).is_none_or(Value::is_null) {
             let mut rules = Value::map();
-            fill(&mut rules, direction == "scaleUp");
+            default_rules(&mut rules, direction == "scaleUp");
             fields::set(ty, &mut behavior, direction, rules);
         }
     }

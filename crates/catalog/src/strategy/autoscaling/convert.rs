@@ -3,7 +3,7 @@
 
 use super::metrics::{self, Section};
 use super::{annotations, behavior};
-use crate::fields;
+use crate::fields::{self, put};
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 
@@ -12,72 +12,82 @@ const CONDITION: &str = "io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerCondit
 /// Converts from v1 to v2. Invalid annotations are ignored, and all of these annotations are removed.
 pub(super) fn to_v2(object: &mut Value) {
     let target = object.take_at(&["spec", "targetCPUUtilizationPercentage"]).and_then(|value| value.as_int());
-    let mut wanted = list(object, annotations::METRICS, Section::Spec).unwrap_or_default();
-    wanted.extend(target.map(metrics::cpu_utilization));
-    if wanted.is_empty() {
-        wanted.push(metrics::cpu_utilization(metrics::CPU_DEFAULT));
+    let mut specs = read_metrics(object, annotations::METRICS, Section::Spec).unwrap_or_default();
+    specs.extend(target.map(metrics::cpu_utilization));
+    if specs.is_empty() {
+        specs.push(metrics::cpu_utilization(metrics::CPU_DEFAULT));
     }
 
     let current =
         object.take_at(&["status", "currentCPUUtilizationPercentage"]).and_then(|value| value.as_int());
-    let shown = list(object, annotations::CURRENT_METRICS, Section::Status);
-    let shown = shown.unwrap_or_else(|| current.map(cpu_status).into_iter().collect());
+    let statuses = read_metrics(object, annotations::CURRENT_METRICS, Section::Status);
+    let statuses = statuses.unwrap_or_else(|| current.map(cpu_status).into_iter().collect());
 
     let rules = annotations::get(object, annotations::BEHAVIOR).and_then(behavior::from_text);
     let conditions = annotations::get(object, annotations::CONDITIONS);
     let conditions = conditions.and_then(|text| fields::read_list(text, fields::definition(CONDITION)));
 
-    annotations::drop(object);
-    put(object, &["spec", "metrics"], wanted.into_iter().collect());
-    if !shown.is_empty() {
-        put(object, &["status", "currentMetrics"], shown.into_iter().collect());
+    annotations::remove_all(object);
+    put(object, &["spec", "metrics"], Value::from_iter(specs));
+    if !statuses.is_empty() {
+        put(object, &["status", "currentMetrics"], Value::from_iter(statuses));
     }
     if let Some(rules) = rules {
         put(object, &["spec", "behavior"], rules);
     }
     if let Some(conditions) = conditions.filter(|conditions| !conditions.is_empty()) {
-        put(object, &["status", "conditions"], conditions.into_iter().collect());
+        put(object, &["status", "conditions"], Value::from_iter(conditions));
     }
 }
 
 /// Converts from v2 to v1.
 pub(super) fn to_v1(object: &mut Value) {
-    annotations::drop(object);
+    annotations::remove_all(object);
     let mut texts = Vec::new();
-    let wanted = take(object, &["spec", "metrics"]);
-    let wanted = wanted.items_at(&[]);
-    let others = wanted.iter().filter(|metric| metrics::cpu_percent(Section::Spec, metric).is_none());
-    let others: Vec<Value> = others.map(|metric| metrics::to_v1(Section::Spec, metric)).collect();
-    texts.extend(text_of(others).map(|text| (annotations::METRICS, text)));
 
-    let shown = take(object, &["status", "currentMetrics"]);
-    let shown = shown.items_at(&[]);
-    let flat = shown.iter().map(|metric| metrics::to_v1(Section::Status, metric)).collect();
-    texts.extend(text_of(flat).map(|text| (annotations::CURRENT_METRICS, text)));
+    let specs = take(object, &["spec", "metrics"]);
+    let specs = specs.items_at(&[]);
+    let other_metrics = specs.iter().filter(|metric| metrics::cpu_percent(Section::Spec, metric).is_none());
+    let other_metrics: Vec<Value> =
+        other_metrics.map(|metric| metrics::to_v1(Section::Spec, metric)).collect();
+    if !other_metrics.is_empty() {
+        texts.push((annotations::METRICS, json_list(other_metrics)));
+    }
+
+    let statuses = take(object, &["status", "currentMetrics"]);
+    let statuses = statuses.items_at(&[]);
+    if !statuses.is_empty() {
+        let current_metrics = statuses.iter().map(|metric| metrics::to_v1(Section::Status, metric)).collect();
+        texts.push((annotations::CURRENT_METRICS, json_list(current_metrics)));
+    }
 
     let rules = take(object, &["spec", "behavior"]);
     if !rules.is_null() {
         texts.push((annotations::BEHAVIOR, behavior::to_text(&rules)));
     }
+
     let conditions = take(object, &["status", "conditions"]);
     let conditions = conditions.items_at(&[]).to_vec();
-    texts.extend(text_of(conditions).map(|text| (annotations::CONDITIONS, text)));
+    if !conditions.is_empty() {
+        texts.push((annotations::CONDITIONS, json_list(conditions)));
+    }
+
     annotations::add(object, texts);
 
     // Of several CPU metrics the first target and the last status count.
-    if let Some(target) = wanted.iter().find_map(|metric| metrics::cpu_percent(Section::Spec, metric)) {
-        put(object, &["spec", "targetCPUUtilizationPercentage"], target.into());
+    if let Some(target) = specs.iter().find_map(|metric| metrics::cpu_percent(Section::Spec, metric)) {
+        put(object, &["spec", "targetCPUUtilizationPercentage"], target);
     }
-    if let Some(current) = shown.iter().rev().find_map(|metric| metrics::cpu_percent(Section::Status, metric))
-    {
-        put(object, &["status", "currentCPUUtilizationPercentage"], current.into());
+    let current = statuses.iter().rev().find_map(|metric| metrics::cpu_percent(Section::Status, metric));
+    if let Some(current) = current {
+        put(object, &["status", "currentCPUUtilizationPercentage"], current);
     }
 }
 
 /// Items of v2 from an annotation; `None` if it is missing or invalid.
-fn list(object: &Value, annotation: &str, side: Section) -> Option<Vec<Value>> {
-    let items = fields::read_list(annotations::get(object, annotation)?, side.v1())?;
-    Some(items.iter().map(|item| metrics::to_v2(side, item)).collect())
+fn read_metrics(object: &Value, annotation: &str, section: Section) -> Option<Vec<Value>> {
+    let items = fields::read_list(annotations::get(object, annotation)?, section.v1())?;
+    Some(items.iter().map(|item| metrics::to_v2(section, item)).collect())
 }
 
 fn cpu_status(percent: i64) -> Value {
@@ -86,20 +96,13 @@ fn cpu_status(percent: i64) -> Value {
     Value::from([("type", "Resource".into()), ("resource", resource)])
 }
 
-fn text_of(items: Vec<Value>) -> Option<String> {
-    let filled = Some(items).filter(|items| !items.is_empty())?;
-    let list: Value = filled.into_iter().collect();
-    Some(String::from_utf8_lossy(&to_json(&list)).into_owned())
+fn json_list(items: Vec<Value>) -> String {
+    let list = Value::from_iter(items);
+    String::from_utf8_lossy(&to_json(&list)).into_owned()
 }
 
 fn take(object: &mut Value, path: &[&str]) -> Value {
     object.take_at(path).unwrap_or_default()
-}
-
-fn put(object: &mut Value, path: &[&str], value: Value) {
-    if let Some(place) = object.entry_at(path) {
-        *place = value;
-    }
 }
 
 #[cfg(test)]
@@ -124,9 +127,11 @@ mod tests {
                 {"type":"Resource","resource":{"name":"cpu","current":{"averageValue":"3m","averageUtilization":7}}}],
                 "conditions":[{"type":"AbleToScale","status":"True","lastTransitionTime":null}]}}"#,
         );
-        let mut made = v2.clone();
-        to_v1(&mut made);
-        let annotation = |name: &str| annotations::get(&made, name).unwrap();
+
+        let mut autoscaler = v2.clone();
+        to_v1(&mut autoscaler);
+
+        let annotation = |name: &str| annotations::get(&autoscaler, name).unwrap();
         assert_eq!(
             annotation(annotations::METRICS),
             r#"[{"type":"External","external":{"metricName":"e","targetAverageValue":"3"}}]"#
@@ -146,10 +151,11 @@ mod tests {
                 r#""ScaleDown":{"StabilizationWindowSeconds":1,"SelectPolicy":null,"Policies":null,"Tolerance":null}}"#
             )
         );
-        assert_eq!(made["spec"]["targetCPUUtilizationPercentage"], Value::Int(60));
-        assert_eq!(made["status"]["currentCPUUtilizationPercentage"], Value::Int(7));
-        to_v2(&mut made);
-        assert_eq!(made, v2);
+        assert_eq!(autoscaler["spec"]["targetCPUUtilizationPercentage"], Value::Int(60));
+        assert_eq!(autoscaler["status"]["currentCPUUtilizationPercentage"], Value::Int(7));
+
+        to_v2(&mut autoscaler);
+        assert_eq!(autoscaler, v2);
     }
 
     #[test]
@@ -158,6 +164,7 @@ mod tests {
             r#"{"type":"Object","object":{"describedObject":{"kind":"K","name":"n"},"metric":{"name":"m"},
                 "target":{"type":"AverageValue","averageValue":"5"}}}"#,
         );
+
         let flat = metrics::to_v1(Section::Spec, &metric);
         assert_eq!(flat["object"]["targetValue"], Value::from("0"));
         assert_eq!(metrics::to_v2(Section::Spec, &flat), metric);
@@ -169,6 +176,7 @@ mod tests {
             r#"{"type":"Object","object":{"metric":{"name":"m"},"describedObject":{"kind":"K","name":"n"},
                 "current":{"averageValue":"1"}}}"#,
         );
+
         let flat = metrics::to_v1(Section::Status, &metric);
         let text = String::from_utf8(to_json(&flat)).unwrap();
         assert_eq!(
@@ -184,22 +192,25 @@ mod tests {
     #[test]
     fn ignores_invalid_annotations() {
         for text in ["not json", "{}", r#"[{"type":1}]"#, r#"[{"pods":{"targetAverageValue":"x"}}]"#] {
-            let mut made = object(r#"{"metadata":{},"spec":{}}"#);
-            annotations::add(&mut made, vec![(annotations::METRICS, text.to_owned())]);
-            to_v2(&mut made);
+            let mut autoscaler = object(r#"{"metadata":{},"spec":{}}"#);
+            annotations::add(&mut autoscaler, vec![(annotations::METRICS, text.to_owned())]);
+
+            to_v2(&mut autoscaler);
+
             let cpu: Value = [metrics::cpu_utilization(80)].into_iter().collect();
-            assert_eq!(made["spec"]["metrics"], cpu, "{text}");
-            assert_eq!(made["metadata"], Value::map());
+            assert_eq!(autoscaler["spec"]["metrics"], cpu, "{text}");
+            assert_eq!(autoscaler["metadata"], Value::map());
         }
     }
 
     #[test]
     fn ignores_case_of_names_in_annotations() {
-        let mut made = object(r#"{"metadata":{},"spec":{}}"#);
+        let mut autoscaler = object(r#"{"metadata":{},"spec":{}}"#);
         let text = r#"[{"TYPE":"Pods","Pods":{"MetricName":"m","targetaveragevalue":"10"}}]"#;
-        annotations::add(&mut made, vec![(annotations::METRICS, text.to_owned())]);
-        to_v2(&mut made);
+        annotations::add(&mut autoscaler, vec![(annotations::METRICS, text.to_owned())]);
+
+        to_v2(&mut autoscaler);
         let pods = r#"[{"type":"Pods","pods":{"metric":{"name":"m"},"target":{"type":"AverageValue","averageValue":"10"}}}]"#;
-        assert_eq!(made["spec"]["metrics"], object(pods));
+        assert_eq!(autoscaler["spec"]["metrics"], object(pods));
     }
 }

@@ -85,7 +85,8 @@ fn drop_disabled(object: &mut Value, old: Option<&Value>, gates: FeatureGates) {
         return;
     }
     if !object.text_at(&["apiVersion"]).ends_with("/v1") {
-        return drop_gated(&FIELDS, object, old, gates);
+        drop_gated(&FIELDS, object, old, gates);
+        return;
     }
 
     let in_v2 = |object: &Value| {
@@ -95,6 +96,7 @@ fn drop_disabled(object: &mut Value, old: Option<&Value>, gates: FeatureGates) {
     };
     let mut converted = in_v2(object);
     let old = old.map(in_v2);
+
     if FIELDS.iter().any(|fields| fields.drops_from(&converted, old.as_ref(), gates)) {
         drop_gated(&FIELDS, &mut converted, old.as_ref(), gates);
         convert::to_v1(&mut converted);
@@ -106,17 +108,17 @@ fn drop_disabled(object: &mut Value, old: Option<&Value>, gates: FeatureGates) {
 /// kube-apiserver converts a v1 object to its storage version and back, so empty annotations are removed and an object
 /// without metrics gets a target.
 fn default_v1(object: &mut Value) {
-    let target =
-        object.at(&["spec", "targetCPUUtilizationPercentage"]).is_some_and(|target| !target.is_null());
-    if target && !annotations::present(object) {
+    let has_target = is_set(object, &["spec", "targetCPUUtilizationPercentage"]);
+    if has_target && !annotations::has_any(object) {
         return;
     }
-    let shown = annotations::get(object, annotations::CURRENT_METRICS).is_some();
+
+    let had_current_metrics = annotations::get(object, annotations::CURRENT_METRICS).is_some();
     convert::to_v2(object);
     convert::to_v1(object);
-    if !shown {
+    if !had_current_metrics {
         // Computed from the percentage alone, it would have a value of zero, which must not be stored.
-        annotations::drop_one(object, annotations::CURRENT_METRICS);
+        annotations::remove(object, annotations::CURRENT_METRICS);
     }
     restore_v1(object);
 }
@@ -130,17 +132,15 @@ fn restore_v1(object: &mut Value) {
 }
 
 fn default_v2(object: &mut Value) {
-    annotations::drop(object);
+    annotations::remove_all(object);
+
     let ty = fields::definition("io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerSpec");
     let Some(spec) = object.as_map_mut().and_then(|object| object.get_mut("spec")) else { return };
     if spec.get("metrics").is_none_or(Value::is_empty) {
-        fields::set(
-            ty,
-            spec,
-            "metrics",
-            [metrics::cpu_utilization(metrics::CPU_DEFAULT)].into_iter().collect::<Value>(),
-        );
+        let metric = metrics::cpu_utilization(metrics::CPU_DEFAULT);
+        fields::set(ty, spec, "metrics", Value::from_iter([metric]));
     }
+
     if let Some(rules) = spec.as_map_mut().and_then(|spec| spec.get_mut("behavior"))
         && !rules.is_null()
     {

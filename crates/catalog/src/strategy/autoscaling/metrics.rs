@@ -1,6 +1,7 @@
 //! Conversion of metrics between v2 and the flat form in the annotations of v1.
 
-use crate::fields;
+use crate::cells::non_null_at;
+use crate::fields::{self, put};
 use pintle_meta::Value;
 use pintle_meta::quantity::Quantity;
 use pintle_schema::Struct;
@@ -132,48 +133,50 @@ impl Section {
 }
 
 /// Item of v2 in the form of v1.
-pub(super) fn to_v1(side: Section, item: &Value) -> Value {
-    let mut made = Value::from([("type", item.get("type").cloned().unwrap_or_default())]);
-    for (kind, members) in side.members() {
-        let Some(source) = given(item, &[kind]) else { continue };
+pub(super) fn to_v1(section: Section, item: &Value) -> Value {
+    let mut metric = Value::from([("type", item.get("type").cloned().unwrap_or_default())]);
+    for (kind, members) in section.members() {
+        let Some(source) = non_null_at(item, &[kind]) else { continue };
         let mut flat = Value::map();
         for (path, name) in *members {
-            if let (Some(value), Some(place)) = (given(source, path), flat.entry_at(&[name])) {
-                *place = value.clone();
+            if let (Some(value), Some(entry)) = (non_null_at(source, path), flat.entry_at(&[name])) {
+                *entry = value.clone();
             }
         }
-        put(&mut made, &[kind], flat);
+        put(&mut metric, &[kind], flat);
     }
-    fields::read(made, side.v1()).unwrap_or_default()
+
+    fields::read(metric, section.v1()).unwrap_or_default()
 }
 
 /// Item of v1 in the form of v2.
-pub(super) fn to_v2(side: Section, item: &Value) -> Value {
-    let mut made = Value::from([("type", item.get("type").cloned().unwrap_or_default())]);
-    for (kind, members) in side.members() {
-        let Some(flat) = given(item, &[kind]) else { continue };
+pub(super) fn to_v2(section: Section, item: &Value) -> Value {
+    let mut metric = Value::from([("type", item.get("type").cloned().unwrap_or_default())]);
+    for (kind, members) in section.members() {
+        let Some(flat) = non_null_at(item, &[kind]) else { continue };
         let mut source = Value::map();
         for (path, name) in *members {
-            if let Some(value) = given(flat, &[name]) {
+            if let Some(value) = non_null_at(flat, &[name]) {
                 put(&mut source, path, value.clone());
             }
         }
-        if side == Section::Spec {
+
+        if section == Section::Spec {
             drop_unset_value(kind, &mut source);
-            let target = target_type(kind, &source);
-            put(&mut source, &["target", "type"], target.into());
+            let ty = target_type(kind, &source);
+            put(&mut source, &["target", "type"], ty);
         }
-        put(&mut made, &[kind], source);
+        put(&mut metric, &[kind], source);
     }
-    made
+    metric
 }
 
 /// v1 always has a value for an object metric: zero if there is only an average. v2 rejects zero.
 fn drop_unset_value(kind: &str, source: &mut Value) {
     let is_zero = |value: &Value| Quantity::from_value(value).is_ok_and(|value| value.is_zero());
     let is_unset = kind == "object"
-        && given(source, &["target", "averageValue"]).is_some()
-        && given(source, &["target", "value"]).is_some_and(is_zero);
+        && non_null_at(source, &["target", "averageValue"]).is_some()
+        && non_null_at(source, &["target", "value"]).is_some_and(is_zero);
     if is_unset {
         source.take_at(&["target", "value"]);
     }
@@ -181,11 +184,11 @@ fn drop_unset_value(kind: &str, source: &mut Value) {
 
 /// Type of the target, which v1 does not have: it follows from the fields that are set.
 fn target_type(kind: &str, source: &Value) -> &'static str {
-    let gives = |name: &str| given(source, &["target", name]).is_some();
+    let has_target = |name: &str| non_null_at(source, &["target", name]).is_some();
     match kind {
-        "resource" | "containerResource" if gives("averageUtilization") => "Utilization",
-        "external" if gives("value") => "Value",
-        "object" if !gives("averageValue") => "Value",
+        "resource" | "containerResource" if has_target("averageUtilization") => "Utilization",
+        "external" if has_target("value") => "Value",
+        "object" if !has_target("averageValue") => "Value",
         _ => "AverageValue",
     }
 }
@@ -198,19 +201,11 @@ pub(super) fn cpu_utilization(percent: i64) -> Value {
 }
 
 /// CPU utilization in percent: the target of a metric, or its current value in the status.
-pub(super) fn cpu_percent(side: Section, item: &Value) -> Option<i64> {
-    let is_cpu = item.text_at(&["type"]) == "Resource" && item.text_at(&["resource", "name"]) == "cpu";
-    let holder = if side == Section::Spec { "target" } else { "current" };
-    let percent = item.at(&["resource", holder, "averageUtilization"]).and_then(Value::as_int);
-    percent.filter(|_| is_cpu)
-}
-
-fn given<'a>(value: &'a Value, path: &[&str]) -> Option<&'a Value> {
-    value.at(path).filter(|value| !value.is_null())
-}
-
-fn put(value: &mut Value, path: &[&str], member: Value) {
-    if let Some(place) = value.entry_at(path) {
-        *place = member;
+pub(super) fn cpu_percent(section: Section, item: &Value) -> Option<i64> {
+    if item.text_at(&["type"]) != "Resource" || item.text_at(&["resource", "name"]) != "cpu" {
+        return None;
     }
+
+    let member = if section == Section::Spec { "target" } else { "current" };
+    item.at(&["resource", member, "averageUtilization"]).and_then(Value::as_int)
 }

@@ -12,27 +12,29 @@ pub(super) fn cells(object: &Value) -> Vec<Value> {
     let min = object.at(&["spec", "minReplicas"]).and_then(Value::as_int);
     vec![
         format!("{}/{}", target("kind"), target("name")).into(),
-        targets(object.items_at(&["spec", "metrics"]), object.items_at(&["status", "currentMetrics"])).into(),
+        format_hpa_metrics(
+            object.items_at(&["spec", "metrics"]),
+            object.items_at(&["status", "currentMetrics"]),
+        )
+        .into(),
         min.map_or_else(|| "<unset>".to_owned(), |min| min.to_string()).into(),
     ]
 }
 
 /// Each metric with its current value, which has the same index in the status.
-fn targets(wanted: &[Value], shown: &[Value]) -> String {
-    if wanted.is_empty() {
+fn format_hpa_metrics(specs: &[Value], statuses: &[Value]) -> String {
+    if specs.is_empty() {
         return "<none>".to_owned();
     }
-    let texts = wanted.iter().enumerate().map(|(at, metric)| target(metric, shown.get(at)));
+
+    let texts = specs.iter().enumerate().map(|(index, spec)| format_metric(spec, statuses.get(index)));
     let text = texts.take(METRICS_MAX).collect::<Vec<_>>().join(", ");
-    match wanted.len().checked_sub(METRICS_MAX) {
-        Some(more) if more > 0 => format!("{text} + {more} more..."),
-        _ => text,
-    }
+    if specs.len() > METRICS_MAX { format!("{text} + {} more...", specs.len() - METRICS_MAX) } else { text }
 }
 
 /// `current/target`
-fn target(metric: &Value, shown: Option<&Value>) -> String {
-    let section = match metric.text_at(&["type"]) {
+fn format_metric(spec: &Value, status: Option<&Value>) -> String {
+    let source = match spec.text_at(&["type"]) {
         "External" => "external",
         "Pods" => "pods",
         "Object" => "object",
@@ -40,46 +42,51 @@ fn target(metric: &Value, shown: Option<&Value>) -> String {
         "ContainerResource" => "containerResource",
         _ => return "<unknown type>".to_owned(),
     };
-    let wanted = metric.get(section).and_then(|source| source.get("target"));
-    let current = shown.and_then(|shown| shown.get(section)).filter(|shown| !shown.is_null());
-    let current = current.and_then(|shown| shown.get("current"));
-    let averaged = given(wanted, "averageValue").is_some();
-    match section {
-        "pods" => pair(current, wanted, "averageValue"),
-        "external" | "object" if averaged => {
-            let shown = given(current, "averageValue").map_or(UNKNOWN, quantity);
-            format!("{shown}/{} (avg)", quantity_at(wanted, "averageValue"))
+
+    let target = spec.get(source).and_then(|source| source.get("target"));
+    let current = field(status, source).and_then(|source| source.get("current"));
+    let is_average = field(target, "averageValue").is_some();
+
+    match source {
+        "pods" => format_quantities(current, target, "averageValue"),
+        "external" | "object" if is_average => {
+            let current = field(current, "averageValue").map_or(UNKNOWN, quantity);
+            format!("{current}/{} (avg)", quantity_at(target, "averageValue"))
         }
-        "external" | "object" => pair(current, wanted, "value"),
+        "external" | "object" => format_quantities(current, target, "value"),
         _ => {
-            let name = metric.text_at(&[section, "name"]);
-            let pair =
-                if averaged { pair(current, wanted, "averageValue") } else { percents(current, wanted) };
-            format!("{name}: {pair}")
+            let name = spec.text_at(&[source, "name"]);
+            let values = if is_average {
+                format_quantities(current, target, "averageValue")
+            } else {
+                format_utilization(current, target)
+            };
+            format!("{name}: {values}")
         }
     }
 }
 
-fn pair(current: Option<&Value>, wanted: Option<&Value>, name: &str) -> String {
-    let shown = if current.is_some() { quantity_at(current, name) } else { UNKNOWN };
-    format!("{shown}/{}", quantity_at(wanted, name))
+fn format_quantities(current: Option<&Value>, target: Option<&Value>, name: &str) -> String {
+    let current = if current.is_some() { quantity_at(current, name) } else { UNKNOWN };
+    format!("{current}/{}", quantity_at(target, name))
 }
 
-fn percents(current: Option<&Value>, wanted: Option<&Value>) -> String {
-    let percent = |holder: Option<&Value>, unset: &str| {
-        let number = given(holder, "averageUtilization").and_then(Value::as_int);
+fn format_utilization(current: Option<&Value>, target: Option<&Value>) -> String {
+    let percent = |parent: Option<&Value>, unset: &str| {
+        let number = field(parent, "averageUtilization").and_then(Value::as_int);
         number.map_or_else(|| unset.to_owned(), |number| format!("{number}%"))
     };
-    format!("{}/{}", percent(current, UNKNOWN), percent(wanted, "<auto>"))
+    format!("{}/{}", percent(current, UNKNOWN), percent(target, "<auto>"))
 }
 
-fn given<'a>(holder: Option<&'a Value>, name: &str) -> Option<&'a Value> {
-    holder.and_then(|holder| holder.get(name)).filter(|value| !value.is_null())
+/// Field of `parent`; `None` if it is missing or null.
+fn field<'a>(parent: Option<&'a Value>, name: &str) -> Option<&'a Value> {
+    parent?.get(name).filter(|value| !value.is_null())
 }
 
 /// Text of a quantity; `<nil>` is Go's text of a missing one.
-fn quantity_at<'a>(holder: Option<&'a Value>, name: &str) -> &'a str {
-    given(holder, name).map_or("<nil>", quantity)
+fn quantity_at<'a>(parent: Option<&'a Value>, name: &str) -> &'a str {
+    field(parent, name).map_or("<nil>", quantity)
 }
 
 fn quantity(value: &Value) -> &str {
@@ -93,7 +100,7 @@ mod tests {
 
     #[test]
     fn table_cells_match_kube_apiserver() {
-        for (wanted, shown, text) in [
+        for (specs, statuses, text) in [
             ("[]", "[]", "<none>"),
             (
                 r#"[{"type":"Resource","resource":{"name":"cpu","target":{"averageUtilization":80}}}]"#,
@@ -121,9 +128,9 @@ mod tests {
             ),
             (r#"[{"type":"Resource","resource":{"name":"cpu","target":{}}}]"#, "[]", "cpu: <unknown>/<auto>"),
         ] {
-            let wanted = parse(wanted.as_bytes()).unwrap();
-            let shown = parse(shown.as_bytes()).unwrap();
-            assert_eq!(targets(wanted.items_at(&[]), shown.items_at(&[])), text);
+            let specs = parse(specs.as_bytes()).unwrap();
+            let statuses = parse(statuses.as_bytes()).unwrap();
+            assert_eq!(format_hpa_metrics(specs.items_at(&[]), statuses.items_at(&[])), text);
         }
     }
 }

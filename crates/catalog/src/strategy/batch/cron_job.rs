@@ -42,12 +42,14 @@ impl Strategy for CronJob {
             Some(false) => "False",
             None => "<unset>",
         };
-        let last = match is_set(object, &LAST_SCHEDULE) {
-            true => age(object.at(&LAST_SCHEDULE), now_unix_seconds),
-            false => "<none>".to_owned(),
+        let last_schedule = if is_set(object, &LAST_SCHEDULE) {
+            age(object.at(&LAST_SCHEDULE), now_unix_seconds)
+        } else {
+            "<none>".to_owned()
         };
         let [names, images] = names_and_images(object.at(&POD_SPEC));
-        vec![zone.into(), suspend.into(), last.into(), names, images]
+
+        vec![zone.into(), suspend.into(), last_schedule.into(), names, images]
     }
 }
 

@@ -31,7 +31,7 @@ impl Strategy for Job {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
         default_spec(object);
-        take_labels(object);
+        default_labels(object);
     }
 
     fn label_default(&self) -> Option<LabelDefault> {
@@ -47,12 +47,13 @@ impl Strategy for Job {
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         if object["spec"]["manualSelector"] != Value::Bool(true) {
-            let has_those_of_pods = shares_labels(object);
+            let shares_template_labels = shares_labels(object);
             generate_selector(object);
-            if has_those_of_pods && let Some(labels) = object.at(&LABELS).cloned() {
+            if shares_template_labels && let Some(labels) = object.at(&LABELS).cloned() {
                 set_at(ty(), object, &["metadata", "labels"], labels);
             }
         }
+
         drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
@@ -71,7 +72,10 @@ impl Strategy for Job {
     }
 
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
-        (field == "status.successful").then(|| count_at(object, &["status", "succeeded"]).to_string())
+        match field {
+            "status.successful" => Some(count_at(object, &["status", "succeeded"]).to_string()),
+            _ => None,
+        }
     }
 
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
@@ -87,43 +91,49 @@ impl Strategy for Job {
 }
 
 fn default_spec(object: &mut Value) {
-    let set = |object: &Value, member: &str| is_set(object, &["spec", member]);
-    if !set(object, "completions") && !set(object, "parallelism") {
+    let has = |object: &Value, member: &str| is_set(object, &["spec", member]);
+    if !has(object, "completions") && !has(object, "parallelism") {
         set_at(ty(), object, &["spec", "completions"], 1);
     }
-    let tries = if set(object, "backoffLimitPerIndex") { i64::from(i32::MAX) } else { 6 };
-    let replacement = if set(object, "podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
+
+    let backoff_limit = if has(object, "backoffLimitPerIndex") { i64::from(i32::MAX) } else { 6 };
+    let replacement_policy = if has(object, "podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
     let defaults: [(&str, Value); 6] = [
         ("parallelism", 1.into()),
-        ("backoffLimit", tries.into()),
+        ("backoffLimit", backoff_limit.into()),
         ("completionMode", "NonIndexed".into()),
         ("suspend", false.into()),
-        ("podReplacementPolicy", replacement.into()),
+        ("podReplacementPolicy", replacement_policy.into()),
         ("manualSelector", false.into()),
     ];
+
     for (member, default) in defaults {
-        if !set(object, member) {
+        if !has(object, member) {
             set_at(ty(), object, &["spec", member], default);
         }
     }
 }
 
 /// A job without labels gets those of its pod template.
-fn take_labels(object: &mut Value) {
+fn default_labels(object: &mut Value) {
     if object.labels().is_some_and(|labels| !labels.is_empty()) {
         return;
     }
+
     if let Some(labels) = object.at(&LABELS).filter(|labels| !labels.is_empty()).cloned() {
         set_at(ty(), object, &["metadata", "labels"], labels);
     }
 }
 
-/// Whether [`take_labels`] set the labels. In kube-apiserver both are one map then, so that labels which are added to
-/// one are in the other. An object with `generateName` is copied before, so its maps are separate.
+/// Whether [`default_labels`] set the labels. In kube-apiserver both are one map then, so that labels which are added
+/// to one are in the other. An object with `generateName` is copied before, so its maps are separate.
 fn shares_labels(object: &Value) -> bool {
-    let of_pods = object.at(&LABELS).and_then(Value::as_map);
+    let template_labels = object.at(&LABELS).and_then(Value::as_map);
     object.generate_name().is_empty()
-        && object.labels().zip(of_pods).is_some_and(|(labels, of_pods)| labels.shares(of_pods))
+        && object
+            .labels()
+            .zip(template_labels)
+            .is_some_and(|(labels, template_labels)| labels.shares(template_labels))
 }
 
 /// Adds the generated labels to the pod template, and the selector for them. Wrong values of the client stay, and
@@ -131,6 +141,7 @@ fn shares_labels(object: &Value) -> bool {
 fn generate_selector(object: &mut Value) {
     let name = object.name().to_owned();
     let uid = object.uid().to_owned();
+
     let labels =
         NAME_LABELS.map(|label| (label, &name)).into_iter().chain(UID_LABELS.map(|label| (label, &uid)));
     for (label, value) in labels {
@@ -139,6 +150,7 @@ fn generate_selector(object: &mut Value) {
             set_at(ty(), object, &path, value.as_str());
         }
     }
+
     let path = [MATCH_LABELS[0], MATCH_LABELS[1], MATCH_LABELS[2], UID_LABEL];
     if object.at(&path).is_none() {
         set_at(ty(), object, &path, uid);
@@ -158,7 +170,7 @@ mod tests {
     #[test]
     fn defaults_depend_on_other_fields() {
         let rest = r#""completionMode":"NonIndexed","suspend":false,"manualSelector":false"#;
-        for (spec, wanted) in [
+        for (spec, expected) in [
             (
                 "",
                 r#""completions":1,"parallelism":1,"backoffLimit":6,"podReplacementPolicy":"TerminatingOrFailed""#,
@@ -173,9 +185,9 @@ mod tests {
                    "backoffLimit":2147483647,"podReplacementPolicy":"Failed""#,
             ),
         ] {
-            let given = format!(r#"{{"spec":{{{spec}}}}}"#);
-            let wanted = format!(r#"{{"spec":{{{wanted},{rest}}}}}"#);
-            check_default(&Job, "v1", &[(&given, &wanted)]);
+            let job = format!(r#"{{"spec":{{{spec}}}}}"#);
+            let expected = format!(r#"{{"spec":{{{expected},{rest}}}}}"#);
+            check_default(&Job, "v1", &[(&job, &expected)]);
         }
     }
 
@@ -185,6 +197,7 @@ mod tests {
             br#"{"metadata":{"name":"j","uid":"u"},"spec":{"template":{"metadata":{"labels":{"job-name":"x"}}}}}"#,
         )
         .unwrap();
+
         Job.prepare_for_create(&mut job, &ValidationContext::default());
         assert_eq!(
             String::from_utf8(to_json(&job["spec"])).unwrap(),
@@ -206,6 +219,7 @@ mod tests {
             Job.prepare_for_create(&mut job, &ValidationContext::default());
             job.labels().map_or(0, |labels| labels.len())
         };
+
         assert_eq!(count(""), 5);
         assert_eq!(count(r#","labels":{"a":"b"}"#), 1);
         assert_eq!(count(r#","generateName":"j""#), 1);

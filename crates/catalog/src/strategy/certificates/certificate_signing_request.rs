@@ -22,9 +22,11 @@ impl Strategy for CertificateSigningRequest {
     /// Sets the times of conditions. An update of the status cannot change the approval.
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         if ctx.subresource == "status" {
-            ["Approved", "Denied"].iter().for_each(|ty| keep_conditions(object, old, ty));
+            for ty in ["Approved", "Denied"] {
+                preserve_condition_instances(object, old, ty);
+            }
         }
-        set_times(object, old, ctx.now_unix_seconds);
+        populate_condition_timestamps(object, old, ctx.now_unix_seconds);
     }
 
     /// Signers set the condition Failed through `status`, which does not own the list.
@@ -50,6 +52,7 @@ fn set_requester(object: &mut Value, requester: &UserInfo<'_>) {
     let mut extra: Map =
         requester.extra.iter().map(|(key, values)| (key.as_str().into(), texts(values))).collect();
     extra.sort();
+
     for (member, value) in [
         ("username", requester.name.into()),
         ("uid", requester.uid.into()),
@@ -64,32 +67,40 @@ fn set_requester(object: &mut Value, requester: &UserInfo<'_>) {
 }
 
 /// Restores the old conditions of a type if their number did not change.
-fn keep_conditions(object: &mut Value, old: &Value, ty: &str) {
-    let is_it = |condition: &&Value| condition.text_at(&["type"]) == ty;
-    let before = old.items_at(&CONDITIONS).iter().filter(is_it);
-    if before.clone().count() == object.items_at(&CONDITIONS).iter().filter(is_it).count() {
-        let now = items_mut(object, &CONDITIONS).iter_mut().filter(|condition| is_it(&&**condition));
-        now.zip(before).for_each(|(condition, before)| *condition = before.clone());
+fn preserve_condition_instances(object: &mut Value, old: &Value, ty: &str) {
+    let has_type = |condition: &Value| condition.text_at(&["type"]) == ty;
+    let old_conditions = old.items_at(&CONDITIONS).iter().filter(|condition| has_type(condition));
+    let count = object.items_at(&CONDITIONS).iter().filter(|condition| has_type(condition)).count();
+    // Validation rejects an update that adds or removes such a condition.
+    if old_conditions.clone().count() != count {
+        return;
+    }
+
+    let conditions = items_mut(object, &CONDITIONS).iter_mut().filter(|condition| has_type(condition));
+    for (condition, old_condition) in conditions.zip(old_conditions) {
+        *condition = old_condition.clone();
     }
 }
 
 /// Sets the times of the last update and of the last transition, if they are missing.
-fn set_times(object: &mut Value, old: &Value, now_unix_seconds: i64) {
+fn populate_condition_timestamps(object: &mut Value, old: &Value, now_unix_seconds: i64) {
     let ty = definition("io.k8s.api.certificates.v1.CertificateSigningRequestCondition");
     let now = Time::from_unix(now_unix_seconds).to_value();
     let is_unset = |condition: &Value, member: &str| condition.get(member).is_none_or(Value::is_null);
+
     // Of equal conditions the first one counts.
-    let before = old.items_at(&CONDITIONS).iter().rev();
-    let before = before.filter(|condition| !is_unset(condition, "lastTransitionTime"));
-    let since: HashMap<[&str; 2], &Value> =
-        before.map(|condition| (identity(condition), &condition["lastTransitionTime"])).collect();
+    let old_conditions = old.items_at(&CONDITIONS).iter().rev();
+    let old_conditions = old_conditions.filter(|condition| !is_unset(condition, "lastTransitionTime"));
+    let transition_times: HashMap<[&str; 2], &Value> =
+        old_conditions.map(|condition| (identity(condition), &condition["lastTransitionTime"])).collect();
+
     for condition in items_mut(object, &CONDITIONS) {
         if is_unset(condition, "lastUpdateTime") {
             set(ty, condition, "lastUpdateTime", now.clone());
         }
         if is_unset(condition, "lastTransitionTime") {
-            let since = since.get(&identity(condition)).copied().unwrap_or(&now).clone();
-            set(ty, condition, "lastTransitionTime", since);
+            let time = transition_times.get(&identity(condition)).copied().unwrap_or(&now).clone();
+            set(ty, condition, "lastTransitionTime", time);
         }
     }
 }
@@ -102,12 +113,13 @@ fn identity(condition: &Value) -> [&str; 2] {
 /// Denied has priority over Approved.
 fn state(object: &Value) -> String {
     let has = |kind: &str| condition(object, kind).is_some();
-    let mut text = match (has("Denied"), has("Approved")) {
+    let approval = match (has("Denied"), has("Approved")) {
         (true, _) => "Denied",
         (false, true) => "Approved",
         (false, false) => "Pending",
-    }
-    .to_owned();
+    };
+
+    let mut text = approval.to_owned();
     if has("Failed") {
         text.push_str(",Failed");
     }
@@ -130,9 +142,11 @@ mod tests {
         let extra = [("k".to_owned(), vec!["v".to_owned()])];
         let requester = UserInfo { name: "me", uid: "", groups: &groups, extra: &extra };
         let ctx = ValidationContext { user: requester, ..ValidationContext::default() };
+
         CertificateSigningRequest.prepare_for_create(&mut object, &ctx);
-        let wanted = br#"{"spec":{"username":"me","groups":["a"],"extra":{"k":["v"]}}}"#;
-        assert_eq!(object, parse(wanted).unwrap());
+
+        let expected = br#"{"spec":{"username":"me","groups":["a"],"extra":{"k":["v"]}}}"#;
+        assert_eq!(object, parse(expected).unwrap());
     }
 
     #[test]
@@ -146,7 +160,9 @@ mod tests {
         ).unwrap();
         let ctx =
             ValidationContext { subresource: "status", now_unix_seconds: 1, ..ValidationContext::default() };
+
         CertificateSigningRequest.prepare_for_subresource_update(&mut object, &old, &ctx);
+
         let conditions = object.items_at(&CONDITIONS);
         assert_eq!(conditions[0].text_at(&["lastUpdateTime"]), "1970-01-01T00:00:01Z");
         assert_eq!(conditions[0].text_at(&["lastTransitionTime"]), "1970-01-01T00:00:01Z");

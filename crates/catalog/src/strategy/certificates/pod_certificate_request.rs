@@ -25,13 +25,15 @@ impl Strategy for PodCertificateRequest {
 
     /// The last terminal condition; validation allows only one.
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let ends = |condition: &'_ Value| matches!(kind(condition), "Issued" | "Denied" | "Failed");
-        let ended = object.items_at(&["status", "conditions"]).iter().rfind(|condition| ends(condition));
-        vec![ended.map_or("Pending", kind).into()]
+        let is_terminal =
+            |condition: &'_ Value| matches!(condition_type(condition), "Issued" | "Denied" | "Failed");
+        let terminal =
+            object.items_at(&["status", "conditions"]).iter().rfind(|condition| is_terminal(condition));
+        vec![terminal.map_or("Pending", condition_type).into()]
     }
 }
 
-fn kind(condition: &Value) -> &str {
+fn condition_type(condition: &Value) -> &str {
     condition.text_at(&["type"])
 }
 

@@ -13,6 +13,7 @@ impl Strategy for ComponentStatus {
         let Some(healthy) = conditions.find(|condition| condition.text_at(&["type"]) == "Healthy") else {
             return vec!["Unknown".into(), "".into(), "".into()];
         };
+
         let status = if healthy.text_at(&["status"]) == "True" { "Healthy" } else { "Unhealthy" };
         vec![status.into(), healthy.text_at(&["message"]).into(), healthy.text_at(&["error"]).into()]
     }

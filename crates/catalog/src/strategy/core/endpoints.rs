@@ -16,6 +16,7 @@ impl Strategy for Endpoints {
         let subsets = object.items_at(&["subsets"]);
         let addresses: Vec<String> = subsets.iter().flat_map(addresses).collect();
         let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+
         let cell = match (subsets.is_empty(), addresses.is_empty()) {
             (true, _) => "<none>".to_owned(),
             (false, true) => String::new(),
@@ -32,6 +33,7 @@ fn addresses(subset: &Value) -> Vec<String> {
     if ports.is_empty() {
         return ips().map(str::to_owned).collect();
     }
+
     let with_port = |port: &Value| {
         let port = count_at(port, &["port"]);
         ips().map(move |ip| if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") })

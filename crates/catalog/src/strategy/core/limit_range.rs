@@ -10,11 +10,15 @@ pub(super) struct LimitRange;
 
 impl Strategy for LimitRange {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        if !object.items_at(&["spec", "limits"]).iter().any(lacks_any) {
+        if !object.items_at(&["spec", "limits"]).iter().any(lacks_defaults) {
             return;
         }
-        let limits = items_mut(object, &["spec", "limits"]).iter_mut();
-        limits.filter(|limit| lacks_any(limit)).for_each(complete);
+
+        for limit in items_mut(object, &["spec", "limits"]) {
+            if lacks_defaults(limit) {
+                default_limit_range_item(limit);
+            }
+        }
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -34,7 +38,7 @@ impl Strategy for LimitRange {
 const DERIVED: [(&str, &str); 3] =
     [("default", "max"), ("defaultRequest", "default"), ("defaultRequest", "min")];
 
-fn lacks_any(limit: &Value) -> bool {
+fn lacks_defaults(limit: &Value) -> bool {
     let lacks = |(member, from): (&str, &str)| missing(limit, member, from).next().is_some();
     limit.text_at(&["type"]) == "Container" && DERIVED.into_iter().any(lacks)
 }
@@ -50,7 +54,7 @@ fn missing<'a>(limit: &'a Value, member: &'a str, from: &str) -> impl Iterator<I
         .filter(move |(name, _)| !has(name))
 }
 
-fn complete(limit: &mut Value) {
+fn default_limit_range_item(limit: &mut Value) {
     let ty = definition("io.k8s.api.core.v1.LimitRangeItem");
     for (member, from) in DERIVED {
         let added: Vec<(Str, Value)> =
@@ -58,6 +62,7 @@ fn complete(limit: &mut Value) {
         if added.is_empty() {
             continue;
         }
+
         let mut quantities = limit.get(member).and_then(Value::as_map).cloned().unwrap_or_default();
         quantities.extend(added);
         quantities.sort();

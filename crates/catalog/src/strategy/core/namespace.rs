@@ -40,6 +40,7 @@ impl Strategy for Namespace {
         // The name may be new. Upstream: namespace.namespaceStrategy.Canonicalize
         self.set_defaults("v1", object);
         set_at(ty(), object, &["status", "phase"], "Active");
+
         let mut finalizers = object.items_at(&FINALIZERS).to_vec();
         if !finalizers.iter().any(|finalizer| finalizer.as_str() == Some(KUBERNETES)) {
             finalizers.push(KUBERNETES.into());
@@ -48,12 +49,13 @@ impl Strategy for Namespace {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        match old.at(&FINALIZERS) {
-            Some(kept) if object.at(&FINALIZERS) != Some(kept) => {
-                set_at(ty(), object, &FINALIZERS, kept.clone())
-            }
-            Some(_) => {}
-            None => drop(object.take_at(&FINALIZERS)),
+        let Some(old_finalizers) = old.at(&FINALIZERS) else {
+            object.take_at(&FINALIZERS);
+            return;
+        };
+
+        if object.at(&FINALIZERS) != Some(old_finalizers) {
+            set_at(ty(), object, &FINALIZERS, old_finalizers.clone());
         }
     }
 

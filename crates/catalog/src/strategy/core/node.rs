@@ -1,6 +1,6 @@
 //! Node.
 
-use crate::cells::{is_set, last_condition, non_empty_or};
+use crate::cells::{is_set, last_condition, non_empty_or, non_null_at};
 use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
 use pintle_meta::{Object, Value};
@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 const CAPACITY: [&str; 2] = ["status", "capacity"];
 const ALLOCATABLE: [&str; 2] = ["status", "allocatable"];
-const RANGE: [&str; 2] = ["spec", "podCIDR"];
-const RANGES: [&str; 2] = ["spec", "podCIDRs"];
+const POD_CIDR: [&str; 2] = ["spec", "podCIDR"];
+const POD_CIDRS: [&str; 2] = ["spec", "podCIDRs"];
 const CONFIG_SOURCE: [&str; 2] = ["spec", "configSource"];
 const CONFIG: [&str; 2] = ["status", "config"];
 
@@ -26,10 +26,11 @@ pub(super) struct Node;
 impl Strategy for Node {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         if !is_set(object, &ALLOCATABLE)
-            && let Some(capacity) = object.at(&CAPACITY).filter(|value| !value.is_null()).cloned()
+            && let Some(capacity) = non_null_at(object, &CAPACITY).cloned()
         {
             set_at(ty(), object, &ALLOCATABLE, capacity);
         }
+
         sync_pod_cidrs(object);
     }
 
@@ -47,28 +48,32 @@ impl Strategy for Node {
 
     /// Dynamic kubelet configuration is removed: only old nodes keep its fields.
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
-        drop_set(object, &CONFIG_SOURCE);
-        drop_set(object, &CONFIG);
+        drop_field(object, &CONFIG_SOURCE);
+        drop_field(object, &CONFIG);
+
         // kube-apiserver does not drop it from an update of the status.
         if !ctx.gates.is_enabled(Gate::NodeDeclaredFeatures) {
-            drop_set(object, &["status", "declaredFeatures"]);
+            drop_field(object, &["status", "declaredFeatures"]);
         }
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
         if !is_set(old, &CONFIG_SOURCE) {
-            drop_set(object, &CONFIG_SOURCE);
+            drop_field(object, &CONFIG_SOURCE);
         }
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
         if !is_set(old, &CONFIG) {
-            drop_set(object, &CONFIG);
+            drop_field(object, &CONFIG);
         }
     }
 
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
-        (field == "spec.unschedulable").then(|| is_unschedulable(object).to_string())
+        match field {
+            "spec.unschedulable" => Some(is_unschedulable(object).to_string()),
+            _ => None,
+        }
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
@@ -85,7 +90,7 @@ impl Strategy for Node {
     }
 }
 
-fn drop_set(object: &mut Value, path: &[&str]) {
+fn drop_field(object: &mut Value, path: &[&str]) {
     if is_set(object, path) {
         object.take_at(path);
     }
@@ -93,16 +98,16 @@ fn drop_set(object: &mut Value, path: &[&str]) {
 
 /// `podCIDR` is the first of `podCIDRs`, and has priority if they differ.
 fn sync_pod_cidrs(object: &mut Value) {
-    let first = object.items_at(&RANGES).first().and_then(Value::as_str);
-    match (object.text_at(&RANGE), first) {
+    let first = object.items_at(&POD_CIDRS).first().and_then(Value::as_str);
+    match (object.text_at(&POD_CIDR), first) {
         ("", None) => {}
         ("", Some(first)) => {
             let first = first.to_owned();
-            set_at(ty(), object, &RANGE, first);
+            set_at(ty(), object, &POD_CIDR, first);
         }
-        (range, first) if first != Some(range) => {
-            let ranges: Value = [Value::from(range)].into_iter().collect();
-            set_at(ty(), object, &RANGES, ranges);
+        (cidr, first) if first != Some(cidr) => {
+            let cidrs: Value = [Value::from(cidr)].into_iter().collect();
+            set_at(ty(), object, &POD_CIDRS, cidrs);
         }
         _ => {}
     }
@@ -130,10 +135,8 @@ fn roles(node: &Value) -> String {
         None => None,
     });
     let roles: BTreeSet<&str> = roles.filter(|role| !role.is_empty()).collect();
-    match roles.is_empty() {
-        true => "<none>".to_owned(),
-        false => roles.into_iter().collect::<Vec<_>>().join(","),
-    }
+
+    if roles.is_empty() { "<none>".to_owned() } else { Vec::from_iter(roles).join(",") }
 }
 
 /// Kernel version and architecture.

@@ -41,16 +41,21 @@ impl Strategy for PersistentVolume {
     /// Sets the time of the last phase transition, unless the client does.
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         const PHASE: [&str; 2] = ["status", "phase"];
-        const SINCE: [&str; 2] = ["status", "lastPhaseTransitionTime"];
-        let is_said = is_set(object, &SINCE);
-        let is_new = object.at(&SINCE) != old.at(&SINCE);
-        let since = match object.text_at(&PHASE) == old.text_at(&PHASE) {
-            true if !is_said => old.at(&SINCE).cloned().unwrap_or_default(),
-            false if !is_said || !is_new => Time::from_unix(ctx.now_unix_seconds).to_value(),
-            _ => return,
+        const TIME: [&str; 2] = ["status", "lastPhaseTransitionTime"];
+        let is_same_phase = object.text_at(&PHASE) == old.text_at(&PHASE);
+        let has_time = is_set(object, &TIME);
+        let has_old_time = object.at(&TIME) == old.at(&TIME);
+
+        let time = if is_same_phase && !has_time {
+            old.at(&TIME).cloned().unwrap_or_default()
+        } else if !is_same_phase && (!has_time || has_old_time) {
+            Time::from_unix(ctx.now_unix_seconds).to_value()
+        } else {
+            return;
         };
-        if !since.is_null() {
-            set_at(definition("io.k8s.api.core.v1.PersistentVolume"), object, &SINCE, since);
+
+        if !time.is_null() {
+            set_at(definition("io.k8s.api.core.v1.PersistentVolume"), object, &TIME, time);
         }
     }
 
@@ -73,6 +78,7 @@ fn claim(volume: &Value) -> String {
     if !is_set(volume, &CLAIM) {
         return String::new();
     }
+
     let text = |member: &str| volume.text_at(&[CLAIM[0], CLAIM[1], member]);
     format!("{}/{}", text("namespace"), text("name"))
 }
@@ -91,18 +97,19 @@ mod tests {
                 Value::from([("phase", Value::from(phase)), ("lastPhaseTransitionTime", since)]),
             )])
         };
+
         let old = volume("Pending", "old");
-        for (phase, since, wanted) in [
+        for (phase, since, expected) in [
             ("Pending", "", "old"),
             ("Pending", "own", "own"),
             ("Bound", "", "1970-01-01T00:00:01Z"),
             ("Bound", "old", "1970-01-01T00:00:01Z"),
             ("Bound", "own", "own"),
         ] {
-            let mut made = volume(phase, since);
+            let mut updated = volume(phase, since);
             let ctx = ValidationContext { now_unix_seconds: 1, ..ValidationContext::default() };
-            PersistentVolume.prepare_for_subresource_update(&mut made, &old, &ctx);
-            assert_eq!(made, volume(phase, wanted));
+            PersistentVolume.prepare_for_subresource_update(&mut updated, &old, &ctx);
+            assert_eq!(updated, volume(phase, expected));
         }
     }
 

@@ -1,7 +1,7 @@
 //! PersistentVolumeClaim.
 
 use super::volumes::{access_modes, phase, spec_text, storage, storage_class};
-use crate::cells::is_set;
+use crate::cells::{is_set, non_null_at};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use pintle_meta::Value;
@@ -18,7 +18,7 @@ impl Strategy for PersistentVolumeClaim {
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_cross_namespace_source(object, ctx.gates);
         drop_unknown_source(object);
-        copy_source(object);
+        normalize_data_sources(object);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
@@ -28,7 +28,7 @@ impl Strategy for PersistentVolumeClaim {
         if !is_set(old, &SOURCE) && !is_set(old, &REFERENCE) {
             drop_unknown_source(object);
         }
-        copy_source(object);
+        normalize_data_sources(object);
     }
 
     /// The status is stored as it is sent.
@@ -43,7 +43,7 @@ impl Strategy for PersistentVolumeClaim {
     /// Old claims have one of the two fields only. They are read with both, because clients send both back and the spec
     /// is immutable.
     fn default_on_read(&self, object: &mut Value) {
-        copy_source(object);
+        normalize_data_sources(object);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -54,9 +54,10 @@ impl Strategy for PersistentVolumeClaim {
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let bound = !object.text_at(&["spec", "volumeName"]).is_empty();
-        let capacity = if bound { storage(object, &["status", "capacity"]) } else { "" };
-        let modes = if bound { access_modes(object, &["status", "accessModes"]) } else { String::new() };
+        let is_bound = !object.text_at(&["spec", "volumeName"]).is_empty();
+        let capacity = if is_bound { storage(object, &["status", "capacity"]) } else { "" };
+        let modes = if is_bound { access_modes(object, &["status", "accessModes"]) } else { String::new() };
+
         vec![
             phase(object).into(),
             capacity.into(),
@@ -73,6 +74,7 @@ fn drop_cross_namespace_source(object: &mut Value, gates: FeatureGates) {
     if gates.is_enabled(Gate::CrossNamespaceVolumeDataSource) {
         return;
     }
+
     if object.at(&REFERENCE).is_some_and(|reference| !reference.text_at(&["namespace"]).is_empty()) {
         object.take_at(&REFERENCE);
     }
@@ -83,17 +85,17 @@ fn drop_unknown_source(object: &mut Value) {
     if is_set(object, &REFERENCE) || !is_set(object, &SOURCE) {
         return;
     }
+
     let text = |member: &str| object.text_at(&[SOURCE[0], SOURCE[1], member]);
-    let known = [("PersistentVolumeClaim", ""), ("VolumeSnapshot", "snapshot.storage.k8s.io")];
-    if !known.contains(&(text("kind"), text("apiGroup"))) {
+    let supported = [("PersistentVolumeClaim", ""), ("VolumeSnapshot", "snapshot.storage.k8s.io")];
+    if !supported.contains(&(text("kind"), text("apiGroup"))) {
         object.take_at(&SOURCE);
     }
 }
 
 /// Copies `dataSource` to `dataSourceRef`, or the other way round.
-fn copy_source(object: &mut Value) {
-    let given = |path: &[&str]| object.at(path).filter(|value| !value.is_null()).cloned();
-    match (given(&SOURCE), given(&REFERENCE)) {
+fn normalize_data_sources(object: &mut Value) {
+    match (non_null_at(object, &SOURCE).cloned(), non_null_at(object, &REFERENCE).cloned()) {
         (Some(source), None) => set_at(ty(), object, &REFERENCE, source),
         (None, Some(reference)) if reference.text_at(&["namespace"]).is_empty() => {
             let mut source = reference;
@@ -134,7 +136,7 @@ mod tests {
 
     #[test]
     fn copies_data_source_between_its_fields() {
-        for (spec, wanted) in [
+        for (spec, expected) in [
             (
                 r#"{"dataSource":{"kind":"PersistentVolumeClaim","name":"n"}}"#,
                 r#"{"dataSource":{"kind":"PersistentVolumeClaim","name":"n"},
@@ -149,7 +151,7 @@ mod tests {
         ] {
             let mut claim = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
             PersistentVolumeClaim.prepare_for_create(&mut claim, &ValidationContext::default());
-            assert_eq!(claim["spec"], parse(wanted.as_bytes()).unwrap(), "{spec}");
+            assert_eq!(claim["spec"], parse(expected.as_bytes()).unwrap(), "{spec}");
         }
     }
 

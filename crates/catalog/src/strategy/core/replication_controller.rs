@@ -19,6 +19,7 @@ pub(super) struct ReplicationController;
 impl Strategy for ReplicationController {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
+
         let ty = definition("io.k8s.api.core.v1.ReplicationController");
         for path in [["spec", "selector"], ["metadata", "labels"]] {
             if object.at(&path).is_none_or(Value::is_empty)
@@ -49,7 +50,10 @@ impl Strategy for ReplicationController {
     }
 
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
-        (field == "status.replicas").then(|| count_at(object, &["status", "replicas"]).to_string())
+        match field {
+            "status.replicas" => Some(count_at(object, &["status", "replicas"]).to_string()),
+            _ => None,
+        }
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

@@ -14,14 +14,15 @@ impl Strategy for ResourceQuota {
         let mut names: Vec<&str> =
             status["hard"].as_map().into_iter().flat_map(Map::keys).map(|name| name.as_str()).collect();
         names.sort_unstable();
+
         let (limits, requests): (Vec<&str>, Vec<&str>) =
             names.into_iter().partition(|name| name.starts_with("limits."));
-        [requests, limits].map(|names| Value::from(used(&names, status))).into()
+        [requests, limits].map(|names| Value::from(format_usage(&names, status))).into()
     }
 }
 
 /// `name: used/hard, ...`
-fn used(names: &[&str], status: &Value) -> String {
+fn format_usage(names: &[&str], status: &Value) -> String {
     let quantity = |list: &str, name: &str| text_or(status, &[list, name], "0").to_owned();
     let parts: Vec<String> = names
         .iter()

@@ -14,15 +14,16 @@ impl Strategy for Secret {
         if object.get("stringData").is_none() {
             return;
         }
-        let Some(Value::Map(mut given)) = object.take_at(&["stringData"]) else { return };
-        if given.is_empty() {
+        let Some(Value::Map(mut string_data)) = object.take_at(&["stringData"]) else { return };
+        if string_data.is_empty() {
             return;
         }
+
         let mut data = object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();
-        let encoded = |(key, value): (Str, Value)| {
+        let encode = |(key, value): (Str, Value)| {
             (key, Value::from(base64::encode(value.as_bytes().unwrap_or_default())))
         };
-        data.extend(given.take().map(encoded));
+        data.extend(string_data.take().map(encode));
         data.sort();
         set(definition("io.k8s.api.core.v1.Secret"), object, "data", data);
     }

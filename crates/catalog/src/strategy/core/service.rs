@@ -3,11 +3,10 @@
 pub mod allocation;
 mod dependent;
 
-use crate::cells::{count_at, is_set, joined};
+use crate::cells::{count_at, is_set, joined, load_balancer_addresses};
 use crate::fields::{definition, items_mut, set, set_at};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
-use std::collections::BTreeSet;
 
 const AFFINITY: [&str; 2] = ["spec", "sessionAffinityConfig"];
 const AFFINITY_TIMEOUT: [&str; 4] = ["spec", "sessionAffinityConfig", "clientIP", "timeoutSeconds"];
@@ -40,7 +39,7 @@ impl Strategy for Service {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        dependent::drop_unneeded(object, old);
+        dependent::drop_type_dependent_fields(object, old);
     }
 
     /// The status is stored as it is sent.
@@ -66,13 +65,15 @@ impl Strategy for Service {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let internal =
             object.items_at(&["spec", "clusterIPs"]).first().and_then(Value::as_str).unwrap_or("<none>");
-        vec![internal.into(), external(object).into(), ports(object).into()]
+        vec![internal.into(), external_ips(object).into(), ports(object).into()]
     }
 }
 
 fn default_affinity(object: &mut Value) {
     match object.text_at(&["spec", "sessionAffinity"]) {
-        "None" => drop(object.take_at(&AFFINITY)),
+        "None" => {
+            object.take_at(&AFFINITY);
+        }
         "ClientIP" if !is_set(object, &AFFINITY_TIMEOUT) => {
             set_at(ty(), object, &AFFINITY_TIMEOUT, AFFINITY_SECONDS);
         }
@@ -82,12 +83,13 @@ fn default_affinity(object: &mut Value) {
 
 /// The target port defaults to the port.
 fn default_target_ports(object: &mut Value) {
-    let lacks = |port: &Value| port.get("targetPort").is_none_or(Value::is_empty);
-    if !object.items_at(&["spec", "ports"]).iter().any(lacks) {
+    let lacks_target_port = |port: &Value| port.get("targetPort").is_none_or(Value::is_empty);
+    if !object.items_at(&["spec", "ports"]).iter().any(lacks_target_port) {
         return;
     }
+
     let ty = definition("io.k8s.api.core.v1.ServicePort");
-    for port in items_mut(object, &["spec", "ports"]).iter_mut().filter(|port| lacks(port)) {
+    for port in items_mut(object, &["spec", "ports"]).iter_mut().filter(|port| lacks_target_port(port)) {
         let number = count_at(port, &["port"]);
         set(ty, port, "targetPort", number);
     }
@@ -95,7 +97,7 @@ fn default_target_ports(object: &mut Value) {
 
 fn default_policies(object: &mut Value) {
     let kind = ServiceType::of(object);
-    if is_external(object) && object.text_at(&EXTERNAL_POLICY).is_empty() {
+    if is_externally_accessible(object) && object.text_at(&EXTERNAL_POLICY).is_empty() {
         set_at(ty(), object, &EXTERNAL_POLICY, "Cluster");
     }
     if kind != ServiceType::Other && !is_set(object, &INTERNAL_POLICY) {
@@ -107,7 +109,7 @@ fn default_policies(object: &mut Value) {
 }
 
 /// Whether the service can be reached from outside the cluster.
-fn is_external(service: &Value) -> bool {
+fn is_externally_accessible(service: &Value) -> bool {
     match ServiceType::of(service) {
         ServiceType::LoadBalancer | ServiceType::NodePort => true,
         ServiceType::ClusterIp => !service.items_at(&["spec", "externalIPs"]).is_empty(),
@@ -115,16 +117,25 @@ fn is_external(service: &Value) -> bool {
     }
 }
 
+/// Whether the service has a health check node port.
+fn needs_health_check_node_port(service: &Value) -> bool {
+    ServiceType::of(service) == ServiceType::LoadBalancer && service.text_at(&EXTERNAL_POLICY) == "Local"
+}
+
 /// The mode of load balancer addresses defaults to VIP.
 fn default_ip_modes(object: &mut Value) {
-    let lacks = |ingress: &Value| !ingress.text_at(&["ip"]).is_empty() && !is_set(ingress, &["ipMode"]);
-    if ServiceType::of(object) != ServiceType::LoadBalancer || !object.items_at(&INGRESS).iter().any(lacks) {
+    let lacks_ip_mode =
+        |ingress: &Value| !ingress.text_at(&["ip"]).is_empty() && !is_set(ingress, &["ipMode"]);
+    if ServiceType::of(object) != ServiceType::LoadBalancer
+        || !object.items_at(&INGRESS).iter().any(lacks_ip_mode)
+    {
         return;
     }
+
     let ty = definition("io.k8s.api.core.v1.LoadBalancerIngress");
-    items_mut(object, &INGRESS).iter_mut().filter(|ingress| lacks(ingress)).for_each(|ingress| {
+    for ingress in items_mut(object, &INGRESS).iter_mut().filter(|ingress| lacks_ip_mode(ingress)) {
         set(ty, ingress, "ipMode", "VIP");
-    });
+    }
 }
 
 /// Type of a service.
@@ -149,33 +160,25 @@ impl ServiceType {
 }
 
 /// Table cell with external addresses.
-fn external(service: &Value) -> String {
+fn external_ips(service: &Value) -> String {
     let ips = joined(service.items_at(&["spec", "externalIPs"]), ",");
-    match (ServiceType::of(service), ips.is_empty()) {
-        (ServiceType::ClusterIp | ServiceType::NodePort, true) => "<none>".to_owned(),
-        (ServiceType::ClusterIp | ServiceType::NodePort, false) => ips,
-        (ServiceType::LoadBalancer, none) => match (load_balancers(service), none) {
-            (balancers, true) if balancers.is_empty() => "<pending>".to_owned(),
-            (balancers, true) => balancers,
-            (balancers, false) if balancers.is_empty() => ips,
-            (balancers, false) => format!("{balancers},{ips}"),
-        },
-        (ServiceType::Other, _) => match service.text_at(&["spec", "type"]) {
+    match ServiceType::of(service) {
+        ServiceType::ClusterIp | ServiceType::NodePort if ips.is_empty() => "<none>".to_owned(),
+        ServiceType::ClusterIp | ServiceType::NodePort => ips,
+        ServiceType::LoadBalancer => {
+            let balancers = load_balancer_addresses(service.items_at(&INGRESS));
+            match (balancers.is_empty(), ips.is_empty()) {
+                (true, true) => "<pending>".to_owned(),
+                (true, false) => ips,
+                (false, true) => balancers,
+                (false, false) => format!("{balancers},{ips}"),
+            }
+        }
+        ServiceType::Other => match service.text_at(&["spec", "type"]) {
             "ExternalName" => service.text_at(&["spec", "externalName"]).to_owned(),
             _ => "<unknown>".to_owned(),
         },
     }
-}
-
-/// Sorted addresses or host names of the load balancer.
-fn load_balancers(service: &Value) -> String {
-    let reached = |ingress: &'_ Value| match ingress.text_at(&["ip"]) {
-        "" => ingress.text_at(&["hostname"]).to_owned(),
-        ip => ip.to_owned(),
-    };
-    let all: BTreeSet<String> =
-        service.items_at(&INGRESS).iter().map(reached).filter(|text| !text.is_empty()).collect();
-    all.into_iter().collect::<Vec<_>>().join(",")
 }
 
 /// `port[:nodePort]/protocol,...`
@@ -184,10 +187,11 @@ fn ports(service: &Value) -> String {
         let number = count_at(port, &["port"]);
         let protocol = port.text_at(&["protocol"]);
         match count_at(port, &["nodePort"]) {
-            node if node > 0 => format!("{number}:{node}/{protocol}"),
+            node_port if node_port > 0 => format!("{number}:{node_port}/{protocol}"),
             _ => format!("{number}/{protocol}"),
         }
     };
+
     match service.items_at(&["spec", "ports"]) {
         [] => "<none>".to_owned(),
         ports => ports.iter().map(port).collect::<Vec<_>>().join(","),

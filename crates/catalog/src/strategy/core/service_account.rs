@@ -10,12 +10,13 @@ pub(super) struct ServiceAccount;
 
 impl Strategy for ServiceAccount {
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        let says_more =
+        let has_other_fields =
             |secret: &Value| secret.as_map().is_some_and(|map| map.keys().any(|key| key != "name"));
-        if !object.items_at(&["secrets"]).iter().any(says_more) {
+        if !object.items_at(&["secrets"]).iter().any(has_other_fields) {
             return;
         }
-        for secret in items_mut(object, &["secrets"]).iter_mut().filter(|secret| says_more(secret)) {
+
+        for secret in items_mut(object, &["secrets"]).iter_mut().filter(|secret| has_other_fields(secret)) {
             let name = secret.get("name").map(|name| ("name".into(), name.clone()));
             *secret = Value::Map(name.into_iter().collect::<Map>());
         }

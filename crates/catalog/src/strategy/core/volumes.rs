@@ -16,8 +16,8 @@ const MODES: [(&str, &str); 4] = [
 
 /// Abbreviated access modes at `path`.
 pub(super) fn access_modes(object: &Value, path: &[&str]) -> String {
-    let given = object.items_at(path);
-    let has = |mode: &str| given.iter().any(|value| value.as_str() == Some(mode));
+    let values = object.items_at(path);
+    let has = |mode: &str| values.iter().any(|value| value.as_str() == Some(mode));
     let modes: Vec<&str> = MODES.iter().filter(|(mode, _)| has(mode)).map(|(_, short)| *short).collect();
     modes.join(",")
 }

@@ -20,46 +20,51 @@ pub(super) struct EndpointSlice;
 
 impl Strategy for EndpointSlice {
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_topology(object, &[]);
+        drop_topology_on_v1(object, &[]);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
         let ty = definition("io.k8s.api.discovery.v1.EndpointSlice");
-        let after = FieldValue::root(object, ty);
-        let before = FieldValue::root(old, ty);
-        if !after.get("endpoints").is_equal(&before.get("endpoints")) {
+        let new_slice = FieldValue::root(object, ty);
+        let old_slice = FieldValue::root(old, ty);
+        if !new_slice.get("endpoints").is_equal(&old_slice.get("endpoints")) {
             // The dropped field counts as a change too.
             bump_when_unequal(ty, object, old, "endpoints");
-            drop_topology(object, old.items_at(&["endpoints"]));
+            drop_topology_on_v1(object, old.items_at(&["endpoints"]));
         }
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let ports: Vec<String> = object.items_at(&["ports"]).iter().map(port).collect();
         let ports: Vec<&str> = ports.iter().map(String::as_str).collect();
+
         let endpoints = object.items_at(&["endpoints"]).iter();
         let addresses: Vec<&str> = endpoints
             .flat_map(|endpoint| endpoint.items_at(&["addresses"]))
             .map(|address| address.as_str().unwrap_or_default())
             .collect();
+
         vec![shortened(&ports, NAMED_MAX).into(), shortened(&addresses, NAMED_MAX).into()]
     }
 }
 
 /// Drops `deprecatedTopology`, which v1 does not write. If an old endpoint has the node there, it moves to `nodeName`,
 /// so that partial updates keep it.
-fn drop_topology(object: &mut Value, old: &[Value]) {
+fn drop_topology_on_v1(object: &mut Value, old: &[Value]) {
     if !object.items_at(&["endpoints"]).iter().any(|endpoint| endpoint.get("deprecatedTopology").is_some()) {
         return;
     }
-    let hosts = old.iter().filter_map(|endpoint| host(endpoint.get("deprecatedTopology")?.as_map()?));
-    let hosts: HashSet<&str> = hosts.collect();
+
+    let old_node_names =
+        old.iter().filter_map(|endpoint| host(endpoint.get("deprecatedTopology")?.as_map()?));
+    let old_node_names: HashSet<&str> = old_node_names.collect();
+
     let ty = fields::definition("io.k8s.api.discovery.v1.Endpoint");
     let Some(Value::List(endpoints)) = object.entry_at(&["endpoints"]) else { return };
     for endpoint in endpoints.make_mut() {
         let Some(topology) = endpoint.take_at(&["deprecatedTopology"]) else { continue };
         let node = topology.as_map().and_then(host);
-        let node = node.filter(|node| hosts.contains(node) && dns1123_subdomain(node).is_empty());
+        let node = node.filter(|node| old_node_names.contains(node) && dns1123_subdomain(node).is_empty());
         if let Some(node) = node
             && endpoint.get("nodeName").is_none_or(Value::is_null)
         {

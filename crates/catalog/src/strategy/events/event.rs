@@ -1,6 +1,6 @@
 //! Event of events.k8s.io, which is stored as core/v1 with other field names, and Event of core/v1.
 
-use crate::cells::{age, micro_age, non_empty_or};
+use crate::cells::{age, micro_age, non_empty_or, non_null_at};
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -22,13 +22,14 @@ pub(super) struct Event;
 impl Strategy for Event {
     /// Both groups have a version v1, so `apiVersion` decides.
     fn convert(&self, _from: &str, _to: &str, object: &mut Value) {
-        if is_new(object) { to_core(object) } else { from_core(object) }
+        if is_events_group(object) { to_core(object) } else { from_core(object) }
     }
 
     /// Selectable fields have the names of core/v1.
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
         let (first, rest) = field.split_once('.').map_or((field, None), |(first, rest)| (first, Some(rest)));
         let (_, new) = NAMES.iter().find(|(core, _)| *core == first)?;
+
         let path = [Some(*new), rest];
         let path: Vec<&str> = path.into_iter().flatten().collect();
         Some(object.text_at(&path).to_owned())
@@ -48,8 +49,12 @@ pub(in crate::strategy) struct CoreEvent;
 impl Strategy for CoreEvent {
     /// `source` is the reporting component in either field.
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {
-        let reporter = object.text_at(&["reportingComponent"]);
-        (field == "source").then(|| non_empty_or(object, &["source", "component"], reporter).to_owned())
+        if field != "source" {
+            return None;
+        }
+
+        let reporting_component = object.text_at(&["reportingComponent"]);
+        Some(non_empty_or(object, &["source", "component"], reporting_component).to_owned())
     }
 
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
@@ -57,17 +62,21 @@ impl Strategy for CoreEvent {
     }
 }
 
-fn is_new(object: &Value) -> bool {
+fn is_events_group(object: &Value) -> bool {
     object.text_at(&["apiVersion"]).starts_with("events.k8s.io/")
 }
 
 /// Renames the fields of an event of events.k8s.io to those of core/v1.
 pub(in crate::strategy) fn to_core(object: &mut Value) {
-    NAMES.iter().for_each(|(core, new)| rename(object, new, core));
+    for (core, new) in NAMES {
+        rename(object, new, core);
+    }
 }
 
 fn from_core(object: &mut Value) {
-    NAMES.iter().for_each(|(core, new)| rename(object, core, new));
+    for (core, new) in NAMES {
+        rename(object, core, new);
+    }
 }
 
 fn rename(object: &mut Value, from: &str, to: &str) {
@@ -78,29 +87,41 @@ fn rename(object: &mut Value, from: &str, to: &str) {
 
 /// Table cells of an event in its core/v1 form.
 fn cells(event: &Value, now: i64) -> Vec<Value> {
-    let given = |path: &[&str]| event.at(path).filter(|value| !value.is_null());
-    let first = match given(&["firstTimestamp"]) {
+    let first_seen = match non_null_at(event, &["firstTimestamp"]) {
         Some(time) => age(Some(time), now),
         None => micro_age(event.get("eventTime"), now),
     };
-    let (last, count) = match given(&["series"]) {
-        Some(series) => (micro_age(series.get("lastObservedTime"), now), count_of(series)),
-        // Events of events.k8s.io without a series have no count.
-        None => (
-            given(&["lastTimestamp"]).map_or_else(|| first.clone(), |time| age(Some(time), now)),
-            Some(count_of(event)).filter(|count| *count != 0).unwrap_or(1),
-        ),
+
+    let series = non_null_at(event, &["series"]);
+    let last_seen = match (series, non_null_at(event, &["lastTimestamp"])) {
+        (Some(series), _) => micro_age(series.get("lastObservedTime"), now),
+        (None, Some(time)) => age(Some(time), now),
+        (None, None) => first_seen.clone(),
     };
+    let count = match series {
+        Some(series) => count_of(series),
+        // Events of events.k8s.io without a series have no count.
+        None if count_of(event) == 0 => 1,
+        None => count_of(event),
+    };
+
     let message = event.text_at(&["message"]).trim();
-    vec![last.into(), about(event).into(), source(event).into(), message.into(), first.into(), count.into()]
+    vec![
+        last_seen.into(),
+        involved_object(event).into(),
+        source(event).into(),
+        message.into(),
+        first_seen.into(),
+        count.into(),
+    ]
 }
 
-fn count_of(holder: &Value) -> i64 {
-    holder.get("count").and_then(Value::as_int).unwrap_or(0)
+fn count_of(parent: &Value) -> i64 {
+    parent.get("count").and_then(Value::as_int).unwrap_or(0)
 }
 
 /// `kind/name`.
-fn about(event: &Value) -> String {
+fn involved_object(event: &Value) -> String {
     let kind = event.text_at(&["involvedObject", "kind"]).to_lowercase();
     match event.text_at(&["involvedObject", "name"]) {
         "" => kind,
@@ -170,14 +191,15 @@ mod tests {
         let core = r#"{"apiVersion":"v1","involvedObject":{"kind":"Pod"},"message":"n","count":1,
             "reportingComponent":"c","reason":"r","source":{}}"#;
         for (from, to) in [(new, core), (core, new)] {
-            let mut made = parse(from.as_bytes()).unwrap();
-            let mut wanted = parse(to.as_bytes()).unwrap();
-            Event.convert("v1", "v1", &mut made);
+            let mut actual = parse(from.as_bytes()).unwrap();
+            let mut expected = parse(to.as_bytes()).unwrap();
+            Event.convert("v1", "v1", &mut actual);
+
             // The caller sets it.
-            for object in [&mut made, &mut wanted] {
+            for object in [&mut actual, &mut expected] {
                 object.take_at(&["apiVersion"]);
             }
-            assert_eq!(made, wanted);
+            assert_eq!(actual, expected);
         }
     }
 }

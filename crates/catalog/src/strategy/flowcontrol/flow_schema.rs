@@ -10,7 +10,7 @@ pub(super) struct FlowSchema;
 
 impl Strategy for FlowSchema {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let dangling = condition(object, "Dangling").map_or("?", |found| found.text_at(&["status"]));
+        let dangling = condition(object, "Dangling").map_or("?", |condition| condition.text_at(&["status"]));
         vec![text_or(object, &["spec", "distinguisherMethod", "type"], "<none>").into(), dangling.into()]
     }
 

@@ -12,10 +12,11 @@ impl Strategy for PriorityLevelConfiguration {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let limited = object.at(&["spec", "limited"]);
         let queuing = limited.and_then(|limited| limited.at(&["limitResponse", "queuing"]));
-        let number = |holder: Option<&Value>, key: &str| match holder {
-            Some(holder @ Value::Map(_)) => Value::Int(holder.get(key).and_then(Value::as_int).unwrap_or(0)),
+        let number = |parent: Option<&Value>, key: &str| match parent {
+            Some(parent @ Value::Map(_)) => Value::Int(parent.get(key).and_then(Value::as_int).unwrap_or(0)),
             _ => "<none>".into(),
         };
+
         vec![
             number(limited, "nominalConcurrencyShares"),
             number(queuing, "queues"),

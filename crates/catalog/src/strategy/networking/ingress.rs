@@ -1,9 +1,8 @@
 //! Ingress.
 
-use crate::cells::text_or;
+use crate::cells::{load_balancer_addresses, text_or};
 use pintle_meta::Value;
 use pintle_schema::Strategy;
-use std::collections::BTreeSet;
 
 /// Hosts that a cell lists.
 const HOSTS_MAX: usize = 3;
@@ -17,39 +16,30 @@ impl Strategy for Ingress {
         let ports = if object.items_at(&["spec", "tls"]).is_empty() { "80" } else { "80, 443" };
         vec![
             text_or(object, &["spec", "ingressClassName"], "<none>").into(),
-            hosts(object.items_at(&["spec", "rules"])).into(),
-            addresses(object.items_at(&["status", "loadBalancer", "ingress"])).into(),
+            format_hosts(object.items_at(&["spec", "rules"])).into(),
+            load_balancer_addresses(object.items_at(&["status", "loadBalancer", "ingress"])).into(),
             ports.into(),
         ]
     }
 }
 
 /// The first hosts. All rules after them are counted, even without a host.
-fn hosts(rules: &[Value]) -> String {
-    let mut named = Vec::new();
-    let mut more = false;
+fn format_hosts(rules: &[Value]) -> String {
+    let mut hosts = Vec::new();
+    let mut has_more = false;
     for rule in rules {
-        more |= named.len() == HOSTS_MAX;
+        has_more |= hosts.len() == HOSTS_MAX;
         let host = rule.text_at(&["host"]);
-        if !more && !host.is_empty() {
-            named.push(host);
+        if !has_more && !host.is_empty() {
+            hosts.push(host);
         }
     }
-    match (named.is_empty(), more) {
-        (true, _) => "*".to_owned(),
-        (false, false) => named.join(","),
-        (false, true) => format!("{} + {} more...", named.join(","), rules.len() - HOSTS_MAX),
-    }
-}
 
-/// Sorted unique addresses.
-fn addresses(points: &[Value]) -> String {
-    let address = |point: &Value| match point.text_at(&["ip"]) {
-        "" => point.text_at(&["hostname"]).to_owned(),
-        ip => ip.to_owned(),
-    };
-    let all: BTreeSet<String> = points.iter().map(address).filter(|text| !text.is_empty()).collect();
-    all.into_iter().collect::<Vec<_>>().join(",")
+    match (hosts.is_empty(), has_more) {
+        (true, _) => "*".to_owned(),
+        (false, false) => hosts.join(","),
+        (false, true) => format!("{} + {} more...", hosts.join(","), rules.len() - HOSTS_MAX),
+    }
 }
 
 #[cfg(test)]

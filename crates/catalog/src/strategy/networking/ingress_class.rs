@@ -17,6 +17,7 @@ impl Strategy for IngressClass {
         if annotated(object, DEFAULT, "true") {
             name.push_str(" (default)");
         }
+
         vec![name.into(), parameters(object.at(&["spec", "parameters"])).into()]
     }
 }
@@ -24,6 +25,7 @@ impl Strategy for IngressClass {
 /// `Kind.group/name`
 fn parameters(reference: Option<&Value>) -> String {
     let Some(reference) = reference.filter(|value| !value.is_null()) else { return "<none>".to_owned() };
+
     let kind = reference.text_at(&["kind"]);
     let name = reference.text_at(&["name"]);
     match reference.get("apiGroup").and_then(Value::as_str) {

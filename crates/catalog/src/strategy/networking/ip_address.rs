@@ -19,17 +19,20 @@ impl Strategy for IpAddress {
 /// `resource.group/namespace/name`
 fn parent(reference: Option<&Value>) -> String {
     let Some(reference) = reference.filter(|value| !value.is_null()) else { return "<none>".to_owned() };
+
     let mut text = reference.text_at(&["resource"]).to_lowercase();
     let group = reference.text_at(&["group"]);
     if !group.is_empty() {
         text.push('.');
         text.push_str(&group.to_lowercase());
     }
+
     let namespace = reference.text_at(&["namespace"]);
     if !namespace.is_empty() {
         text.push('/');
         text.push_str(namespace);
     }
+
     text.push('/');
     text.push_str(reference.text_at(&["name"]));
     text

@@ -14,12 +14,13 @@ impl Strategy for NetworkPolicy {
         if !object.items_at(&["spec", "policyTypes"]).is_empty() {
             return;
         }
+
         let mut types = vec![Value::from("Ingress")];
         if !object.items_at(&["spec", "egress"]).is_empty() {
             types.push("Egress".into());
         }
-        if let Some(place) = object.entry_at(&["spec", "policyTypes"]) {
-            *place = types.into_iter().collect();
+        if let Some(entry) = object.entry_at(&["spec", "policyTypes"]) {
+            *entry = types.into_iter().collect();
         }
     }
 
@@ -67,6 +68,7 @@ mod tests {
             NetworkPolicy.prepare_for_update(&mut object, &old, &ValidationContext::default());
             object.generation()
         };
+
         assert_eq!(generation(r#"{"podSelector":{}}"#), 3);
         assert_eq!(generation(r#"{"podSelector":{},"ingress":[]}"#), 4);
     }

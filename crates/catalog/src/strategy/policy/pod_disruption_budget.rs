@@ -16,12 +16,13 @@ pub(super) struct PodDisruptionBudget;
 impl Strategy for PodDisruptionBudget {
     /// Upstream: v1.Convert_v1_PodDisruptionBudget_To_policy_PodDisruptionBudget
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        let has_marker = object.items_at(&["spec", "selector", "matchExpressions"]).iter().any(is_on_marker);
+        let has_marker =
+            object.items_at(&["spec", "selector", "matchExpressions"]).iter().any(has_marker_key);
         if has_marker
             && let Some(selector) = at_mut(object, &SELECTOR)
             && *selector != selector_of_no_pods()
         {
-            remove_marker(selector);
+            strip_v1beta1_label(selector);
         }
     }
 
@@ -40,7 +41,7 @@ pub(in crate::strategy) fn from_v1beta1(object: &mut Value) {
     if selector.is_empty() {
         *selector = selector_of_no_pods();
     } else {
-        remove_marker(selector);
+        strip_v1beta1_label(selector);
     }
 }
 
@@ -50,15 +51,15 @@ fn selector_of_no_pods() -> Value {
 }
 
 /// Upstream: policy.StripPDBV1beta1Label
-fn remove_marker(selector: &mut Value) {
+fn strip_v1beta1_label(selector: &mut Value) {
     let Some(Value::List(requirements)) = at_mut(selector, &["matchExpressions"]) else { return };
-    requirements.retain(|requirement| !is_on_marker(requirement));
+    requirements.retain(|requirement| !has_marker_key(requirement));
     if requirements.is_empty() {
         selector.take_at(&["matchExpressions"]);
     }
 }
 
-fn is_on_marker(requirement: &Value) -> bool {
+fn has_marker_key(requirement: &Value) -> bool {
     requirement.text_at(&["key"]) == MARKER
 }
 

@@ -19,6 +19,7 @@ impl Strategy for Binding {
         if !object.items_at(&["subjects"]).iter().any(lacks_group) {
             return;
         }
+
         let Some(Value::List(subjects)) = object.entry_at(&["subjects"]) else { return };
         for subject in subjects.make_mut().iter_mut().filter(|subject| lacks_group(subject)) {
             let Some(map) = subject.as_map_mut() else { continue };
@@ -36,18 +37,18 @@ impl Strategy for Binding {
         let role =
             format!("{}/{}", object.text_at(&["roleRef", "kind"]), object.text_at(&["roleRef", "name"]));
         let subjects = object.items_at(&["subjects"]);
-        let named = |kind: &str| names(subjects, kind).into();
-        vec![role.into(), named("User"), named("Group"), named("ServiceAccount")]
+        let names_of = |kind: &str| names(subjects, kind).into();
+        vec![role.into(), names_of("User"), names_of("Group"), names_of("ServiceAccount")]
     }
 }
 
 fn names(subjects: &[Value], kind: &str) -> String {
-    let of_kind = subjects.iter().filter(|subject| subject.text_at(&["kind"]) == kind);
+    let matching = subjects.iter().filter(|subject| subject.text_at(&["kind"]) == kind);
     let name = |subject: &Value| match kind {
         "ServiceAccount" => format!("{}/{}", subject.text_at(&["namespace"]), subject.text_at(&["name"])),
         _ => subject.text_at(&["name"]).to_owned(),
     };
-    of_kind.map(name).collect::<Vec<_>>().join(", ")
+    matching.map(name).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -88,6 +89,7 @@ mod tests {
                 ),
             ],
         );
+
         let mut binding = parse(br#"{"subjects":[{"kind":"User","name":"u"}]}"#).unwrap();
         Binding.set_defaults("v1", &mut binding);
         let text = r#"{"subjects":[{"kind":"User","apiGroup":"rbac.authorization.k8s.io","name":"u"}]}"#;

@@ -1,7 +1,7 @@
 //! CertificateSigningRequest of certificates.k8s.io/v1beta1, whose signer follows from the request by default.
 
-use super::put;
 use crate::cells::is_set;
+use crate::fields::put;
 use crate::validation::parse_certificate_request;
 use pintle_meta::{Value, base64};
 use std::collections::BTreeSet;
@@ -27,6 +27,7 @@ fn kubelet_signer(spec: &Value) -> Option<&'static str> {
     if subject.organizations != ["system:nodes"] || !subject.common_name.starts_with("system:node:") {
         return None;
     }
+
     let names = &request.names;
     if !names.emails.is_empty() || !names.uris.is_empty() {
         return None;

@@ -1,6 +1,7 @@
 //! PriorityLevelConfiguration of flowcontrol.apiserver.k8s.io/v1beta1 to v1beta3.
 
-use super::{move_field, put};
+use super::move_field;
+use crate::fields::put;
 use pintle_meta::Value;
 
 const SHARES: [&str; 3] = ["spec", "limited", "nominalConcurrencyShares"];

@@ -13,6 +13,7 @@ mod workloads;
 
 use super::{events, policy};
 use crate::catalog;
+use crate::fields::put;
 use crate::load::types::Definitions;
 use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::resource::RemovedVersion;
@@ -77,13 +78,5 @@ fn runtime_class(object: &mut Value) {
 fn move_field(object: &mut Value, from: &[&str], to: &[&str]) {
     if let Some(value) = object.take_at(from) {
         put(object, to, value);
-    }
-}
-
-/// Sets the value at `path`, and creates its parents. The caller of a conversion restores the order of the
-/// fields.
-fn put(object: &mut Value, path: &[&str], value: impl Into<Value>) {
-    if let Some(place) = object.entry_at(path) {
-        *place = value.into();
     }
 }

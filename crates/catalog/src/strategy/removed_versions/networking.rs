@@ -1,8 +1,8 @@
 //! Ingress of extensions/v1beta1 and networking.k8s.io/v1beta1, and EndpointSlice of
 //! discovery.k8s.io/v1beta1.
 
-use super::{move_field, put};
-use crate::fields::{at_mut, items_mut};
+use super::move_field;
+use crate::fields::{at_mut, items_mut, put};
 use pintle_meta::Value;
 
 const ZONE: [&str; 2] = ["topology", "topology.kubernetes.io/zone"];

@@ -1,8 +1,7 @@
 //! Bindings of rbac.authorization.k8s.io/v1alpha1, whose subjects have an `apiVersion` instead of an
 //! `apiGroup`.
 
-use super::put;
-use crate::fields::items_mut;
+use crate::fields::{items_mut, put};
 use pintle_meta::{GroupVersion, Value};
 
 /// Upstream: v1alpha1.Convert_v1alpha1_Subject_To_rbac_Subject

@@ -1,7 +1,7 @@
 //! Workloads of extensions/v1beta1 and apps/v1beta1. Those of apps/v1beta2 are like those of apps/v1.
 
-use super::put;
 use crate::cells::{count_at, is_set};
+use crate::fields::put;
 use crate::strategy::apps::{GENERATION, ROLLBACK};
 use pintle_meta::Value;
 
@@ -44,6 +44,7 @@ pub(super) fn extensions_deployment(object: &mut Value) {
     if !is_rolling && !is_set(object, &["spec", "strategy", "rollingUpdate"]) {
         return;
     }
+
     for limit in ["maxUnavailable", "maxSurge"] {
         let path = ["spec", "strategy", "rollingUpdate", limit];
         if !is_set(object, &path) {

@@ -25,13 +25,9 @@ fn direction(from: &str, to: &str) -> Option<Direction> {
 
 /// Converts the requests at `path`.
 pub(super) fn requests(from: &str, to: &str, object: &mut Value, path: &[&str]) {
-    each(object, path, direction(from, to), |request, way| match way {
+    edit_items(object, path, direction(from, to), |request, direction| match direction {
         Direction::Nested => nest_request(request),
-        Direction::Flat => {
-            if let Some(Value::Map(mut exactly)) = request.remove("exactly") {
-                exactly.take().for_each(|(key, value)| *request.entry(&key) = value);
-            }
-        }
+        Direction::Flat => inline(request, "exactly"),
     });
 }
 
@@ -39,12 +35,12 @@ pub(super) fn requests(from: &str, to: &str, object: &mut Value, path: &[&str]) 
 fn nest_request(request: &mut Map) {
     let mut exactly = Map::new();
     for name in EXACTLY {
-        if let Some(value) =
-            request.remove(name).filter(|value| *value != Value::from("") && !value.is_null())
-        {
+        let value = request.remove(name);
+        if let Some(value) = value.filter(|value| *value != Value::from("") && !value.is_null()) {
             exactly.push(name.into(), value);
         }
     }
+
     if !exactly.is_empty() {
         *request.entry("exactly") = Value::Map(exactly);
     }
@@ -52,12 +48,8 @@ fn nest_request(request: &mut Map) {
 
 /// Converts the devices at `path`.
 pub(super) fn devices(from: &str, to: &str, object: &mut Value, path: &[&str]) {
-    each(object, path, direction(from, to), |device, way| match way {
-        Direction::Nested => {
-            if let Some(Value::Map(mut basic)) = device.remove("basic") {
-                basic.take().for_each(|(key, value)| *device.entry(&key) = value);
-            }
-        }
+    edit_items(object, path, direction(from, to), |device, direction| match direction {
+        Direction::Nested => inline(device, "basic"),
         Direction::Flat => {
             let name = device.remove("name").unwrap_or_default();
             let basic: Map = device.take().collect();
@@ -67,10 +59,30 @@ pub(super) fn devices(from: &str, to: &str, object: &mut Value, path: &[&str]) {
     });
 }
 
-fn each(object: &mut Value, path: &[&str], way: Option<Direction>, edit: impl Fn(&mut Map, Direction)) {
-    let Some(way) = way.filter(|_| !object.items_at(path).is_empty()) else { return };
+/// Replaces the struct `name` with its fields.
+fn inline(parent: &mut Map, name: &str) {
+    if let Some(Value::Map(mut fields)) = parent.remove(name) {
+        for (key, value) in fields.take() {
+            *parent.entry(&key) = value;
+        }
+    }
+}
+
+fn edit_items(
+    object: &mut Value,
+    path: &[&str],
+    direction: Option<Direction>,
+    edit: impl Fn(&mut Map, Direction),
+) {
+    let Some(direction) = direction else { return };
+    if object.items_at(path).is_empty() {
+        return;
+    }
+
     let Some(Value::List(list)) = object.entry_at(path) else { return };
-    list.make_mut().iter_mut().filter_map(Value::as_map_mut).for_each(|item| edit(item, way));
+    for item in list.make_mut().iter_mut().filter_map(Value::as_map_mut) {
+        edit(item, direction);
+    }
 }
 
 #[cfg(test)]
@@ -83,6 +95,7 @@ mod tests {
         let nested = r#"{"r":[{"name":"a","exactly":{"deviceClassName":"c","count":1}},{"name":"b"}]}"#;
         let flat = r#"{"r":[{"name":"a","deviceClassName":"c","count":1},{"name":"b"}]}"#;
         check(requests, nested, flat);
+
         let nested = r#"{"r":[{"name":"a","attributes":{"x":{}}},{"name":"b"}]}"#;
         let flat = r#"{"r":[{"name":"a","basic":{"attributes":{"x":{}}}},{"name":"b","basic":{}}]}"#;
         check(devices, nested, flat);
@@ -92,10 +105,13 @@ mod tests {
         let nested = parse(nested.as_bytes()).unwrap();
         let flat = parse(flat.as_bytes()).unwrap();
         let mut object = nested.clone();
+
         convert("v1", "v1beta2", &mut object, &["r"]);
         assert_eq!(object, nested);
+
         convert("v1", "v1beta1", &mut object, &["r"]);
         assert_eq!(object, flat);
+
         convert("v1beta1", "v1", &mut object, &["r"]);
         assert_eq!(object, nested);
     }

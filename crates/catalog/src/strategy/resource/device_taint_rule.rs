@@ -16,7 +16,9 @@ pub(super) struct DeviceTaintRule;
 
 impl Strategy for DeviceTaintRule {
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
-        at_mut(object, &TAINT).into_iter().for_each(|taint| set_time_added(taint, ctx));
+        if let Some(taint) = at_mut(object, &TAINT) {
+            set_time_added(taint, ctx);
+        }
     }
 
     /// A changed effect gets a new time, unless the client sets one.
@@ -60,16 +62,17 @@ mod tests {
             parse(format!(r#"{{"spec":{{"taint":{taint}}}}}"#).as_bytes()).unwrap()
         };
         let ctx = ValidationContext { now_unix_seconds: 9, ..ValidationContext::default() };
-        for (effect, sent, wanted) in [
+
+        for (effect, sent, expected) in [
             ("None", "1", "1"),
             ("None", "", "9"),
             ("None", "2", "2"),
             ("NoExecute", "1", "9"),
             ("NoExecute", "2", "2"),
         ] {
-            let mut made = rule(effect, sent);
-            DeviceTaintRule.prepare_for_update(&mut made, &rule("None", "1"), &ctx);
-            assert_eq!(made, rule(effect, wanted), "{effect} since {sent}");
+            let mut updated = rule(effect, sent);
+            DeviceTaintRule.prepare_for_update(&mut updated, &rule("None", "1"), &ctx);
+            assert_eq!(updated, rule(effect, expected), "{effect} since {sent}");
         }
     }
 

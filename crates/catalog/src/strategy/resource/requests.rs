@@ -10,29 +10,34 @@ pub(super) fn default(version: &str, object: &mut Value, path: &[&str]) {
     if object.items_at(path).is_empty() {
         return;
     }
-    let named = |name: &str| fields::definition(&format!("io.k8s.api.resource.{version}.{name}"));
+
+    let ty = |name: &str| fields::definition(&format!("io.k8s.api.resource.{version}.{name}"));
     let Some(Value::List(requests)) = object.entry_at(path) else { return };
     for request in requests.make_mut() {
-        let flat = version == "v1beta1";
-        if flat && !request.text_at(&["deviceClassName"]).is_empty() {
-            fill(named("DeviceRequest"), request);
+        let is_flat = version == "v1beta1";
+        if is_flat && !request.text_at(&["deviceClassName"]).is_empty() {
+            default_request(ty("DeviceRequest"), request);
         }
+
         let Value::Map(members) = request else { continue };
-        if let Some(exactly) = members.get_mut("exactly").filter(|_| !flat) {
-            fill(named("ExactDeviceRequest"), exactly);
+        if !is_flat && let Some(exactly) = members.get_mut("exactly") {
+            default_request(ty("ExactDeviceRequest"), exactly);
         }
         if let Some(Value::List(alternatives)) = members.get_mut("firstAvailable") {
-            alternatives.make_mut().iter_mut().for_each(|request| fill(named("DeviceSubRequest"), request));
+            for alternative in alternatives.make_mut() {
+                default_request(ty("DeviceSubRequest"), alternative);
+            }
         }
     }
 }
 
-fn fill(ty: &Struct, request: &mut Value) {
+fn default_request(ty: &Struct, request: &mut Value) {
     if request.text_at(&["allocationMode"]).is_empty() {
         fields::set(ty, request, "allocationMode", "ExactCount");
     }
-    let counted = request.text_at(&["allocationMode"]) == "ExactCount";
-    if counted && request.get("count").is_none_or(Value::is_empty) {
+
+    let is_exact_count = request.text_at(&["allocationMode"]) == "ExactCount";
+    if is_exact_count && request.get("count").is_none_or(Value::is_empty) {
         fields::set(ty, request, "count", 1);
     }
 }
@@ -61,6 +66,7 @@ mod tests {
                 ),
             ],
         );
+
         check_default(
             &ResourceClaimTemplate,
             "v1beta1",

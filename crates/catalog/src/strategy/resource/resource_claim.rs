@@ -2,6 +2,7 @@
 
 use super::claim_features::{SPEC_FIELDS, STATUS_FIELDS};
 use super::{convert, requests};
+use crate::cells::is_set;
 use crate::strategy::gated_fields::{drop_gated, drop_gated_below};
 use pintle_meta::{Str, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
@@ -37,7 +38,7 @@ impl Strategy for ResourceClaim {
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
-        drop_deallocated_status(object, old);
+        drop_deallocated_status_devices(object, old);
     }
 
     fn convert(&self, from: &str, to: &str, object: &mut Value) {
@@ -80,36 +81,43 @@ impl Strategy for ResourceClaimTemplate {
 }
 
 /// Drops the status of devices that an update deallocates.
-fn drop_deallocated_status(claim: &mut Value, old: &Value) {
+fn drop_deallocated_status_devices(claim: &mut Value, old: &Value) {
     let identity = |device: &Value| {
         ["driver", "pool", "device", "shareID"].map(|member| Str::from(device.text_at(&[member])))
     };
     let identities =
         |claim: &Value| claim.items_at(&ALLOCATED).iter().map(identity).collect::<HashSet<[Str; 4]>>();
-    let now = identities(claim);
-    let left: HashSet<[Str; 4]> =
-        identities(old).into_iter().filter(|device| !now.contains(device)).collect();
+
+    let allocated = identities(claim);
+    let deallocated: HashSet<[Str; 4]> =
+        identities(old).into_iter().filter(|device| !allocated.contains(device)).collect();
+
     let statuses = claim.items_at(&DEVICE_STATUSES);
-    let kept: Value = statuses.iter().filter(|device| !left.contains(&identity(device))).cloned().collect();
+    let kept: Value =
+        statuses.iter().filter(|device| !deallocated.contains(&identity(device))).cloned().collect();
     if kept.as_list().is_some_and(|kept| kept.len() < statuses.len())
-        && let Some(place) = claim.entry_at(&DEVICE_STATUSES)
+        && let Some(entry) = claim.entry_at(&DEVICE_STATUSES)
     {
-        *place = kept;
+        *entry = kept;
     }
 }
 
 fn state(object: &Value) -> String {
-    let given = |path: &[&str]| object.at(path).is_some_and(|value| !value.is_null());
-    let deleted = given(&["metadata", "deletionTimestamp"]);
-    let allocated = given(&["status", "allocation"]);
-    let reserved = allocated && !object.items_at(&["status", "reservedFor"]).is_empty();
-    let words = [
-        (deleted, "deleted"),
-        (!deleted && !allocated, "pending"),
-        (allocated, "allocated"),
-        (reserved, "reserved"),
-    ];
-    words.iter().filter(|(holds, _)| *holds).map(|(_, word)| *word).collect::<Vec<_>>().join(",")
+    let is_deleted = is_set(object, &["metadata", "deletionTimestamp"]);
+
+    let mut states = Vec::new();
+    if is_deleted {
+        states.push("deleted");
+    }
+    if is_set(object, &["status", "allocation"]) {
+        states.push("allocated");
+        if !object.items_at(&["status", "reservedFor"]).is_empty() {
+            states.push("reserved");
+        }
+    } else if !is_deleted {
+        states.push("pending");
+    }
+    states.join(",")
 }
 
 #[cfg(test)]
@@ -132,6 +140,7 @@ mod tests {
             );
             parse(text.as_bytes()).unwrap()
         };
+
         let old = claim(&["a", "b"], &["a", "b"]);
         // Devices that were never allocated stay, so that validation rejects them.
         for (allocated, statuses, kept) in [
@@ -139,9 +148,9 @@ mod tests {
             (&["b"], &["a", "b", "x"], &["b", "x"]),
             (&[], &["a", "b"], &[]),
         ] {
-            let mut made = claim(allocated, statuses);
-            ResourceClaim.prepare_for_subresource_update(&mut made, &old, &ValidationContext::default());
-            assert_eq!(made, claim(allocated, kept));
+            let mut updated = claim(allocated, statuses);
+            ResourceClaim.prepare_for_subresource_update(&mut updated, &old, &ValidationContext::default());
+            assert_eq!(updated, claim(allocated, kept));
         }
     }
 

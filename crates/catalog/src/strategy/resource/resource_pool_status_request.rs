@@ -1,6 +1,6 @@
 //! ResourcePoolStatusRequest.
 
-use crate::cells::age;
+use crate::cells::{age, count_at, is_set};
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -14,43 +14,47 @@ impl Strategy for ResourcePoolStatusRequest {
     }
 
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
-        let has_status = object.get("status").is_some_and(|status| !status.is_null());
-        let end = if has_status { terminal_condition(object) } else { None };
-        let failed = end.is_some_and(|(kind, _)| kind == "Failed");
+        let has_status = is_set(object, &["status"]);
+        let terminal = terminal_condition(object);
+        let terminal_type = terminal.map(|condition| condition.text_at(&["type"]));
         let pools = object.items_at(&["status", "pools"]);
-        let pool_count = object.at(&["status", "poolCount"]).and_then(Value::as_int).unwrap_or(0);
+        let pool_count = count_at(object, &["status", "poolCount"]);
 
-        let mut cells: Vec<Value> = if has_status && !failed {
-            ["totalDevices", "availableDevices", "allocatedDevices", "unavailableDevices"]
-                .map(|name| sum(pools, name).into())
-                .into_iter()
-                .chain([errors(pools).into()])
-                .collect()
+        let mut cells: Vec<Value> = if has_status && terminal_type != Some("Failed") {
+            vec![
+                sum(pools, "totalDevices").into(),
+                sum(pools, "availableDevices").into(),
+                sum(pools, "allocatedDevices").into(),
+                sum(pools, "unavailableDevices").into(),
+                errors(pools).into(),
+            ]
         } else {
             vec!["-".into(); 5]
         };
-        let completed = end.filter(|(kind, _)| *kind == "Complete");
-        let completed =
-            completed.map(|(_, condition)| age(condition.get("lastTransitionTime"), now_unix_seconds));
+
+        let completed = match terminal {
+            Some(condition) if terminal_type == Some("Complete") => {
+                age(condition.get("lastTransitionTime"), now_unix_seconds)
+            }
+            _ => "<none>".to_owned(),
+        };
         cells.push(pool_count.into());
-        cells.push(state(end.map(|(kind, _)| kind), pools.len(), pool_count).into());
-        cells.push(completed.unwrap_or_else(|| "<none>".to_owned()).into());
+        cells.push(state(terminal_type, pools.len(), pool_count).into());
+        cells.push(completed.into());
         cells
     }
 }
 
 /// The first terminal condition that is true.
-fn terminal_condition(object: &Value) -> Option<(&str, &Value)> {
-    let mut conditions = object.items_at(&["status", "conditions"]).iter();
-    conditions.find_map(|condition| {
-        let kind = condition.text_at(&["type"]);
-        let ended = matches!(kind, "Complete" | "Failed") && condition.text_at(&["status"]) == "True";
-        ended.then_some((kind, condition))
+fn terminal_condition(object: &Value) -> Option<&Value> {
+    object.items_at(&["status", "conditions"]).iter().find(|condition| {
+        matches!(condition.text_at(&["type"]), "Complete" | "Failed")
+            && condition.text_at(&["status"]) == "True"
     })
 }
 
-fn state(end: Option<&str>, listed: usize, pool_count: i64) -> String {
-    match end {
+fn state(terminal_type: Option<&str>, listed: usize, pool_count: i64) -> String {
+    match terminal_type {
         Some("Complete") if i64::try_from(listed).is_ok_and(|listed| listed < pool_count) => {
             format!("Complete ({listed}/{pool_count} pools)")
         }
@@ -64,8 +68,8 @@ fn sum(pools: &[Value], name: &str) -> String {
 }
 
 fn errors(pools: &[Value]) -> String {
-    let failed = |pool: &&Value| pool.get("validationError").is_some_and(|error| !error.is_null());
-    pools.iter().filter(failed).count().to_string()
+    let has_error = |pool: &&Value| pool.get("validationError").is_some_and(|error| !error.is_null());
+    pools.iter().filter(has_error).count().to_string()
 }
 
 #[cfg(test)]

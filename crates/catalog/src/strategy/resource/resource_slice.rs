@@ -50,10 +50,12 @@ impl Strategy for ResourceSlice {
         }
         drop_gated(&FIELDS, object, Some(old), ctx.gates);
 
-        let is_undated = |taint: &Value| !is_set(taint, &["timeAdded"]);
-        if any(object, |device| device.items_at(&["taints"]).iter().any(is_undated)) {
-            each(object, |device| {
-                items_mut(device, &["taints"]).iter_mut().for_each(|taint| set_time_added(taint, ctx));
+        let lacks_time = |taint: &Value| !is_set(taint, &["timeAdded"]);
+        if any_device(object, |device| device.items_at(&["taints"]).iter().any(lacks_time)) {
+            edit_devices(object, |device| {
+                for taint in items_mut(device, &["taints"]) {
+                    set_time_added(taint, ctx);
+                }
             });
         }
     }
@@ -72,18 +74,20 @@ impl Strategy for ResourceSlice {
 }
 
 /// Path of the fields of a device: v1beta1 has them in `basic`.
-fn description(device: &Value) -> &'static [&'static str] {
+fn fields_path(device: &Value) -> &'static [&'static str] {
     if is_set(device, &["basic"]) { &["basic"] } else { &[] }
 }
 
-fn any(slice: &Value, is_so: impl Fn(&Value) -> bool) -> bool {
-    slice.items_at(&DEVICES).iter().any(|device| device.at(description(device)).is_some_and(&is_so))
+fn any_device(slice: &Value, predicate: impl Fn(&Value) -> bool) -> bool {
+    slice.items_at(&DEVICES).iter().any(|device| device.at(fields_path(device)).is_some_and(&predicate))
 }
 
-fn each(slice: &mut Value, edit: impl Fn(&mut Value)) {
+fn edit_devices(slice: &mut Value, edit: impl Fn(&mut Value)) {
     for device in items_mut(slice, &DEVICES) {
-        let place = description(device);
-        at_mut(device, place).into_iter().for_each(&edit);
+        let path = fields_path(device);
+        if let Some(fields) = at_mut(device, path) {
+            edit(fields);
+        }
     }
 }
 
@@ -105,18 +109,19 @@ mod tests {
             parse(format!(r#"{{"spec":{{"devices":[{{"name":"d"}},{{{device}}}]}}}}"#).as_bytes()).unwrap()
         };
         let ctx = ValidationContext { now_unix_seconds: 9, ..ValidationContext::default() };
+
         for is_nested in [false, true] {
-            for (sent, old, kept) in [
+            for (sent, old, expected) in [
                 (OF_NODE, "", ""),
                 (OF_NODE, OF_NODE, OF_NODE),
                 (LISTS, OF_NODE, NONE),
                 (LISTS, LISTS, LISTS),
                 (UNDATED, "", DATED),
             ] {
-                let mut made = slice(sent, is_nested);
-                ResourceSlice.prepare_for_update(&mut made, &slice(old, is_nested), &ctx);
-                made.take_at(&["metadata"]);
-                assert_eq!(made, slice(kept, is_nested), "{sent} after {old}");
+                let mut updated = slice(sent, is_nested);
+                ResourceSlice.prepare_for_update(&mut updated, &slice(old, is_nested), &ctx);
+                updated.take_at(&["metadata"]);
+                assert_eq!(updated, slice(expected, is_nested), "{sent} after {old}");
             }
         }
     }

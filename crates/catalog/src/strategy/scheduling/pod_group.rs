@@ -1,6 +1,6 @@
 //! PodGroup.
 
-use crate::cells::{last_condition, text_or};
+use crate::cells::{is_set, last_condition, text_or};
 use crate::feature_gates::Gate;
 use crate::fields::{definition, keep_status};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
@@ -46,8 +46,8 @@ impl Strategy for PodGroup {
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let gang = object.at(&["spec", "schedulingPolicy", "gang"]).is_some_and(|gang| !gang.is_null());
-        vec![if gang { "Gang" } else { "Basic" }.into(), workload(object).into(), state(object).into()]
+        let policy = if is_set(object, &["spec", "schedulingPolicy", "gang"]) { "Gang" } else { "Basic" };
+        vec![policy.into(), workload(object).into(), state(object).into()]
     }
 }
 
@@ -60,6 +60,7 @@ fn state(object: &Value) -> &str {
     if let Some(disrupted) = last_condition(object, "DisruptionTarget") {
         return disrupted.text_at(&["reason"]);
     }
+
     match last_condition(object, "PodGroupScheduled").map(|condition| condition.text_at(&["status"])) {
         None => "Pending",
         Some("True") => "Scheduled",

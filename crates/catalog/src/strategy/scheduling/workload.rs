@@ -19,8 +19,8 @@ impl Strategy for Workload {
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         let old_templates = old.items_at(&TEMPLATES);
-        for (at, template) in items_mut(object, &TEMPLATES).iter_mut().enumerate() {
-            drop_gated(&SPEC_FIELDS, template, old_templates.get(at), ctx.gates);
+        for (index, template) in items_mut(object, &TEMPLATES).iter_mut().enumerate() {
+            drop_gated(&SPEC_FIELDS, template, old_templates.get(index), ctx.gates);
         }
     }
 }

@@ -36,8 +36,8 @@ impl Strategy for CsiDriver {
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let flag = |name: &str, unset: bool| {
-            Value::Bool(object.at(&["spec", name]).and_then(Value::as_bool).unwrap_or(unset))
+        let flag = |name: &str, default: bool| {
+            Value::Bool(object.at(&["spec", name]).and_then(Value::as_bool).unwrap_or(default))
         };
         vec![
             flag("attachRequired", true),

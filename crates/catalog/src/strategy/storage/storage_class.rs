@@ -18,12 +18,13 @@ impl Strategy for StorageClass {
         if DEFAULT.iter().any(|annotation| annotated(object, annotation, "true")) {
             name.push_str(" (default)");
         }
-        let expands = object.get("allowVolumeExpansion").and_then(Value::as_bool).unwrap_or(false);
+
+        let allows_expansion = object.get("allowVolumeExpansion").and_then(Value::as_bool).unwrap_or(false);
         vec![
             name.into(),
             text_or(object, &["reclaimPolicy"], "Delete").into(),
             text_or(object, &["volumeBindingMode"], "Immediate").into(),
-            expands.into(),
+            allows_expansion.into(),
         ]
     }
 }

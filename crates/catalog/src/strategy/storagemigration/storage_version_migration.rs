@@ -9,10 +9,10 @@ pub(super) struct StorageVersionMigration;
 
 impl Strategy for StorageVersionMigration {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let of = |key: &str| object.text_at(&["spec", "resource", key]);
-        let resource = match of("group") {
-            "" => of("resource").to_owned(),
-            group => format!("{}.{group}", of("resource")),
+        let text = |key: &str| object.text_at(&["spec", "resource", key]);
+        let resource = match text("group") {
+            "" => text("resource").to_owned(),
+            group => format!("{}.{group}", text("resource")),
         };
         vec![resource.into(), state(object).into()]
     }
@@ -20,11 +20,11 @@ impl Strategy for StorageVersionMigration {
 
 /// The last condition that is true.
 fn state(object: &Value) -> &str {
-    let holds = |condition: &&Value| {
+    let is_true_state = |condition: &&Value| {
         condition.text_at(&["status"]) == "True"
             && matches!(condition.text_at(&["type"]), "Running" | "Failed" | "Succeeded")
     };
-    let last = object.items_at(&["status", "conditions"]).iter().rfind(holds);
+    let last = object.items_at(&["status", "conditions"]).iter().rfind(is_true_state);
     last.map_or("Unknown", |condition| condition.text_at(&["type"]))
 }
 

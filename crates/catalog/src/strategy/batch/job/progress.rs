@@ -28,11 +28,12 @@ pub(super) fn status(job: &Value) -> &'static str {
 /// `succeeded/completions`. Without completions the job needs one success of its parallel pods.
 pub(super) fn completions(job: &Value) -> String {
     let succeeded = count_at(job, &["status", "succeeded"]);
-    if let Some(wanted) = job["spec"]["completions"].as_int() {
-        return format!("{succeeded}/{wanted}");
+    if let Some(desired) = job["spec"]["completions"].as_int() {
+        return format!("{succeeded}/{desired}");
     }
+
     match count_at(job, &["spec", "parallelism"]) {
-        parallel if parallel > 1 => format!("{succeeded}/1 of {parallel}"),
+        parallelism if parallelism > 1 => format!("{succeeded}/1 of {parallelism}"),
         _ => format!("{succeeded}/1"),
     }
 }

@@ -22,8 +22,8 @@ struct Annotated {
 
 /// Sets the fields.
 pub(super) fn apply(pod: &mut Value) {
-    let found: Vec<Annotated> = annotated(pod).collect();
-    for Annotated { list, index, field, .. } in found {
+    let containers: Vec<Annotated> = annotated(pod).collect();
+    for Annotated { list, index, field, .. } in containers {
         let container = items_mut(pod, &["spec", list]).get_mut(index);
         if let (Some(container), Some(field)) = (container, field) {
             set_at(definition("io.k8s.api.core.v1.Container"), container, &PROFILE, field);
@@ -33,21 +33,27 @@ pub(super) fn apply(pod: &mut Value) {
 
 /// Deprecation warnings of the annotations.
 pub(super) fn warnings(pod: &Value) -> Vec<String> {
-    let instead = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
-    annotated(pod).map(|found| format!("metadata.annotations[{}]: {instead}", found.key)).collect()
+    let detail = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
+    annotated(pod).map(|container| format!("metadata.annotations[{}]: {detail}", container.key)).collect()
 }
 
 /// Containers whose profile is also that of the pod are skipped.
 fn annotated(pod: &Value) -> impl Iterator<Item = Annotated> {
-    let annotations = pod.annotations().filter(|map| map.keys().any(|key| key.starts_with(ANNOTATION)));
-    let annotations = annotations.filter(|_| pod.text_at(&["spec", "os", "name"]) != "windows");
+    let has_profile = |annotations: &&Map| annotations.keys().any(|key| key.starts_with(ANNOTATION));
+    let is_windows = pod.text_at(&["spec", "os", "name"]) == "windows";
+    let annotations = if is_windows { None } else { pod.annotations().filter(has_profile) };
+
     let find = move |annotations: &Map, list: &'static str, index: usize, container: &Value| {
         let key = format!("{ANNOTATION}{}", container.text_at(&["name"]));
         let field = field(annotations.get(&key)?.as_str().unwrap_or_default());
-        let of_pod = pod.at(&["spec", "securityContext", "appArmorProfile"]);
-        let is_told = !is_set(container, &PROFILE) && (field.is_none() || field.as_ref() != of_pod);
-        is_told.then_some(Annotated { list, index, key, field })
+        let pod_profile = pod.at(&["spec", "securityContext", "appArmorProfile"]);
+        let is_pod_profile = field.is_some() && field.as_ref() == pod_profile;
+        if is_set(container, &PROFILE) || is_pod_profile {
+            return None;
+        }
+        Some(Annotated { list, index, key, field })
     };
+
     annotations.into_iter().flat_map(move |annotations| {
         CONTAINERS.into_iter().flat_map(move |list| {
             let containers = pod.items_at(&["spec", list]).iter().enumerate();
@@ -64,8 +70,10 @@ fn field(annotation: &str) -> Option<Value> {
         "runtime/default" => Some(ty("RuntimeDefault")),
         other => {
             let name = other.strip_prefix("localhost/")?;
-            let is_name = !name.is_empty() && name.trim() == name && name.len() <= NAME_MAX;
-            is_name.then(|| Value::from([("type", "Localhost".into()), ("localhostProfile", name.into())]))
+            if name.is_empty() || name.trim() != name || name.len() > NAME_MAX {
+                return None;
+            }
+            Some(Value::from([("type", "Localhost".into()), ("localhostProfile", name.into())]))
         }
     }
 }
@@ -77,7 +85,7 @@ mod tests {
 
     #[test]
     fn copies_annotations_to_fields() {
-        for (annotation, of_pod, field, warnings) in [
+        for (annotation, pod_profile, field, warnings) in [
             ("runtime/default", "null", r#"{"type":"RuntimeDefault"}"#, 1),
             ("localhost/a", "null", r#"{"type":"Localhost","localhostProfile":"a"}"#, 1),
             ("localhost/", "null", "null", 1),
@@ -86,10 +94,11 @@ mod tests {
         ] {
             let text = format!(
                 r#"{{"metadata":{{"annotations":{{"{ANNOTATION}c":"{annotation}"}}}},
-                    "spec":{{"securityContext":{{"appArmorProfile":{of_pod}}},"containers":[{{"name":"c"}},{{"name":"d"}}]}}}}"#
+                    "spec":{{"securityContext":{{"appArmorProfile":{pod_profile}}},"containers":[{{"name":"c"}},{{"name":"d"}}]}}}}"#
             );
             let mut pod = parse(text.as_bytes()).unwrap();
             assert_eq!(super::warnings(&pod).len(), warnings, "{annotation}");
+
             apply(&mut pod);
             let containers = pod.items_at(&["spec", "containers"]);
             assert_eq!(containers[0]["securityContext"]["appArmorProfile"], parse(field.as_bytes()).unwrap());

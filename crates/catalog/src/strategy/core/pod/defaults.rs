@@ -42,32 +42,41 @@ const POD_CONTAINER_INPUTS: FieldMask = FieldMask::At(&[
 pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
     drop_outdated(pod, &["metadata"]);
     default_spec(pod, &["spec"]);
-    CONTAINERS.iter().for_each(|list| resources::request_limits(pod, list));
+
+    for list in CONTAINERS {
+        resources::default_container_requests(pod, list);
+    }
+    // After those of the containers, because the defaults of the pod are their sum.
     if gates.is_enabled(Gate::PodLevelResources) {
         resources::default_pod_resources(pod);
     }
+
     if !is_set(pod, &["spec", "enableServiceLinks"]) {
         set_member(pod, &["spec", "enableServiceLinks"], true);
     }
     if pod["spec"]["hostNetwork"] == Value::Bool(true) {
-        CONTAINERS.iter().for_each(|list| open_host_ports(pod, list));
+        for list in CONTAINERS {
+            default_host_network_ports(pod, list);
+        }
     }
+
     sync_pod_ips(pod);
 }
 
 /// With `hostNetwork` the host port defaults to the container port.
-fn open_host_ports(pod: &mut Value, list: &str) {
-    let closed =
+fn default_host_network_ports(pod: &mut Value, list: &str) {
+    let lacks_host_port =
         |port: &Value| port.get("hostPort").is_none_or(Value::is_empty) && !port["containerPort"].is_empty();
-    let has_closed = |container: &Value| container.items_at(&["ports"]).iter().any(closed);
-    if !pod.items_at(&["spec", list]).iter().any(has_closed) {
+    let needs_default = |container: &Value| container.items_at(&["ports"]).iter().any(lacks_host_port);
+    if !pod.items_at(&["spec", list]).iter().any(needs_default) {
         return;
     }
+
     let ty = definition("io.k8s.api.core.v1.ContainerPort");
     for container in items_mut(pod, &["spec", list]) {
-        for port in items_mut(container, &["ports"]).iter_mut().filter(|port| closed(port)) {
-            let number = port["containerPort"].clone();
-            set(ty, port, "hostPort", number);
+        for port in items_mut(container, &["ports"]).iter_mut().filter(|port| lacks_host_port(port)) {
+            let container_port = port["containerPort"].clone();
+            set(ty, port, "hostPort", container_port);
         }
     }
 }
@@ -80,6 +89,7 @@ fn sync_pod_ips(pod: &mut Value) {
     if ip == first {
         return;
     }
+
     if ip.is_empty() {
         let first = first.to_owned();
         set_member(pod, &IP, first);

@@ -25,11 +25,16 @@ pub(super) fn apply_to_affinity(pod: &mut Value) {
         if !is_set(pod, &path) {
             continue;
         }
+
         let Some(affinity) = at_mut(pod, &path) else { continue };
         for preferred in items_mut(affinity, &[PREFERRED]) {
-            at_mut(preferred, &["podAffinityTerm"]).into_iter().for_each(|term| require(term, &labels));
+            if let Some(term) = at_mut(preferred, &["podAffinityTerm"]) {
+                apply_label_keys(term, &labels);
+            }
         }
-        items_mut(affinity, &[REQUIRED]).iter_mut().for_each(|term| require(term, &labels));
+        for term in items_mut(affinity, &[REQUIRED]) {
+            apply_label_keys(term, &labels);
+        }
     }
 }
 
@@ -38,15 +43,18 @@ pub(super) fn apply_to_spread(pod: &mut Value) {
     if pod.items_at(&SPREAD).iter().any(|constraint| is_set(constraint, &["matchLabelKeys"]))
         && let Some(labels) = pod.labels().cloned()
     {
-        items_mut(pod, &SPREAD).iter_mut().for_each(|constraint| require(constraint, &labels));
+        for constraint in items_mut(pod, &SPREAD) {
+            apply_label_keys(constraint, &labels);
+        }
     }
 }
 
 /// A term without a selector selects nothing, so nothing is added.
-fn require(term: &mut Value, labels: &Map) {
+fn apply_label_keys(term: &mut Value, labels: &Map) {
     if !is_set(term, &["labelSelector"]) {
         return;
     }
+
     let mut added = Vec::new();
     for (member, operator) in KEYS {
         for key in term.items_at(&[member]).iter().filter_map(Value::as_str) {
@@ -58,9 +66,15 @@ fn require(term: &mut Value, labels: &Map) {
     if added.is_empty() {
         return;
     }
+
     let Some(selector) = at_mut(term, &["labelSelector"]) else { return };
-    let all: List = selector.items_at(&["matchExpressions"]).iter().cloned().chain(added).collect();
-    set(definition("io.k8s.apimachinery.pkg.apis.meta.v1.LabelSelector"), selector, "matchExpressions", all);
+    let requirements: List = selector.items_at(&["matchExpressions"]).iter().cloned().chain(added).collect();
+    set(
+        definition("io.k8s.apimachinery.pkg.apis.meta.v1.LabelSelector"),
+        selector,
+        "matchExpressions",
+        requirements,
+    );
 }
 
 #[cfg(test)]
@@ -70,7 +84,7 @@ mod tests {
 
     #[test]
     fn adds_requirements_for_label_keys() {
-        for (term, wanted) in [
+        for (term, expected) in [
             (r#"{"matchLabelKeys":["a"]}"#, r#"{"matchLabelKeys":["a"]}"#),
             (
                 r#"{"labelSelector":{},"matchLabelKeys":["z"]}"#,
@@ -85,13 +99,15 @@ mod tests {
                 r#"{{"metadata":{{"labels":{{"a":"1","b":"2"}}}},"spec":{{"affinity":{{"podAffinity":{{"{REQUIRED}":[{term}]}}}},"topologySpreadConstraints":[{term}]}}}}"#
             );
             let mut pod = parse(text.as_bytes()).unwrap();
+
             apply_to_affinity(&mut pod);
             apply_to_spread(&mut pod);
-            let made = [
-                pod.items_at(&["spec", "affinity", "podAffinity", REQUIRED])[0].clone(),
-                pod.items_at(&SPREAD)[0].clone(),
-            ];
-            made.iter().for_each(|made| assert_eq!(String::from_utf8(to_json(made)).unwrap(), wanted));
+
+            let affinity_term = &pod.items_at(&["spec", "affinity", "podAffinity", REQUIRED])[0];
+            let constraint = &pod.items_at(&SPREAD)[0];
+            for actual in [affinity_term, constraint] {
+                assert_eq!(String::from_utf8(to_json(actual)).unwrap(), expected);
+            }
         }
     }
 }

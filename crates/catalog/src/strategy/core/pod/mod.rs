@@ -44,12 +44,14 @@ impl Strategy for Pod {
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_disabled(object, None, &["spec"], ctx.gates);
-        status::initial(object, ctx.gates);
+        status::set_initial(object, ctx.gates);
+
         label_keys::apply_to_affinity(object);
         if ctx.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
             label_keys::apply_to_spread(object);
         }
         app_armor::apply(object);
+
         if object.at(&GRACE_PERIOD).and_then(Value::as_int).is_some_and(|seconds| seconds < 0) {
             set_member(object, &GRACE_PERIOD, 1);
         }
@@ -66,21 +68,22 @@ impl Strategy for Pod {
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         match ctx.subresource {
             "status" => {
-                status::keep(object, old);
+                status::keep_unsent_fields(object, old);
                 status::drop_disabled(object, old, ctx.gates);
             }
-            "ephemeralcontainers" => narrow::to_ephemeral_containers(object, old),
-            "resize" => narrow::to_sizes(object, old, ctx.gates),
+            "ephemeralcontainers" => narrow::drop_non_ephemeral_container_updates(object, old),
+            "resize" => narrow::drop_non_resize_updates(object, old, ctx.gates),
             _ => {}
         }
+
         drop_disabled(object, Some(old), &["spec"], ctx.gates);
     }
 
     /// Only pods on a node need a grace period.
     fn grace_period(&self, object: &Value, requested: Option<i64>) -> Option<i64> {
-        let scheduled = !object.text_at(&["spec", "nodeName"]).is_empty();
+        let is_scheduled = !object.text_at(&["spec", "nodeName"]).is_empty();
         let period = match requested {
-            _ if !scheduled || is_finished(object) => 0,
+            _ if !is_scheduled || is_finished(object) => 0,
             Some(requested) => requested,
             None => object.at(&GRACE_PERIOD).and_then(Value::as_int).unwrap_or_default(),
         };

@@ -10,21 +10,23 @@ const REQUESTS: &str = "requests";
 const LIMITS: &str = "limits";
 
 /// Requests of containers default to their limits.
-pub(super) fn request_limits(pod: &mut Value, list: &str) {
-    let lacks = |container: &Value| {
+pub(super) fn default_container_requests(pod: &mut Value, list: &str) {
+    let lacks_requests = |container: &Value| {
         container
             .get("resources")
             .is_some_and(|resources| missing(resources, REQUESTS, LIMITS).next().is_some())
     };
-    if !pod.items_at(&["spec", list]).iter().any(lacks) {
+    if !pod.items_at(&["spec", list]).iter().any(lacks_requests) {
         return;
     }
+
     let ty = definition("io.k8s.api.core.v1.Container");
-    for container in items_mut(pod, &["spec", list]).iter_mut().filter(|container| lacks(container)) {
+    for container in items_mut(pod, &["spec", list]).iter_mut().filter(|container| lacks_requests(container))
+    {
         let resources = &container["resources"];
         let added: Vec<(Str, Value)> = owned(missing(resources, REQUESTS, LIMITS));
-        let all = with(resources.get(REQUESTS), added);
-        set_at(ty, container, &["resources", REQUESTS], all);
+        let list_with_defaults = merged(resources.get(REQUESTS), added);
+        set_at(ty, container, &["resources", REQUESTS], list_with_defaults);
     }
 }
 
@@ -34,47 +36,54 @@ pub(super) fn default_pod_resources(pod: &mut Value) {
     if !is_set(pod, &["spec", "resources"]) {
         return;
     }
+
     default_huge_page_limits(pod);
     default_requests(pod);
 }
 
 fn default_huge_page_limits(pod: &mut Value) {
-    let whole = &pod["spec"]["resources"];
-    if whole[LIMITS].is_empty() && whole[REQUESTS].is_empty() {
+    let pod_resources = &pod["spec"]["resources"];
+    if pod_resources[LIMITS].is_empty() && pod_resources[REQUESTS].is_empty() {
         return;
     }
-    let fits = |name: &str| is_huge_page(name) && !has(whole, REQUESTS, name) && !has(whole, LIMITS, name);
-    let added: Vec<(Str, Value)> = summed(pod, LIMITS).into_iter().filter(|(name, _)| fits(name)).collect();
-    add(pod, LIMITS, added);
+
+    let needs_default = |name: &str| {
+        is_huge_page(name) && !has(pod_resources, REQUESTS, name) && !has(pod_resources, LIMITS, name)
+    };
+    let added: Vec<(Str, Value)> =
+        aggregate_containers(pod, LIMITS).into_iter().filter(|(name, _)| needs_default(name)).collect();
+    add_pod_resources(pod, LIMITS, added);
 }
 
 fn default_requests(pod: &mut Value) {
-    let whole = &pod["spec"]["resources"];
-    if whole[LIMITS].is_empty() {
+    let pod_resources = &pod["spec"]["resources"];
+    if pod_resources[LIMITS].is_empty() {
         return;
     }
-    let fits = |name: &str| matches!(name, "cpu" | "memory") && !has(whole, REQUESTS, name);
+
+    let needs_default = |name: &str| matches!(name, "cpu" | "memory") && !has(pod_resources, REQUESTS, name);
     let mut added: Vec<(Str, Value)> =
-        summed(pod, REQUESTS).into_iter().filter(|(name, _)| fits(name)).collect();
-    let limits = owned(missing(whole, REQUESTS, LIMITS));
-    let rest = limits.into_iter().filter(|(name, _)| {
-        (matches!(name.as_str(), "cpu" | "memory") || is_huge_page(name))
-            && !added.iter().any(|(had, _)| had == name)
+        aggregate_containers(pod, REQUESTS).into_iter().filter(|(name, _)| needs_default(name)).collect();
+
+    let mut from_limits = owned(missing(pod_resources, REQUESTS, LIMITS));
+    from_limits.retain(|(name, _)| {
+        let is_supported = matches!(name.as_str(), "cpu" | "memory") || is_huge_page(name);
+        is_supported && !added.iter().any(|(other, _)| other == name)
     });
-    let rest: Vec<(Str, Value)> = rest.collect();
-    added.extend(rest);
-    add(pod, REQUESTS, added);
+    added.extend(from_limits);
+
+    add_pod_resources(pod, REQUESTS, added);
 }
 
-fn add(pod: &mut Value, list: &str, added: Vec<(Str, Value)>) {
+fn add_pod_resources(pod: &mut Value, list: &str, added: Vec<(Str, Value)>) {
     if !added.is_empty() {
-        let all = with(pod.at(&["spec", "resources", list]), added);
-        set_member(pod, &["spec", "resources", list], all);
+        let list_with_defaults = merged(pod.at(&["spec", "resources", list]), added);
+        set_member(pod, &["spec", "resources", list], list_with_defaults);
     }
 }
 
 /// Effective requests or limits of all containers.
-fn summed(pod: &Value, list: &str) -> Vec<(Str, Value)> {
+fn aggregate_containers(pod: &Value, list: &str) -> Vec<(Str, Value)> {
     let amounts = effective(&pod["spec"], list).into_iter();
     amounts.map(|(name, quantity)| (name, quantity.to_value())).collect()
 }
@@ -101,11 +110,11 @@ fn owned<'a>(members: impl Iterator<Item = (&'a Str, &'a Value)>) -> Vec<(Str, V
     members.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-fn with(list: Option<&Value>, added: Vec<(Str, Value)>) -> Map {
-    let mut all = list.and_then(Value::as_map).cloned().unwrap_or_default();
-    all.extend(added);
-    all.sort();
-    all
+fn merged(list: Option<&Value>, added: Vec<(Str, Value)>) -> Map {
+    let mut amounts = list.and_then(Value::as_map).cloned().unwrap_or_default();
+    amounts.extend(added);
+    amounts.sort();
+    amounts
 }
 
 #[cfg(test)]
@@ -119,14 +128,15 @@ mod tests {
             br#"{"spec":{"containers":[{"resources":{}},{"resources":{"limits":{"cpu":"1","a":"2"},"requests":{"cpu":"0"}}}]}}"#,
         )
         .unwrap();
-        request_limits(&mut pod, "containers");
-        let wanted = parse(br#"{"limits":{"cpu":"1","a":"2"},"requests":{"a":"2","cpu":"0"}}"#).unwrap();
-        assert_eq!(pod.items_at(&["spec", "containers"])[1]["resources"], wanted);
+
+        default_container_requests(&mut pod, "containers");
+        let expected = parse(br#"{"limits":{"cpu":"1","a":"2"},"requests":{"a":"2","cpu":"0"}}"#).unwrap();
+        assert_eq!(pod.items_at(&["spec", "containers"])[1]["resources"], expected);
     }
 
     #[test]
     fn defaults_pod_resources_from_containers() {
-        for (whole, wanted) in [
+        for (pod_resources, expected) in [
             (r#"{}"#, r#"{}"#),
             (
                 r#"{"limits":{"cpu":"4","memory":"1Gi"}}"#,
@@ -139,13 +149,13 @@ mod tests {
             ),
         ] {
             let text = format!(
-                r#"{{"spec":{{"resources":{whole},"containers":[{{"resources":{{"requests":{{"cpu":"1"}},"limits":{{"hugepages-2Mi":"4Mi"}}}}}}],
+                r#"{{"spec":{{"resources":{pod_resources},"containers":[{{"resources":{{"requests":{{"cpu":"1"}},"limits":{{"hugepages-2Mi":"4Mi"}}}}}}],
                     "initContainers":[{{"restartPolicy":"Always","resources":{{"requests":{{"cpu":"500m"}}}}}},
                                       {{"resources":{{"requests":{{"cpu":"2500m"}}}}}}]}}}}"#
             );
             let mut pod = parse(text.as_bytes()).unwrap();
             default_pod_resources(&mut pod);
-            assert_eq!(pod["spec"]["resources"], parse(wanted.as_bytes()).unwrap(), "{whole}");
+            assert_eq!(pod["spec"]["resources"], parse(expected.as_bytes()).unwrap(), "{pod_resources}");
         }
     }
 }

@@ -13,6 +13,7 @@ pub(super) fn conditions(pod: &Value) -> Vec<Value> {
         "Failed" => "The pod failed.",
         _ => return Vec::new(),
     };
+
     vec![Value::from([
         ("type", "Completed".into()),
         ("status", "True".into()),
@@ -23,13 +24,17 @@ pub(super) fn conditions(pod: &Value) -> Vec<Value> {
 
 /// Ready, Status, Restarts, IP, Node, Nominated Node, Readiness Gates.
 pub(super) fn cells(pod: &Value, now: i64) -> Vec<Value> {
-    let story = PodSummary::read(pod);
-    let ip = first_ip(pod);
+    let summary = PodSummary::read(pod);
+    let ip = match first_ip(pod) {
+        "" => "<none>",
+        ip => ip,
+    };
+
     vec![
-        format!("{}/{}", story.ready, story.containers).into(),
-        story.reason.clone().into(),
-        story.restarts(now).into(),
-        if ip.is_empty() { "<none>" } else { ip }.into(),
+        format!("{}/{}", summary.ready, summary.containers).into(),
+        summary.reason.clone().into(),
+        summary.restarts(now).into(),
+        ip.into(),
         non_empty_or(pod, &["spec", "nodeName"], "<none>").into(),
         non_empty_or(pod, &["status", "nominatedNodeName"], "<none>").into(),
         gates(pod).into(),
@@ -61,65 +66,71 @@ impl Restarts {
 
 impl PodSummary {
     fn read(pod: &Value) -> PodSummary {
-        let init = pod.items_at(&["spec", "initContainers"]);
-        let mut story = PodSummary {
+        let init_containers = pod.items_at(&["spec", "initContainers"]);
+        let mut summary = PodSummary {
             ready: 0,
             containers: pod.items_at(&["spec", "containers"]).len()
-                + init.iter().filter(|container| is_sidecar(container)).count(),
+                + init_containers.iter().filter(|container| is_sidecar(container)).count(),
             reason: pod_reason(pod),
             restarted: Restarts::default(),
         };
-        let (initializing, of_those_that_stay) = story.read_init(pod, init);
-        let initialized = condition(pod, "Initialized").is_some_and(is_true);
-        if !initializing || initialized {
-            story.restarted = of_those_that_stay;
-            story.read_containers(pod);
+
+        let (is_initializing, sidecar_restarts) = summary.read_init(pod, init_containers);
+        let is_initialized = condition(pod, "Initialized").is_some_and(is_true);
+        if !is_initializing || is_initialized {
+            summary.restarted = sidecar_restarts;
+            summary.read_containers(pod);
         }
+
         if pod.deletion_timestamp().is_some() {
             if pod.text_at(&["status", "reason"]) == "NodeLost" {
-                story.reason = "Unknown".to_owned();
+                summary.reason = "Unknown".to_owned();
             } else if !super::is_finished(pod) {
-                story.reason = "Terminating".to_owned();
+                summary.reason = "Terminating".to_owned();
             }
         }
-        story
+
+        summary
     }
 
     /// Reads init containers up to the first one that is not done. Returns whether there is one, and the restarts of
     /// sidecars.
-    fn read_init(&mut self, pod: &Value, init: &[Value]) -> (bool, Restarts) {
-        let mut staying = Restarts::default();
-        for (at, container) in pod.items_at(&["status", "initContainerStatuses"]).iter().enumerate() {
+    fn read_init(&mut self, pod: &Value, init_containers: &[Value]) -> (bool, Restarts) {
+        let mut sidecar_restarts = Restarts::default();
+        for (index, container) in pod.items_at(&["status", "initContainerStatuses"]).iter().enumerate() {
             let name = container.text_at(&["name"]);
             // Of duplicate names the last one counts.
-            let stays = init.iter().rfind(|spec| spec.text_at(&["name"]) == name).is_some_and(is_sidecar);
+            let is_restartable =
+                init_containers.iter().rfind(|spec| spec.text_at(&["name"]) == name).is_some_and(is_sidecar);
             self.restarted.add(container);
-            if stays {
-                staying.add(container);
+            if is_restartable {
+                sidecar_restarts.add(container);
             }
+
             let terminated = container.at(&["state", "terminated"]).filter(|state| !state.is_null());
             if terminated.is_some_and(|state| count_at(state, &["exitCode"]) == 0) {
                 continue;
             }
-            if stays && container["started"] == Value::Bool(true) {
+            if is_restartable && container["started"] == Value::Bool(true) {
                 self.ready += usize::from(container["ready"] == Value::Bool(true));
                 continue;
             }
+
             let waiting = container.text_at(&["state", "waiting", "reason"]);
             self.reason = match terminated {
                 Some(state) => format!("Init:{}", termination_reason(state)),
                 None if !waiting.is_empty() && waiting != "PodInitializing" => format!("Init:{waiting}"),
-                None => format!("Init:{at}/{}", init.len()),
+                None => format!("Init:{index}/{}", init_containers.len()),
             };
-            return (true, staying);
+            return (true, sidecar_restarts);
         }
-        (false, staying)
+        (false, sidecar_restarts)
     }
 
     /// Reads containers from the last to the first, so that the reason of the first one is shown.
     fn read_containers(&mut self, pod: &Value) {
-        let mut running = false;
-        let mut failure = None;
+        let mut has_running = false;
+        let mut error_reason = None;
         for container in pod.items_at(&["status", "containerStatuses"]).iter().rev() {
             self.restarted.add(container);
             let waiting = container.text_at(&["state", "waiting", "reason"]);
@@ -129,19 +140,20 @@ impl PodSummary {
                 let terminated = &container["state"]["terminated"];
                 self.reason = termination_reason(terminated);
                 if count_at(terminated, &["exitCode"]) != 0 {
-                    failure = Some(self.reason.clone());
+                    error_reason = Some(self.reason.clone());
                 }
             } else if container["ready"] == Value::Bool(true) && is_set(container, &["state", "running"]) {
-                running = true;
+                has_running = true;
                 self.ready += 1;
             }
         }
+
         // Running and failed containers have priority over completed ones.
         if self.reason == "Completed" {
-            self.reason = match failure {
-                _ if running && condition_holds(pod, "Ready") => "Running".to_owned(),
-                Some(failure) => failure,
-                None if running => "NotReady".to_owned(),
+            self.reason = match error_reason {
+                _ if has_running && has_true_condition(pod, "Ready") => "Running".to_owned(),
+                Some(error_reason) => error_reason,
+                None if has_running => "NotReady".to_owned(),
                 None => return,
             };
         }
@@ -149,9 +161,11 @@ impl PodSummary {
 
     fn restarts(&self, now: i64) -> String {
         let Restarts { count, last } = self.restarted;
-        match last.filter(|_| count != 0) {
-            Some(last) => format!("{count} ({} ago)", human_duration(Duration::between(last, now))),
-            None => count.to_string(),
+        match last {
+            Some(last) if count != 0 => {
+                format!("{count} ({} ago)", human_duration(Duration::between(last, now)))
+            }
+            _ => count.to_string(),
         }
     }
 }
@@ -163,10 +177,10 @@ fn is_sidecar(container: &Value) -> bool {
 
 /// Reason of the pod, which those of its containers replace.
 fn pod_reason(pod: &Value) -> String {
-    let gated = |condition: &Value| {
+    let is_gated = |condition: &Value| {
         condition.text_at(&["type"]) == "PodScheduled" && condition.text_at(&["reason"]) == "SchedulingGated"
     };
-    if pod.items_at(&["status", "conditions"]).iter().any(gated) {
+    if pod.items_at(&["status", "conditions"]).iter().any(is_gated) {
         return "SchedulingGated".to_owned();
     }
     non_empty_or(pod, &["status", "reason"], pod.text_at(&["status", "phase"])).to_owned()
@@ -186,13 +200,14 @@ fn gates(pod: &Value) -> String {
     match pod.items_at(&["spec", "readinessGates"]) {
         [] => "<none>".to_owned(),
         gates => {
-            let holds = |gate: &&Value| condition(pod, gate.text_at(&["conditionType"])).is_some_and(is_true);
-            format!("{}/{}", gates.iter().filter(holds).count(), gates.len())
+            let is_met =
+                |gate: &&Value| condition(pod, gate.text_at(&["conditionType"])).is_some_and(is_true);
+            format!("{}/{}", gates.iter().filter(is_met).count(), gates.len())
         }
     }
 }
 
-fn condition_holds(pod: &Value, kind: &str) -> bool {
+fn has_true_condition(pod: &Value, kind: &str) -> bool {
     let mut conditions = pod.items_at(&["status", "conditions"]).iter();
     conditions.any(|condition| condition.text_at(&["type"]) == kind && is_true(condition))
 }

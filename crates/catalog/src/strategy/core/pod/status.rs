@@ -33,14 +33,14 @@ const FIELDS: [GatedFields; 6] = [
 
 /// A new pod is Pending. Scheduling gates add a condition. Of the status in the request only the quality of service
 /// class is kept.
-pub(super) fn initial(pod: &mut Value, gates: FeatureGates) {
-    let sent = pod.text_at(&["status", "qosClass"]);
-    let quality = if sent.is_empty() { quality_of_service(pod, gates) } else { sent };
-    let status = Value::from([("phase", "Pending".into()), ("qosClass", quality.into())]);
+pub(super) fn set_initial(pod: &mut Value, gates: FeatureGates) {
+    let requested_class = pod.text_at(&["status", "qosClass"]);
+    let qos_class = if requested_class.is_empty() { quality_of_service(pod, gates) } else { requested_class };
+    let status = Value::from([("phase", "Pending".into()), ("qosClass", qos_class.into())]);
     set_member(pod, &["status"], status);
 
     if !pod.items_at(&["spec", "schedulingGates"]).is_empty() {
-        let gated = Value::from([
+        let condition = Value::from([
             ("type", "PodScheduled".into()),
             ("status", "False".into()),
             ("lastProbeTime", Value::Null),
@@ -48,21 +48,23 @@ pub(super) fn initial(pod: &mut Value, gates: FeatureGates) {
             ("reason", "SchedulingGated".into()),
             ("message", "Scheduling is blocked due to non-empty scheduling gates".into()),
         ]);
-        set_member(pod, &CONDITIONS, [gated].into_iter().collect::<Value>());
+        set_member(pod, &CONDITIONS, [condition].into_iter().collect::<Value>());
     }
 }
 
 /// The quality of service class and the observed generation are kept: old kubelets do not send them.
-pub(super) fn keep(pod: &mut Value, old: &Value) {
-    let quality = old.text_at(&["status", "qosClass"]);
-    if pod.text_at(&["status", "qosClass"]).is_empty() && !quality.is_empty() {
-        set_member(pod, &["status", "qosClass"], quality);
+pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value) {
+    let qos_class = old.text_at(&["status", "qosClass"]);
+    if pod.text_at(&["status", "qosClass"]).is_empty() && !qos_class.is_empty() {
+        set_member(pod, &["status", "qosClass"], qos_class);
     }
-    let observed = count_at(old, &["status", "observedGeneration"]);
-    if observed != 0 && count_at(pod, &["status", "observedGeneration"]) == 0 {
-        set_member(pod, &["status", "observedGeneration"], observed);
+
+    let observed_generation = count_at(old, &["status", "observedGeneration"]);
+    if observed_generation != 0 && count_at(pod, &["status", "observedGeneration"]) == 0 {
+        set_member(pod, &["status", "observedGeneration"], observed_generation);
     }
-    keep_observed(pod, old);
+
+    preserve_condition_generations(pod, old);
 }
 
 /// Drops fields whose feature gates are off, unless the old status has them.
@@ -71,7 +73,7 @@ pub(super) fn drop_disabled(pod: &mut Value, old: &Value, gates: FeatureGates) {
 }
 
 /// Conditions without an observed generation get that of the old conditions of their type, in order.
-fn keep_observed(pod: &mut Value, old: &Value) {
+fn preserve_condition_generations(pod: &mut Value, old: &Value) {
     const GENERATION: &str = "observedGeneration";
     let old = old.items_at(&CONDITIONS);
     let has_generation = |condition: &Value| count_at(condition, &[GENERATION]) != 0;
@@ -79,15 +81,16 @@ fn keep_observed(pod: &mut Value, old: &Value) {
         return;
     }
 
-    let mut before: HashMap<&str, VecDeque<i64>> = HashMap::new();
+    let mut old_generations: HashMap<&str, VecDeque<i64>> = HashMap::new();
     for condition in old {
-        let generations = before.entry(condition.text_at(&["type"])).or_default();
+        let generations = old_generations.entry(condition.text_at(&["type"])).or_default();
         generations.push_back(count_at(condition, &[GENERATION]));
     }
+
     let ty = definition("io.k8s.api.core.v1.PodCondition");
     for condition in items_mut(pod, &CONDITIONS) {
-        let same = before.get_mut(condition.text_at(&["type"]));
-        let generation = same.and_then(VecDeque::pop_front).unwrap_or_default();
+        let generations = old_generations.get_mut(condition.text_at(&["type"]));
+        let generation = generations.and_then(VecDeque::pop_front).unwrap_or_default();
         if generation != 0 && count_at(condition, &[GENERATION]) == 0 {
             set(ty, condition, GENERATION, generation);
         }
@@ -105,7 +108,8 @@ mod tests {
             br#"{"metadata":{"creationTimestamp":"t"},"spec":{"containers":[{}],"schedulingGates":[{"name":"g"}]}}"#,
         )
         .unwrap();
-        initial(&mut pod, FeatureGates::default());
+
+        set_initial(&mut pod, FeatureGates::default());
         assert_eq!(
             pod["status"],
             parse(
@@ -122,7 +126,7 @@ mod tests {
         let mut pod =
             parse(br#"{"spec":{"containers":[{}]},"status":{"qosClass":"Guaranteed","hostIP":"1.1.1.1"}}"#)
                 .unwrap();
-        initial(&mut pod, FeatureGates::default());
+        set_initial(&mut pod, FeatureGates::default());
         assert_eq!(pod["status"], parse(br#"{"phase":"Pending","qosClass":"Guaranteed"}"#).unwrap());
     }
 
@@ -136,7 +140,8 @@ mod tests {
             br#"{"status":{"conditions":[{"type":"a"},{"type":"a","observedGeneration":3},{"type":"b"}]}}"#,
         )
         .unwrap();
-        keep(&mut pod, &old);
+
+        keep_unsent_fields(&mut pod, &old);
         assert_eq!(
             pod["status"],
             parse(

@@ -1,6 +1,7 @@
 //! Fields that only some types of services have. A change of the type drops those that the client did not change too.
 
-use super::{ServiceType, is_external, ty};
+use super::allocation::has_node_ports;
+use super::{ServiceType, is_externally_accessible, needs_health_check_node_port, ty};
 use crate::cells::count_at;
 use crate::fields::{items_mut, set_at};
 use pintle_meta::Value;
@@ -10,49 +11,53 @@ use std::collections::HashSet;
 const ADDRESSES: [&[&str]; 3] = [&["clusterIP", "clusterIPs"], &["ipFamilies"], &["ipFamilyPolicy"]];
 
 /// Drops the fields from an update of `old`.
-pub(super) fn drop_unneeded(service: &mut Value, old: &Value) {
-    let left = |has: fn(&Value) -> bool, service: &Value| has(old) && !has(service);
-    if left(has_cluster_ip, service) {
-        ADDRESSES.iter().for_each(|members| drop_same(service, old, members));
+pub(super) fn drop_type_dependent_fields(service: &mut Value, old: &Value) {
+    let no_longer = |holds: fn(&Value) -> bool, service: &Value| holds(old) && !holds(service);
+
+    if no_longer(needs_cluster_ip, service) {
+        for members in ADDRESSES {
+            drop_if_unchanged(service, old, members);
+        }
     }
-    if left(has_node_ports, service) && !adds_node_port(service, old) {
-        items_mut(service, &["spec", "ports"]).iter_mut().for_each(|port| drop(port.take_at(&["nodePort"])));
+
+    if no_longer(has_node_ports, service) && !adds_node_port(service, old) {
+        for port in items_mut(service, &["spec", "ports"]) {
+            port.take_at(&["nodePort"]);
+        }
     }
-    if left(has_health_check, service) {
-        drop_same(service, old, &["healthCheckNodePort"]);
+
+    if no_longer(needs_health_check_node_port, service) {
+        drop_if_unchanged(service, old, &["healthCheckNodePort"]);
     }
-    if left(is_balanced, service) {
-        drop_same(service, old, &["allocateLoadBalancerNodePorts"]);
-        drop_same(service, old, &["loadBalancerClass"]);
+
+    if no_longer(is_load_balancer, service) {
+        drop_if_unchanged(service, old, &["allocateLoadBalancerNodePorts"]);
+        drop_if_unchanged(service, old, &["loadBalancerClass"]);
     }
-    if left(is_external, service) {
-        drop_same(service, old, &["externalTrafficPolicy"]);
+
+    if no_longer(is_externally_accessible, service) {
+        drop_if_unchanged(service, old, &["externalTrafficPolicy"]);
     }
-    if !is_balanced(service) && !service["status"]["loadBalancer"].is_empty() {
+
+    if !is_load_balancer(service) && !service["status"]["loadBalancer"].is_empty() {
         set_at(ty(), service, &["status", "loadBalancer"], Value::map());
     }
 }
 
 /// Drops fields of the spec if all of them are unchanged.
-fn drop_same(service: &mut Value, old: &Value, members: &[&str]) {
+fn drop_if_unchanged(service: &mut Value, old: &Value, members: &[&str]) {
     if members.iter().all(|member| service["spec"][*member] == old["spec"][*member]) {
-        members.iter().for_each(|member| drop(service.take_at(&["spec", member])));
+        for member in members {
+            service.take_at(&["spec", member]);
+        }
     }
 }
 
-fn has_cluster_ip(service: &Value) -> bool {
+fn needs_cluster_ip(service: &Value) -> bool {
     service.text_at(&["spec", "type"]) != "ExternalName"
 }
 
-fn has_node_ports(service: &Value) -> bool {
-    matches!(ServiceType::of(service), ServiceType::NodePort | ServiceType::LoadBalancer)
-}
-
-fn has_health_check(service: &Value) -> bool {
-    is_balanced(service) && service.text_at(&["spec", "externalTrafficPolicy"]) == "Local"
-}
-
-fn is_balanced(service: &Value) -> bool {
+fn is_load_balancer(service: &Value) -> bool {
     ServiceType::of(service) == ServiceType::LoadBalancer
 }
 
@@ -73,7 +78,7 @@ mod tests {
     fn type_change_drops_unchanged_fields() {
         let old = r#"{"type":"LoadBalancer","clusterIP":"a","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1,"nodePort":3}],
             "externalTrafficPolicy":"Local","healthCheckNodePort":4,"allocateLoadBalancerNodePorts":true}"#;
-        for (spec, wanted) in [
+        for (spec, expected) in [
             (
                 r#"{"type":"ClusterIP","clusterIP":"a","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1,"nodePort":3}],
                     "externalTrafficPolicy":"Local","healthCheckNodePort":4,"allocateLoadBalancerNodePorts":true}"#,
@@ -91,8 +96,9 @@ mod tests {
                 Value::from([("spec", parse(spec.as_bytes()).unwrap()), ("status", status)])
             };
             let mut service = object(spec);
-            drop_unneeded(&mut service, &object(old));
-            assert_eq!(service["spec"], parse(wanted.as_bytes()).unwrap());
+
+            drop_type_dependent_fields(&mut service, &object(old));
+            assert_eq!(service["spec"], parse(expected.as_bytes()).unwrap());
             assert_eq!(service["status"], parse(br#"{"loadBalancer":{}}"#).unwrap());
         }
     }

@@ -3,17 +3,17 @@
 use super::*;
 use pintle_meta::value::parse;
 
-fn check(pod: &str, wanted: [&str; 3]) {
+fn check(pod: &str, expected: [&str; 3]) {
     let object = parse(pod.as_bytes()).unwrap();
-    let made = cells(&object, 1000);
-    let made: Vec<&str> = made[..3].iter().filter_map(Value::as_str).collect();
-    assert_eq!(made, wanted, "{pod}");
+    let actual = cells(&object, 1000);
+    let actual: Vec<&str> = actual[..3].iter().filter_map(Value::as_str).collect();
+    assert_eq!(actual, expected, "{pod}");
 }
 
 #[test]
 fn status_reflects_container_states() {
     let spec = r#""spec":{"containers":[{"name":"a"},{"name":"b"}]}"#;
-    for (status, wanted) in [
+    for (status, expected) in [
         (r#""phase":"Pending""#, ["0/2", "Pending", "0"]),
         (r#""phase":"Failed","reason":"Evicted""#, ["0/2", "Evicted", "0"]),
         (
@@ -56,14 +56,14 @@ fn status_reflects_container_states() {
             ["1/2", "Running", "0"],
         ),
     ] {
-        check(&format!(r#"{{{spec},"status":{{{status}}}}}"#), wanted);
+        check(&format!(r#"{{{spec},"status":{{{status}}}}}"#), expected);
     }
 }
 
 #[test]
 fn status_shows_progress_of_init_containers() {
     let spec = r#""spec":{"initContainers":[{"name":"x"},{"name":"s","restartPolicy":"Always"}],"containers":[{"name":"a"}]}"#;
-    for (statuses, wanted) in [
+    for (statuses, expected) in [
         (r#"[{"name":"x","state":{"running":{}}}]"#, ["0/2", "Init:0/2", "0"]),
         (
             r#"[{"name":"x","restartCount":4,"state":{"terminated":{"exitCode":1}}}]"#,
@@ -85,7 +85,7 @@ fn status_shows_progress_of_init_containers() {
     ] {
         check(
             &format!(r#"{{{spec},"status":{{"phase":"Pending","initContainerStatuses":{statuses}}}}}"#),
-            wanted,
+            expected,
         );
     }
 }
@@ -110,8 +110,8 @@ fn wide_cells_show_ip_and_node() {
             "status":{"podIPs":[{"ip":"1.1.1.1"}],"conditions":[{"type":"g","status":"True"}]}}"#,
     )
     .unwrap();
-    let made: Value = cells(&pod, 0).split_off(3).into_iter().collect();
-    assert_eq!(made, parse(br#"["1.1.1.1","n","<none>","1/2"]"#).unwrap());
+    let actual: Value = cells(&pod, 0).split_off(3).into_iter().collect();
+    assert_eq!(actual, parse(br#"["1.1.1.1","n","<none>","1/2"]"#).unwrap());
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Cluster IPs that a write of a Service allocates and releases.
 
 use super::{
-    CLUSTER_IP, CLUSTER_IPS, IpFamily, families, ips, is_external_name, is_headless, keeps_preference,
+    CLUSTER_IP, CLUSTER_IPS, IpFamily, families, ips, is_external_name, is_headless,
+    is_unchanged_prefer_dual_stack,
 };
 use crate::fields::set_at;
 use crate::strategy::core::service::ty;
@@ -32,9 +33,10 @@ pub struct ClusterIpRequest {
 /// Cluster IPs that a create or an update of `old` allocates and releases.
 pub fn cluster_ip_change(service: &Value, old: Option<&Value>) -> ClusterIpChange {
     let Some(old) = old else { return allocations(service, 0) };
-    if keeps_preference(service, old) {
+    if is_unchanged_prefer_dual_stack(service, old) {
         return ClusterIpChange::default();
     }
+
     if is_external_name(old) {
         return allocations(service, 0);
     }
@@ -44,6 +46,8 @@ pub fn cluster_ip_change(service: &Value, old: Option<&Value>) -> ClusterIpChang
     if is_external_name(service) {
         return ClusterIpChange { released: allocated_cluster_ips(old), ..ClusterIpChange::default() };
     }
+
+    // An update between single-stack and dual-stack changes only the secondary address.
     match (families(old).len(), families(service).len()) {
         (1, 2) => allocations(service, 1),
         (2, 1) => ClusterIpChange {
@@ -59,11 +63,15 @@ fn allocations(service: &Value, from: usize) -> ClusterIpChange {
     if is_external_name(service) || is_headless(service) {
         return ClusterIpChange::default();
     }
-    let of = |family: &Value| family.as_str().and_then(IpFamily::parse);
-    let families = families(service).iter().filter_map(of).enumerate().skip(from);
-    let wanted =
-        |(at, family)| ClusterIpRequest { at, family, address: ips(service).get(at).and_then(address_of) };
-    ClusterIpChange { wanted: families.map(wanted).collect(), released: Vec::new() }
+
+    let parse_family = |family: &Value| family.as_str().and_then(IpFamily::parse);
+    let families = families(service).iter().filter_map(parse_family).enumerate().skip(from);
+    let request = |(index, family)| ClusterIpRequest {
+        at: index,
+        family,
+        address: ips(service).get(index).and_then(address_of),
+    };
+    ClusterIpChange { wanted: families.map(request).collect(), released: Vec::new() }
 }
 
 /// Cluster IPs of a Service.
@@ -80,16 +88,17 @@ fn address_of(cluster_ip: &Value) -> Option<IpAddr> {
 }
 
 /// Sets the cluster IP at this index. Those before it are set already. A requested address keeps its spelling.
-pub fn set_cluster_ip(service: &mut Value, at: usize, address: IpAddr) {
-    let requested = ips(service).get(at).filter(|requested| address_of(requested) == Some(address));
+pub fn set_cluster_ip(service: &mut Value, index: usize, address: IpAddr) {
+    let requested = ips(service).get(index).filter(|requested| address_of(requested) == Some(address));
     let text = requested.cloned().unwrap_or_else(|| address.to_string().into());
 
-    let mut list = ips(service).to_vec();
-    list.truncate(at);
-    list.push(text.clone());
-    list.extend(ips(service).iter().skip(at + 1).cloned());
-    set_at(ty(), service, &CLUSTER_IPS, list.into_iter().collect::<Value>());
-    if at == 0 {
+    let mut cluster_ips = ips(service).to_vec();
+    cluster_ips.truncate(index);
+    cluster_ips.push(text.clone());
+    cluster_ips.extend(ips(service).iter().skip(index + 1).cloned());
+
+    set_at(ty(), service, &CLUSTER_IPS, cluster_ips.into_iter().collect::<Value>());
+    if index == 0 {
         set_at(ty(), service, &CLUSTER_IP, text);
     }
 }

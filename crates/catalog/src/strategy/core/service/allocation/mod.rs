@@ -50,10 +50,10 @@ pub fn default_allocated(
     gates: FeatureGates,
 ) -> Result<(), Vec<FieldError>> {
     if let Some(old) = old {
-        kept::keep_allocated(service, old);
+        kept::patch_allocated_values(service, old);
     }
-    kept::sync_cluster_ips(service, old);
-    families::default_families(service, old, cluster, gates)
+    kept::normalize_cluster_ips(service, old);
+    families::init_ip_family_fields(service, old, cluster, gates)
 }
 
 fn type_of(service: &Value) -> &str {
@@ -84,13 +84,13 @@ fn has_no_selector(service: &Value) -> bool {
 
 /// Whether an update leaves a PreferDualStack service unchanged. The families of the cluster may have changed, but do
 /// not affect it then.
-fn keeps_preference(service: &Value, old: &Value) -> bool {
-    let prefers = |policy: &str| policy == "PreferDualStack";
-    let before = old.text_at(&POLICY);
+fn is_unchanged_prefer_dual_stack(service: &Value, old: &Value) -> bool {
+    let is_prefer_dual_stack = |policy: &str| policy == "PreferDualStack";
+    let old_policy = old.text_at(&POLICY);
     type_of(old) == type_of(service)
         && matches!(type_of(service), "ClusterIP" | "NodePort" | "LoadBalancer")
-        && prefers(service.text_at(&POLICY))
-        && (before.is_empty() || prefers(before))
+        && is_prefer_dual_stack(service.text_at(&POLICY))
+        && (old_policy.is_empty() || is_prefer_dual_stack(old_policy))
         && ips(old) == ips(service)
         && families(old) == families(service)
 }

@@ -1,10 +1,9 @@
 //! Node ports that a write of a Service allocates and releases: one for each port, and one for health checks.
 
-use super::kept::has_health_check;
 use super::{AllocationError, HEALTH_CHECK, NodePortError, NodePortRange};
 use crate::cells::count_at;
 use crate::fields::{definition, items_mut, set, set_at};
-use crate::strategy::core::service::{ServiceType, ty};
+use crate::strategy::core::service::{ServiceType, needs_health_check_node_port, ty};
 use pintle_meta::{FieldError, Value};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -29,152 +28,168 @@ pub struct NodePortAllocation<'a> {
 pub fn allocate_node_ports(
     service: &mut Value,
     old: Option<&Value>,
-    choice: &mut NodePortAllocation<'_>,
+    allocation: &mut NodePortAllocation<'_>,
 ) -> Result<Vec<i64>, AllocationError> {
-    let mut left = Vec::new();
+    let mut released = Vec::new();
     match (has_node_ports(service), old) {
-        (true, None) => allocate_all(service, choice)?,
+        (true, None) => init_node_ports(service, allocation)?,
         (true, Some(old)) => {
-            allocate_missing(service, old, choice)?;
-            let now: HashSet<i64> = numbers(service).into_iter().collect();
-            left.extend(numbers(old).into_iter().filter(|port| !now.contains(port)));
+            update_node_ports(service, old, allocation)?;
+            let new_node_ports: HashSet<i64> = service_node_ports(service).into_iter().collect();
+            released
+                .extend(service_node_ports(old).into_iter().filter(|port| !new_node_ports.contains(port)));
         }
-        (false, Some(old)) if has_node_ports(old) => left.extend(numbers(old)),
+        (false, Some(old)) if has_node_ports(old) => released.extend(service_node_ports(old)),
         (false, _) => {}
     }
-    match (old.is_some_and(has_health_check), has_health_check(service)) {
-        (false, true) => allocate_health_check(service, choice)?,
-        (true, false) => left.extend(old.map(|old| count_at(old, &HEALTH_CHECK))),
+
+    match (old.is_some_and(needs_health_check_node_port), needs_health_check_node_port(service)) {
+        (false, true) => alloc_health_check_node_port(service, allocation)?,
+        (true, false) => released.extend(old.map(|old| count_at(old, &HEALTH_CHECK))),
         _ => {}
     }
-    left.retain(|port| *port != 0);
-    Ok(left)
+
+    released.retain(|port| *port != 0);
+    Ok(released)
 }
 
 /// Node ports of a Service without duplicates.
 pub fn allocated_node_ports(service: &Value) -> Vec<i64> {
-    let mut held = numbers(service);
-    held.push(count_at(service, &HEALTH_CHECK));
-    held.retain(|port| *port != 0);
-    held.sort_unstable();
-    held.dedup();
-    held
+    let mut node_ports = service_node_ports(service);
+    node_ports.push(count_at(service, &HEALTH_CHECK));
+    node_ports.retain(|port| *port != 0);
+    node_ports.sort_unstable();
+    node_ports.dedup();
+    node_ports
 }
 
 impl NodePortAllocation<'_> {
-    fn take(&mut self, port: i64) -> Result<(), NodePortError> {
+    fn allocate(&mut self, port: i64) -> Result<(), NodePortError> {
         let Some(taken) = &mut self.dry_run else { return self.ports.allocate(port) };
-        if self.ports.has(port) || !taken.insert(port) {
+        if self.ports.has(port) || taken.contains(&port) {
             return Err(NodePortError::Taken);
         }
+
+        taken.insert(port);
         Ok(())
     }
 
     /// Upstream: portallocator.PortAllocationOperation.AllocateNext
-    fn take_any(&mut self) -> Result<i64, AllocationError> {
+    fn allocate_next(&mut self) -> Result<i64, AllocationError> {
         if let Some(taken) = &mut self.dry_run {
             let port = taken.last().map_or(FIRST_DUMMY_PORT, |highest| (highest + 1).max(1));
             taken.insert(port);
             return Ok(port);
         }
 
-        let any = self.ports.allocate_next(self.chance);
-        any.map_err(|why| AllocationError::Internal(format!("failed to allocate a nodePort: {why}")))
+        let node_port = self.ports.allocate_next(self.chance);
+        node_port
+            .map_err(|error| AllocationError::Internal(format!("failed to allocate a nodePort: {error}")))
     }
 
-    fn take_for(&mut self, at: usize, port: i64) -> Result<(), AllocationError> {
-        let path = || format!("spec.ports[{at}].nodePort");
-        self.take(port).map_err(|why| {
-            AllocationError::Invalid(vec![FieldError::invalid(path(), &Value::from(port), why.to_string())])
+    fn allocate_for_port(&mut self, index: usize, port: i64) -> Result<(), AllocationError> {
+        let path = || format!("spec.ports[{index}].nodePort");
+        self.allocate(port).map_err(|error| {
+            AllocationError::Invalid(vec![FieldError::invalid(path(), &Value::from(port), error.to_string())])
         })
     }
 }
 
 /// Ports of a new Service. Ports with the same number, for example for TCP and UDP, share a node port.
-fn allocate_all(service: &mut Value, choice: &mut NodePortAllocation<'_>) -> Result<(), AllocationError> {
-    let automatic = allocates_automatically(service);
-    let requested: Vec<(i64, i64)> = pairs(service);
+fn init_node_ports(
+    service: &mut Value,
+    allocation: &mut NodePortAllocation<'_>,
+) -> Result<(), AllocationError> {
+    let should_allocate = should_allocate_node_ports(service);
+    let ports: Vec<(i64, i64)> = ports_and_node_ports(service);
+
     // First requested node port of each port number.
-    let mut named: HashMap<i64, i64> = HashMap::new();
-    for (port, wanted) in requested.iter().filter(|(_, wanted)| *wanted != 0) {
-        named.entry(*port).or_insert(*wanted);
+    let mut first_requested: HashMap<i64, i64> = HashMap::new();
+    for (port, requested) in ports.iter().filter(|(_, requested)| *requested != 0) {
+        first_requested.entry(*port).or_insert(*requested);
     }
-    let mut chosen: HashMap<i64, i64> = HashMap::new();
-    for (at, (port, wanted)) in requested.into_iter().enumerate() {
-        if wanted == 0 && !automatic {
+
+    let mut assigned: HashMap<i64, i64> = HashMap::new();
+    for (index, (port, requested)) in ports.into_iter().enumerate() {
+        if requested == 0 && !should_allocate {
             continue;
         }
-        let shared = chosen.get(&port).copied();
+
+        let shared = assigned.get(&port).copied();
         let node_port = match shared {
-            Some(shared) if wanted == 0 || wanted == shared => shared,
+            Some(shared) if requested == 0 || requested == shared => shared,
             Some(_) => {
-                choice.take_for(at, wanted)?;
+                allocation.allocate_for_port(index, requested)?;
                 continue;
             }
-            None => match named.get(&port) {
-                Some(named) => {
-                    choice.take_for(at, *named)?;
-                    *named
+            None => match first_requested.get(&port) {
+                Some(first_requested) => {
+                    allocation.allocate_for_port(index, *first_requested)?;
+                    *first_requested
                 }
-                None => choice.take_any()?,
+                None => allocation.allocate_next()?,
             },
         };
-        set_node_port(service, at, node_port);
-        chosen.insert(port, node_port);
+
+        set_node_port(service, index, node_port);
+        assigned.insert(port, node_port);
     }
     Ok(())
 }
 
 /// Ports of an updated Service, which keeps those it has.
-fn allocate_missing(
+fn update_node_ports(
     service: &mut Value,
     old: &Value,
-    choice: &mut NodePortAllocation<'_>,
+    allocation: &mut NodePortAllocation<'_>,
 ) -> Result<(), AllocationError> {
-    let automatic = allocates_automatically(service);
-    let had: HashSet<i64> = numbers(old).into_iter().collect();
-    let mut taken = HashSet::new();
+    let should_allocate = should_allocate_node_ports(service);
+    let old_node_ports: HashSet<i64> = service_node_ports(old).into_iter().collect();
+    let mut allocated = HashSet::new();
     let mut seen = HashSet::new();
-    for (at, (_, wanted)) in pairs(service).into_iter().enumerate() {
-        if wanted == 0 && !automatic {
+
+    for (index, (_, requested)) in ports_and_node_ports(service).into_iter().enumerate() {
+        if requested == 0 && !should_allocate {
             continue;
         }
-        let mut node_port = wanted;
-        if wanted == 0 {
-            node_port = choice.take_any()?;
-            set_node_port(service, at, node_port);
-        } else if !had.contains(&wanted) && taken.insert(wanted) {
-            choice.take_for(at, wanted)?;
+
+        let mut node_port = requested;
+        if requested == 0 {
+            node_port = allocation.allocate_next()?;
+            set_node_port(service, index, node_port);
+        } else if !old_node_ports.contains(&requested) && !allocated.contains(&requested) {
+            allocation.allocate_for_port(index, requested)?;
+            allocated.insert(requested);
         }
-        let protocol = service.items_at(&["spec", "ports"])[at].text_at(&["protocol"]).to_owned();
+
+        let protocol = service.items_at(&["spec", "ports"])[index].text_at(&["protocol"]).to_owned();
         let pair = (protocol, node_port);
         if seen.contains(&pair) {
-            return Err(AllocationError::Unclassified(format!(
-                "duplicate nodePort: {{{} {}}}",
-                pair.0, pair.1
-            )));
+            let message = format!("duplicate nodePort: {{{} {node_port}}}", pair.0);
+            return Err(AllocationError::Unclassified(message));
         }
         seen.insert(pair);
     }
     Ok(())
 }
 
-fn allocate_health_check(
+fn alloc_health_check_node_port(
     service: &mut Value,
-    choice: &mut NodePortAllocation<'_>,
+    allocation: &mut NodePortAllocation<'_>,
 ) -> Result<(), AllocationError> {
     let requested = count_at(service, &HEALTH_CHECK);
     if requested != 0 {
-        return choice.take(requested).map_err(|why| {
+        return allocation.allocate(requested).map_err(|error| {
             AllocationError::Internal(format!(
-                "failed to allocate requested HealthCheck NodePort {requested}: {why}"
+                "failed to allocate requested HealthCheck NodePort {requested}: {error}"
             ))
         });
     }
-    let any = choice.ports.allocate_next(choice.chance).map_err(|why| {
-        AllocationError::Internal(format!("failed to allocate a HealthCheck NodePort 0: {why}"))
+
+    let node_port = allocation.ports.allocate_next(allocation.chance).map_err(|error| {
+        AllocationError::Internal(format!("failed to allocate a HealthCheck NodePort 0: {error}"))
     })?;
-    set_at(ty(), service, &HEALTH_CHECK, any);
+    set_at(ty(), service, &HEALTH_CHECK, node_port);
     Ok(())
 }
 
@@ -184,24 +199,29 @@ pub fn has_node_ports(service: &Value) -> bool {
 }
 
 /// Whether the service gets node ports that it does not request.
-fn allocates_automatically(service: &Value) -> bool {
-    let wants = service.at(&["spec", "allocateLoadBalancerNodePorts"]).and_then(Value::as_bool);
-    ServiceType::of(service) == ServiceType::NodePort || wants.unwrap_or(true)
+fn should_allocate_node_ports(service: &Value) -> bool {
+    let allocates_node_ports =
+        service.at(&["spec", "allocateLoadBalancerNodePorts"]).and_then(Value::as_bool);
+    ServiceType::of(service) == ServiceType::NodePort || allocates_node_ports.unwrap_or(true)
 }
 
 /// Port and node port, or 0.
-fn pairs(service: &Value) -> Vec<(i64, i64)> {
+fn ports_and_node_ports(service: &Value) -> Vec<(i64, i64)> {
     let pair = |port: &Value| (count_at(port, &["port"]), count_at(port, &["nodePort"]));
     service.items_at(&["spec", "ports"]).iter().map(pair).collect()
 }
 
-fn numbers(service: &Value) -> Vec<i64> {
-    pairs(service).into_iter().map(|(_, node_port)| node_port).filter(|port| *port != 0).collect()
+fn service_node_ports(service: &Value) -> Vec<i64> {
+    ports_and_node_ports(service)
+        .into_iter()
+        .map(|(_, node_port)| node_port)
+        .filter(|port| *port != 0)
+        .collect()
 }
 
-fn set_node_port(service: &mut Value, at: usize, node_port: i64) {
+fn set_node_port(service: &mut Value, index: usize, node_port: i64) {
     let ty = definition("io.k8s.api.core.v1.ServicePort");
-    if let Some(port) = items_mut(service, &["spec", "ports"]).get_mut(at) {
+    if let Some(port) = items_mut(service, &["spec", "ports"]).get_mut(index) {
         set(ty, port, "nodePort", node_port);
     }
 }

@@ -10,25 +10,29 @@ fn service(spec: &str) -> Value {
 
 /// Policy, families, cluster IPs, requested and released IPs of a service; or the errors.
 fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
-    let mut made = service(spec);
+    let mut actual = service(spec);
     let old = old.map(service);
-    if let Err(errors) = default_allocated(&mut made, old.as_ref(), cluster, FeatureGates::default()) {
+    if let Err(errors) = default_allocated(&mut actual, old.as_ref(), cluster, FeatureGates::default()) {
         return errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     }
+
     let list = |values: &[Value]| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
-    let ClusterIpChange { wanted, released: left } = cluster_ip_change(&made, old.as_ref());
+    let ClusterIpChange { wanted, released } = cluster_ip_change(&actual, old.as_ref());
     let wanted: Vec<String> = wanted
         .into_iter()
-        .map(|wanted| wanted.address.map_or_else(|| wanted.family.as_str().to_owned(), |ip| ip.to_string()))
+        .map(|request| {
+            request.address.map_or_else(|| request.family.as_str().to_owned(), |ip| ip.to_string())
+        })
         .collect();
-    let left: Vec<String> = left.into_iter().map(|ip| ip.to_string()).collect();
-    let policy = made.text_at(&POLICY);
+    let released: Vec<String> = released.into_iter().map(|ip| ip.to_string()).collect();
+
+    let policy = actual.text_at(&POLICY);
     format!(
         "{policy} {} {} +{} -{}",
-        list(families(&made)),
-        list(ips(&made)),
+        list(families(&actual)),
+        list(ips(&actual)),
         wanted.join(","),
-        left.join(",")
+        released.join(",")
     )
 }
 
@@ -41,15 +45,15 @@ fn ambiguous_cluster_ips_are_allocated_as_ipv4_and_keep_their_spelling() {
         assert_eq!(cluster_ip_change(&sent, None).wanted[0].address, Some(address));
         assert_eq!(allocated_cluster_ips(&sent), [address]);
 
-        let mut made = sent.clone();
-        set_cluster_ip(&mut made, 0, address);
-        assert_eq!(made, sent);
+        let mut actual = sent.clone();
+        set_cluster_ip(&mut actual, 0, address);
+        assert_eq!(actual, sent);
     }
 }
 
 #[test]
 fn new_services_get_configured_ip_families() {
-    for (cluster, spec, wanted) in [
+    for (cluster, spec, expected) in [
         (&[V4][..], r#"{"type":"ClusterIP"}"#, "SingleStack IPv4  +IPv4 -"),
         (&[V6, V4], r#"{"type":"ClusterIP"}"#, "SingleStack IPv6  +IPv6 -"),
         (
@@ -96,7 +100,7 @@ fn new_services_get_configured_ip_families() {
             r#"spec.clusterIPs[0]: Invalid value: "nope": must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"#,
         ),
     ] {
-        assert_eq!(allocation(cluster, None, spec), wanted, "{spec}");
+        assert_eq!(allocation(cluster, None, spec), expected, "{spec}");
     }
 }
 
@@ -105,8 +109,9 @@ fn updates_request_and_release_cluster_ips() {
     const SINGLE: &str = r#"{"type":"ClusterIP","clusterIP":"10.0.0.9","clusterIPs":["10.0.0.9"],"ipFamilies":["IPv4"],"ipFamilyPolicy":"SingleStack"}"#;
     const DUAL: &str = r#"{"type":"ClusterIP","clusterIP":"10.0.0.9","clusterIPs":["10.0.0.9","fd00::9"],"ipFamilies":["IPv4","IPv6"],"ipFamilyPolicy":"RequireDualStack"}"#;
     const PREFERS: &str = r#"{"type":"ClusterIP","clusterIP":"10.0.0.9","clusterIPs":["10.0.0.9"],"ipFamilies":["IPv4"],"ipFamilyPolicy":"PreferDualStack"}"#;
-    const ELSEWHERE: &str = r#"{"type":"ExternalName"}"#;
-    for (old, spec, wanted) in [
+    const EXTERNAL_NAME: &str = r#"{"type":"ExternalName"}"#;
+
+    for (old, spec, expected) in [
         // The same document from clients with and without `clusterIPs`.
         (SINGLE, r#"{"type":"ClusterIP"}"#, "SingleStack IPv4 10.0.0.9 + -"),
         (SINGLE, r#"{"type":"NodePort","clusterIP":"10.0.0.9"}"#, "SingleStack IPv4 10.0.0.9 + -"),
@@ -127,8 +132,8 @@ fn updates_request_and_release_cluster_ips() {
             r#"{"type":"ClusterIP","clusterIP":"10.0.0.9","clusterIPs":["10.0.0.9"],"ipFamilies":["IPv4"]}"#,
             r#"spec.ipFamilyPolicy: Invalid value: "RequireDualStack": must be 'SingleStack' to release the secondary cluster IP; spec.ipFamilyPolicy: Invalid value: "RequireDualStack": must be 'SingleStack' to release the secondary IP family"#,
         ),
-        (DUAL, ELSEWHERE, "   + -10.0.0.9,fd00::9"),
-        (ELSEWHERE, r#"{"type":"ClusterIP"}"#, "SingleStack IPv4  +IPv4 -"),
+        (DUAL, EXTERNAL_NAME, "   + -10.0.0.9,fd00::9"),
+        (EXTERNAL_NAME, r#"{"type":"ClusterIP"}"#, "SingleStack IPv4  +IPv4 -"),
         (
             SINGLE,
             r#"{"type":"ClusterIP","clusterIP":"10.0.0.8"}"#,
@@ -141,33 +146,33 @@ fn updates_request_and_release_cluster_ips() {
             "SingleStack IPv4 None + -",
         ),
     ] {
-        assert_eq!(allocation(&[V4, V6], Some(old), spec), wanted, "{spec}");
+        assert_eq!(allocation(&[V4, V6], Some(old), spec), expected, "{spec}");
     }
 }
 
 #[test]
 fn services_without_ip_families_are_defaulted() {
-    for (spec, wanted) in [
+    for (spec, expected) in [
         (r#"{"type":"ClusterIP","clusterIP":"fd00::1"}"#, "SingleStack IPv6 fd00::1"),
         (r#"{"type":"ClusterIP","clusterIP":"None"}"#, "RequireDualStack IPv6,IPv4 None"),
         (r#"{"type":"ClusterIP","clusterIP":"None","selector":{"a":"b"}}"#, "SingleStack IPv6 None"),
         (r#"{"type":"ExternalName"}"#, "  "),
     ] {
-        let mut made = service(spec);
-        complete(&mut made, Some(V6));
+        let mut actual = service(spec);
+        complete(&mut actual, Some(V6));
         let list = |values: &[Value]| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
-        let text = format!("{} {} {}", made.text_at(&POLICY), list(families(&made)), list(ips(&made)));
-        assert_eq!(text, wanted, "{spec}");
+        let text = format!("{} {} {}", actual.text_at(&POLICY), list(families(&actual)), list(ips(&actual)));
+        assert_eq!(text, expected, "{spec}");
     }
 }
 
 #[test]
 fn cluster_ips_are_set_by_index() {
-    let mut made = service(r#"{"clusterIPs":["10.0.0.1"],"clusterIP":"10.0.0.1"}"#);
-    set_cluster_ip(&mut made, 1, "fd00::1".parse().unwrap());
-    set_cluster_ip(&mut made, 0, "10.0.0.2".parse().unwrap());
+    let mut actual = service(r#"{"clusterIPs":["10.0.0.1"],"clusterIP":"10.0.0.1"}"#);
+    set_cluster_ip(&mut actual, 1, "fd00::1".parse().unwrap());
+    set_cluster_ip(&mut actual, 0, "10.0.0.2".parse().unwrap());
     assert_eq!(
-        made["spec"],
+        actual["spec"],
         parse(br#"{"clusterIPs":["10.0.0.2","fd00::1"],"clusterIP":"10.0.0.2"}"#).unwrap()
     );
 }
@@ -175,22 +180,26 @@ fn cluster_ips_are_set_by_index() {
 /// Allocated and released node ports of a service, with the range 30000-30019 of which 30000 and 30001 are in use.
 fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
     let mut ports = NodePortRange::new(30_000, 30_019);
-    [30_000, 30_001].into_iter().for_each(|port| ports.allocate(port).unwrap());
-    let mut made = service(spec);
+    for port in [30_000, 30_001] {
+        ports.allocate(port).unwrap();
+    }
+
+    let mut actual = service(spec);
     let old = old.map(service);
-    let mut choice =
+    let mut allocation =
         NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run: dry_run.then(Default::default) };
-    match allocate_node_ports(&mut made, old.as_ref(), &mut choice) {
-        Ok(left) => {
-            let ports: Vec<i64> = made
+
+    match allocate_node_ports(&mut actual, old.as_ref(), &mut allocation) {
+        Ok(released) => {
+            let ports: Vec<i64> = actual
                 .items_at(&["spec", "ports"])
                 .iter()
                 .map(|port| port["nodePort"].as_int().unwrap_or(0))
                 .collect();
-            format!("{ports:?} {} -{left:?}", made["spec"]["healthCheckNodePort"].as_int().unwrap_or(0))
+            format!("{ports:?} {} -{released:?}", actual["spec"]["healthCheckNodePort"].as_int().unwrap_or(0))
         }
         Err(AllocationError::Invalid(errors)) => errors[0].to_string(),
-        Err(AllocationError::Internal(why) | AllocationError::Unclassified(why)) => why,
+        Err(AllocationError::Internal(message) | AllocationError::Unclassified(message)) => message,
     }
 }
 
@@ -198,7 +207,8 @@ fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
 fn node_ports_are_allocated_and_released() {
     const NODE_PORT: &str = r#"{"type":"NodePort","ports":[{"port":80,"nodePort":30000,"protocol":"TCP"}]}"#;
     const LOCAL: &str = r#"{"type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":30001,"ports":[{"port":80,"nodePort":30000}]}"#;
-    for (old, spec, wanted) in [
+
+    for (old, spec, expected) in [
         (None, r#"{"type":"ClusterIP","ports":[{"port":80}]}"#, "[0] 0 -[]"),
         (None, r#"{"type":"NodePort","ports":[{"port":80},{"port":81}]}"#, "[30016, 30017] 0 -[]"),
         // TCP and UDP of one port share a node port.
@@ -255,8 +265,9 @@ fn node_ports_are_allocated_and_released() {
             "[30000] 30016 -[]",
         ),
     ] {
-        assert_eq!(node_ports(old, spec, false), wanted, "{spec}");
+        assert_eq!(node_ports(old, spec, false), expected, "{spec}");
     }
+
     assert_eq!(allocated_node_ports(&service(LOCAL)), [30_000, 30_001]);
 }
 
@@ -276,13 +287,18 @@ fn dry_run_makes_up_node_ports_outside_of_the_range() {
 fn updates_keep_allocated_node_ports() {
     let old = r#"{"type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":30009,
         "ports":[{"name":"a","port":80,"nodePort":30001},{"name":"b","port":81,"nodePort":30002}]}"#;
-    let mut made = service(
+    let mut actual = service(
         r#"{"type":"LoadBalancer","externalTrafficPolicy":"Local","ports":[{"name":"b","port":80},
             {"name":"a","port":81},{"name":"c","port":82,"nodePort":30002}]}"#,
     );
-    default_allocated(&mut made, Some(&service(old)), &[V4], FeatureGates::default()).unwrap();
-    let ports: Vec<i64> =
-        made.items_at(&["spec", "ports"]).iter().map(|port| port["nodePort"].as_int().unwrap_or(0)).collect();
+
+    default_allocated(&mut actual, Some(&service(old)), &[V4], FeatureGates::default()).unwrap();
+
+    let ports: Vec<i64> = actual
+        .items_at(&["spec", "ports"])
+        .iter()
+        .map(|port| port["nodePort"].as_int().unwrap_or(0))
+        .collect();
     assert_eq!(ports, [0, 30_001, 30_002]);
-    assert_eq!(made["spec"]["healthCheckNodePort"], Value::Int(30_009));
+    assert_eq!(actual["spec"]["healthCheckNodePort"], Value::Int(30_009));
 }
