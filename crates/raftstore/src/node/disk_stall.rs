@@ -94,10 +94,8 @@ impl Inner {
         let voters: Vec<u64> =
             members.iter().filter(|member| !member.is_learner).map(|member| member.id).collect();
 
-        let responds =
-            |id: u64| self.consensus.last_ack_age(id).is_some_and(|age| age < self.timeouts.election);
         let others: Vec<u64> =
-            voters.iter().copied().filter(|id| *id != self.identity.member && responds(*id)).collect();
+            voters.iter().copied().filter(|id| *id != self.identity.member && self.responds(*id)).collect();
 
         // A vote has to be durable in the log, so this member can't vote while that is stalled.
         let votes = others.len() + usize::from(stall != DiskStall::Log);
@@ -106,6 +104,11 @@ impl Inner {
         }
         // Only a candidate whose log is as up to date as that of a majority can win (Raft, section 5.4.1).
         others.into_iter().max_by_key(|id| self.consensus.match_index(*id))
+    }
+
+    /// Whether another member has lately acknowledged a message of this leader.
+    pub(super) fn responds(&self, id: u64) -> bool {
+        self.consensus.last_ack_age(id).is_some_and(|age| age < self.timeouts.election)
     }
 
     async fn resign_to(&self, successor: u64) {

@@ -354,10 +354,11 @@ impl Node {
         }
 
         let own_id = self.inner.identity.member;
-        let match_index = |id: u64| self.inner.consensus.match_index(id);
+        // In an idle cluster, a member that is down has all entries, too.
+        let rank = |id: u64| (self.inner.responds(id), self.inner.consensus.match_index(id));
         let members = self.inner.consensus.members();
         let others = members.iter().filter(|other| other.id != own_id && !other.is_learner);
-        let Some(successor) = others.max_by_key(|other| match_index(other.id)) else { return };
+        let Some(successor) = others.max_by_key(|other| rank(other.id)) else { return };
 
         if let Err(error) = self.move_leader(successor.id).await {
             tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");

@@ -5,7 +5,7 @@ use http::HeaderMap;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
-/// Version of the protocol between members. A member accepts its own and the previous version.
+/// Version of the protocol between members. A member accepts only its own.
 const VERSION: u32 = 1;
 
 const CLUSTER: &str = "pintle-cluster";
@@ -33,7 +33,7 @@ impl Credentials {
         metadata.insert(CLUSTER, self.cluster.clone());
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
-        metadata.insert(PROTOCOL_VERSION, VERSION.into());
+        metadata.insert(PROTOCOL_VERSION, hex_value(VERSION.into()));
         request
     }
 }

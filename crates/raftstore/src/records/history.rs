@@ -1,8 +1,10 @@
 //! Reads past revisions in order, for watches that start in the past.
 
 use super::read::damaged;
+use super::recent::RecentRevisions;
 use super::{Records, Shared};
 use crate::key_index::{Change, ChangeId, Damaged, Record};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// Blocks read at a time.
@@ -39,11 +41,15 @@ impl Records {
     /// Reads the revisions from `from` to `to`, up to about `bytes` of records but at least one. Callers must check
     /// afterwards that `from` was not compacted meanwhile: the result and errors are meaningless then.
     pub(crate) fn history(&self, from: u64, to: u64, bytes: usize) -> Result<History, Damaged> {
-        let first = self.shared.recent.read().first();
-        if from < first {
-            return self.shared.history_on_disk(from, to.min(first - 1), bytes);
+        // One lock for both steps: otherwise the writer could evict `from` between them.
+        let recent = self.shared.recent.read();
+        let first = recent.first();
+        if from >= first {
+            return Ok(history_in_memory(&recent, from..=to, bytes));
         }
-        Ok(self.recent(from..=to, bytes))
+
+        drop(recent);
+        self.shared.history_on_disk(from, to.min(first - 1), bytes)
     }
 
     /// The changes of one revision, if they are in memory.
@@ -55,24 +61,23 @@ impl Records {
     pub(crate) fn is_on_disk_only(&self, revision: u64) -> bool {
         revision < self.shared.recent.read().first()
     }
+}
 
-    fn recent(&self, range: std::ops::RangeInclusive<u64>, bytes: usize) -> History {
-        let recent = self.shared.recent.read();
-        let mut history = History { revisions: Vec::new(), through: range.start().saturating_sub(1) };
-        let mut size = 0;
+fn history_in_memory(recent: &RecentRevisions, range: RangeInclusive<u64>, bytes: usize) -> History {
+    let mut history = History { revisions: Vec::new(), through: range.start().saturating_sub(1) };
+    let mut size = 0;
 
-        for revision in range {
-            let Some(changes) = recent.revision(revision) else { break };
-            if size >= bytes {
-                break;
-            }
-
-            size += super::recent::size(changes);
-            history.revisions.push(Revision::Recent(Arc::clone(changes)));
-            history.through = revision;
+    for revision in range {
+        let Some(changes) = recent.revision(revision) else { break };
+        if size >= bytes {
+            break;
         }
-        history
+
+        size += super::recent::size(changes);
+        history.revisions.push(Revision::Recent(Arc::clone(changes)));
+        history.through = revision;
     }
+    history
 }
 
 impl Shared {

@@ -3,7 +3,7 @@
 use crate::backup::{BackupError, Progress, Stage};
 use crate::compression::Compression;
 use crate::counters::Counters;
-use crate::disk::{SledVolume, Volume};
+use crate::disk::{Disk, SledVolume, Volume};
 use crate::files::permissions::file_options;
 use crate::key_index::{KeyIndex, Record};
 use crate::records::{LoadError, RecordLimits, Records, StateMetadata};
@@ -20,6 +20,14 @@ const CACHE_BYTES: u64 = 64 << 20;
 const DEPTH_MAX: usize = 4;
 /// A start ignores a database that was set aside.
 const SET_ASIDE: &str = "damaged";
+/// These do not matter, because nothing is written.
+const LIMITS: RecordLimits = RecordLimits {
+    recent_bytes: 0,
+    unwritten_bytes: 1 << 20,
+    cached_bytes: 0,
+    write_after: Duration::from_secs(1),
+    write_bytes: 1 << 20,
+};
 
 /// Result of reading the state database.
 pub(super) enum Read {
@@ -61,17 +69,19 @@ pub(super) fn read(directory: &Path, scratch: &Path, progress: Progress<'_>) -> 
 fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     let volume =
         SledVolume::open_in(directory, CACHE_BYTES).map_err(|error| LoadError::Damaged(error.to_string()))?;
-    let Some(disk) = volume.open()? else { return Ok(None) };
 
-    // These limits do not matter, because nothing is written.
-    let limits = RecordLimits {
-        recent_bytes: 0,
-        unwritten_bytes: 1 << 20,
-        cached_bytes: 0,
-        write_after: Duration::from_secs(1),
-        write_bytes: 1 << 20,
-    };
+    // As at a start: a crash during a defragmentation leaves an incomplete database after the one in use.
+    while let Some(disk) = volume.open()? {
+        if let Some(metadata) = load_database(disk)? {
+            return Ok(Some(metadata));
+        }
+        volume.remove_newest()?;
+    }
+    Ok(None)
+}
 
+/// `None` if the database is incomplete.
+fn load_database(disk: Arc<dyn Disk>) -> Result<Option<StateMetadata>, LoadError> {
     let mut index = KeyIndex::default();
     let mut add_to_index = |record: Record| {
         if index.push(&record).is_some() {
@@ -82,7 +92,7 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     };
 
     let counters = Arc::new(Counters::default());
-    let loaded = Records::load(disk, limits, counters, Compression::default(), &mut add_to_index)?;
+    let loaded = Records::load(disk, LIMITS, counters, Compression::default(), &mut add_to_index)?;
     Ok(loaded.map(|(_, (metadata, _))| metadata))
 }
 
@@ -150,6 +160,7 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::records::DiskBuilder;
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
@@ -171,5 +182,20 @@ mod tests {
 
         drop(copy);
         fs::remove_dir_all(&scratch).unwrap();
+    }
+
+    #[test]
+    fn an_incomplete_database_does_not_hide_the_one_before_it() {
+        let directory = Copy::begin(&std::env::temp_dir()).unwrap();
+        let metadata =
+            StateMetadata { applied: None, revision: 1, compacted: 0, cluster_version: 1, membership: None };
+
+        let volume = SledVolume::open_in(&directory.0, CACHE_BYTES).unwrap();
+        let builder = DiskBuilder::new(volume.create().unwrap(), Compression::default()).unwrap();
+        drop(builder.complete(metadata.clone(), &[], LIMITS, Arc::default()).unwrap());
+        drop(volume.create().unwrap());
+        drop(volume);
+
+        assert_eq!(load(&directory.0).unwrap(), Some(metadata));
     }
 }
