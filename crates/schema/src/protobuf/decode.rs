@@ -21,12 +21,12 @@ pub fn decode(ty: &Struct, message: &[u8]) -> Result<Value, ProtobufError> {
     Reader::new(ty, Origin::Storage).document(message)
 }
 
-/// Canonical form with the fields in `look` only; others are missing.
+/// Canonical form with the fields in `mask` only; others are missing.
 ///
 /// # Errors
 /// [`ProtobufError`]
-pub fn decode_part(ty: &Struct, message: &[u8], look: &FieldMask) -> Result<Value, ProtobufError> {
-    Reader { view: View::Part(look), ..Reader::new(ty, Origin::Storage) }.document(message)
+pub fn decode_part(ty: &Struct, message: &[u8], mask: &FieldMask) -> Result<Value, ProtobufError> {
+    Reader { view: View::Part(mask), ..Reader::new(ty, Origin::Storage) }.document(message)
 }
 
 /// Where a message comes from. kube-apiserver stores any bytes in some fields for raw JSON, and then fails to
@@ -52,7 +52,7 @@ pub(super) struct Reader<'a> {
 #[derive(Clone, Copy)]
 pub(super) enum View<'a> {
     Whole,
-    /// These.
+    /// Only the fields of this mask.
     Part(&'a FieldMask),
 }
 
@@ -70,20 +70,21 @@ impl<'a> View<'a> {
     /// View of a field; `None` if it is not needed.
     #[inline]
     pub(super) fn of(self, field: &Field) -> Option<View<'a>> {
-        let (members, others) = match self {
+        let (members, includes_others) = match self {
             View::Whole | View::Part(FieldMask::Whole) => return Some(View::Whole),
             View::Part(FieldMask::At(members)) => (members, false),
             View::Part(FieldMask::Among(members)) => (members, true),
         };
+
         match members.iter().find(|(name, _)| same_text(name, &field.name)) {
-            Some((_, look)) => Some(View::Part(look)),
-            None if others => Some(View::Part(&FieldMask::PRESENCE)),
+            Some((_, mask)) => Some(View::Part(mask)),
+            None if includes_others => Some(View::Part(&FieldMask::PRESENCE)),
             None => None,
         }
     }
 }
 
-/// Pieces of each field by its index in the plan.
+/// Pieces of each field, with its position in the layout.
 type Found<'a> = SmallVec<[(u32, FieldContent<'a>); 16]>;
 
 impl<'t> Reader<'t> {
@@ -112,6 +113,7 @@ impl<'t> Reader<'t> {
         if message.is_empty() {
             return Ok(zero(ty));
         }
+
         let mut slots = Slots::new();
         self.within(ty)?.members(&ty.go_name, ty.message_layout(), message, &mut slots)?;
         Ok(if self.view.is_whole() { assemble(ty, slots) } else { assemble_set(ty, slots) })
@@ -119,7 +121,10 @@ impl<'t> Reader<'t> {
 
     fn deeper(self) -> Result<Reader<'t>, ProtobufError> {
         let nesting = self.nesting + 1;
-        if nesting > NESTING_MAX { Err(ProtobufError::TooDeep) } else { Ok(Reader { nesting, ..self }) }
+        if nesting > NESTING_MAX {
+            return Err(ProtobufError::TooDeep);
+        }
+        Ok(Reader { nesting, ..self })
     }
 
     fn members(
@@ -131,17 +136,20 @@ impl<'t> Reader<'t> {
     ) -> Result<(), ProtobufError> {
         let mut found = Found::new();
         self.gather(name, layout, message, &mut found)?;
-        for group in found.chunk_by(|one, other| one.0 == other.0) {
-            match &layout.entries()[group[0].0 as usize].content {
+
+        for group in found.chunk_by(|left, right| left.0 == right.0) {
+            let (position, _) = group[0];
+            match &layout.entries()[position as usize].content {
                 Content::Inline { name, layout, .. } => self.members(name, layout, &joined(group), slots)?,
-                Content::Field(at) => {
-                    let field = &self.home.fields()[*at];
+                Content::Field(index) => {
+                    let field = &self.home.fields()[*index];
                     let Some(view) = self.view.of(field) else { continue };
                     let value = Reader { view, ..self }.field(&field.ty, group)?;
-                    slots.push((u16::try_from(*at).unwrap_or(u16::MAX), value));
+                    slots.push((u16::try_from(*index).unwrap_or(u16::MAX), value));
                 }
             }
         }
+
         Ok(())
     }
 
@@ -156,25 +164,31 @@ impl<'t> Reader<'t> {
         let mut guess = 0;
         let mut sorted = true;
         for field in Fields::new(message) {
-            let (number, read) = field.map_err(|error| ProtobufError::within(name, error))?;
-            let Some(at) = layout.find(number, guess) else { continue };
-            let content = &layout.entries()[at].content;
-            guess = at;
-            if matches!(content, Content::Field(at) if self.view.of(&self.home.fields()[*at]).is_none()) {
+            let (number, piece) = field.map_err(|error| ProtobufError::within(name, error))?;
+            let Some(position) = layout.find(number, guess) else { continue };
+            guess = position;
+
+            let content = &layout.entries()[position].content;
+            if let Content::Field(index) = content
+                && self.view.of(&self.home.fields()[*index]).is_none()
+            {
                 continue;
             }
-            if read.wire() != content.wire(self.home)
-                && !(read.wire() == BYTES && content.packable(self.home))
-            {
+
+            let wire = piece.wire();
+            if wire != content.wire(self.home) && !(wire == BYTES && content.packable(self.home)) {
                 let field = content.go_name(self.home).to_owned();
-                return Err(ProtobufError::WrongWire { wire: read.wire(), field });
+                return Err(ProtobufError::WrongWire { wire, field });
             }
-            let position = u32::try_from(at).unwrap_or(u32::MAX);
+
+            let position = u32::try_from(position).unwrap_or(u32::MAX);
             sorted &= found.last().is_none_or(|(last, _)| *last <= position);
-            found.push((position, read));
+            found.push((position, piece));
         }
+
+        // The sort must be stable: list items keep their order, and the last value of a scalar wins.
         if !sorted {
-            found.sort_by_key(|(at, _)| *at);
+            found.sort_by_key(|(position, _)| *position);
         }
         Ok(())
     }
@@ -182,20 +196,21 @@ impl<'t> Reader<'t> {
     /// Value of a field from all its pieces.
     fn field(self, ty: &Type, pieces: &[(u32, FieldContent<'_>)]) -> Result<Value, ProtobufError> {
         match ty {
-            Type::List(list) if !list.boxed => self.list(list, pieces.iter().map(|(_, read)| *read)),
+            Type::List(list) if !list.boxed => self.list(list, pieces.iter().map(|(_, content)| *content)),
             Type::Map(map) => self.map(map, pieces),
             Type::Struct(_) | Type::Special(_) | Type::List(_) => {
-                self.one(ty, FieldContent::Bytes(&joined(pieces)))
+                self.value(ty, FieldContent::Bytes(&joined(pieces)))
             }
             Type::Bool | Type::Int(_) | Type::Float | Type::String | Type::Bytes => {
-                self.one(ty, pieces.last().expect("a group has a member").1)
+                let (_, last) = pieces.last().expect("a group has a member");
+                self.value(ty, *last)
             }
         }
     }
 
     /// Value with the right wire type.
-    fn one(self, ty: &Type, read: FieldContent<'_>) -> Result<Value, ProtobufError> {
-        match (ty, read) {
+    fn value(self, ty: &Type, content: FieldContent<'_>) -> Result<Value, ProtobufError> {
+        match (ty, content) {
             (Type::Bool, FieldContent::Varint(number)) => Ok(Value::Bool(number != 0)),
             (Type::Int(int), FieldContent::Varint(number)) => Ok(integer(*int, number)),
             (Type::Float, FieldContent::Fixed64(bits)) => Ok(Value::Float(f64::from_bits(bits))),
@@ -204,7 +219,7 @@ impl<'t> Reader<'t> {
             (Type::Struct(ty), FieldContent::Bytes(bytes)) => self.structure(ty, bytes),
             (Type::Special(special), FieldContent::Bytes(bytes)) => self.special(*special, bytes),
             (Type::List(list), FieldContent::Bytes(bytes)) => self.boxed(list, bytes),
-            (_, read) => Err(ProtobufError::WrongWire { wire: read.wire(), field: String::new() }),
+            (_, content) => Err(ProtobufError::WrongWire { wire: content.wire(), field: String::new() }),
         }
     }
 
@@ -226,10 +241,11 @@ impl<'t> Reader<'t> {
             match piece {
                 FieldContent::Bytes(mut packed) if unpacked != BYTES => {
                     while !packed.is_empty() {
-                        items.push(self.one(&list.item, number(unpacked, &mut packed)?)?);
+                        let number = packed_number(unpacked, &mut packed)?;
+                        items.push(self.value(&list.item, number)?);
                     }
                 }
-                one => items.push(self.one(&list.item, one)?),
+                item => items.push(self.value(&list.item, item)?),
             }
         }
         Ok(Value::List(items))
@@ -238,13 +254,14 @@ impl<'t> Reader<'t> {
     /// List that is a message, with the items in field 1.
     fn boxed(self, list: &ListType, message: &[u8]) -> Result<Value, ProtobufError> {
         let mut pieces: SmallVec<[FieldContent<'_>; 8]> = SmallVec::new();
-        for (number, read) in fields("Items", message)? {
-            match (number, read.wire()) {
-                (1, BYTES) => pieces.push(read),
+        for (number, content) in fields("Items", message)? {
+            match (number, content.wire()) {
+                (1, BYTES) => pieces.push(content),
                 (1, wire) => return Err(ProtobufError::WrongWire { wire, field: "Items".to_owned() }),
                 _ => {}
             }
         }
+
         // Without items Go's slice stays nil.
         if pieces.is_empty() { Ok(Value::Null) } else { self.list(list, pieces.into_iter()) }
     }
@@ -255,19 +272,21 @@ impl<'t> Reader<'t> {
             let FieldContent::Bytes(entry) = piece else { continue };
             let mut key: &[u8] = &[];
             let mut value = None;
-            for (number, read) in fields("Entry", entry)? {
-                match (number, read) {
+            for (number, content) in fields("Entry", entry)? {
+                match (number, content) {
                     (1, FieldContent::Bytes(bytes)) => key = bytes,
-                    (2, read) => value = Some(self.one(&map.value, read)?),
+                    (2, content) => value = Some(self.value(&map.value, content)?),
                     _ => {}
                 }
             }
+
             let value = match value {
                 Some(value) => value,
                 None => self.absent(&map.value)?,
             };
             entries.insert(key, value);
         }
+
         Ok(Value::Map(Map::from_byte_keys(entries)))
     }
 
@@ -277,7 +296,7 @@ impl<'t> Reader<'t> {
             Type::Bool => Ok(Value::Bool(false)),
             Type::Int(_) => Ok(Value::Int(0)),
             Type::Float => Ok(Value::Float(0.0)),
-            _ => self.one(ty, FieldContent::Bytes(&[])),
+            _ => self.value(ty, FieldContent::Bytes(&[])),
         }
     }
 }
@@ -308,10 +327,11 @@ fn integer(int: IntType, number: u64) -> Value {
 }
 
 /// Next packed number.
-fn number<'m>(wire: u8, packed: &mut &'m [u8]) -> Result<FieldContent<'m>, ProtobufError> {
+fn packed_number<'m>(wire: u8, packed: &mut &'m [u8]) -> Result<FieldContent<'m>, ProtobufError> {
     if wire == super::wire::VARINT {
         return varint(packed).map(FieldContent::Varint).map_err(ProtobufError::Wire);
     }
+
     let truncated = ProtobufError::Wire(super::wire::WireError::Truncated);
     let (bits, rest) = packed.split_first_chunk::<8>().ok_or(truncated)?;
     *packed = rest;

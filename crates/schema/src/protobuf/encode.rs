@@ -30,13 +30,14 @@ pub fn put(ty: &Struct, document: &Value, out: &mut ReverseWriter) {
             }
         }
     }
-    members(ty, ty.message_layout(), &values, out);
+
+    put_members(ty, ty.message_layout(), &values, out);
 }
 
 /// Members of a struct by field index, with room for those of a PodSpec.
 type Values<'v> = SmallVec<[Option<&'v Value>; 64]>;
 
-fn members(home: &Struct, layout: &MessageLayout, values: &[Option<&Value>], out: &mut ReverseWriter) {
+fn put_members(home: &Struct, layout: &MessageLayout, values: &[Option<&Value>], out: &mut ReverseWriter) {
     for (position, tag) in layout.tags().iter().enumerate().rev() {
         let index = usize::from(tag.index);
         let value = values.get(index).copied().flatten();
@@ -46,27 +47,28 @@ fn members(home: &Struct, layout: &MessageLayout, values: &[Option<&Value>], out
             (Unset::Empty, None) => out.begin(tag.number, 0),
             (Unset::Empty, Some(Value::String(text))) => out.text(tag.number, text.as_bytes()),
             _ => match layout.embedded(position) {
-                Some(embedded) => out.message(tag.number, |out| members(home, embedded, values, out)),
-                None => field(home, &home.fields()[index], value, tag.number, out),
+                Some(embedded) => out.message(tag.number, |out| put_members(home, embedded, values, out)),
+                None => put_field(home, &home.fields()[index], value, tag.number, out),
             },
         }
     }
 }
 
-fn field(home: &Struct, field: &Field, value: Option<&Value>, number: u32, out: &mut ReverseWriter) {
+fn put_field(home: &Struct, field: &Field, value: Option<&Value>, number: u32, out: &mut ReverseWriter) {
     let is_zero_time = value.is_some_and(Value::is_null) && is_optional_time(field);
     let value = value.unwrap_or(&Value::Null);
     if value.is_null() && can_be_nil(field) && !is_zero_time {
         return;
     }
+
     match &field.ty {
         Type::List(list) if !list.boxed => {
             for item in value.as_list().into_iter().flat_map(|items| items.iter().rev()) {
-                one(home, &list.item, item, number, out);
+                put_value(home, &list.item, item, number, out);
             }
         }
-        Type::Map(map) => entries(home, map, value, number, out),
-        ty => one(home, ty, value, number, out),
+        Type::Map(map) => put_entries(home, map, value, number, out),
+        ty => put_value(home, ty, value, number, out),
     }
 }
 
@@ -77,26 +79,27 @@ fn is_optional_time(field: &Field) -> bool {
 }
 
 /// Map: a message for each entry, with the key in field 1 and the value in field 2.
-fn entries(home: &Struct, map: &MapType, value: &Value, number: u32, out: &mut ReverseWriter) {
-    let Some(members) = value.as_map() else { return };
+fn put_entries(home: &Struct, map: &MapType, value: &Value, number: u32, out: &mut ReverseWriter) {
+    let Some(entries) = value.as_map() else { return };
     let mut members: SmallVec<[(&[u8], &Value); 8]> =
-        members.iter().map(|(key, value)| (members.key_bytes(key), value)).collect();
+        entries.iter().map(|(key, value)| (entries.key_bytes(key), value)).collect();
     if !members.is_sorted_by_key(|(key, _)| *key) {
         members.sort_by_key(|(key, _)| *key);
     }
+
     for (key, value) in members.into_iter().rev() {
         out.message(number, |out| {
             // Nil bytes are left out; every other value is written.
             if !(value.is_null() && matches!(map.value, Type::Bytes)) {
-                one(home, &map.value, value, 2, out);
+                put_value(home, &map.value, value, 2, out);
             }
             out.text(1, key);
         });
     }
 }
 
-/// Value; null is Go's zero value.
-pub(super) fn one(home: &Struct, ty: &Type, value: &Value, number: u32, out: &mut ReverseWriter) {
+/// Writes one value. Null is written as Go's zero value.
+pub(super) fn put_value(home: &Struct, ty: &Type, value: &Value, number: u32, out: &mut ReverseWriter) {
     match ty {
         Type::Bool => out.number(number, u64::from(value.as_bool().unwrap_or_default())),
         Type::Int(_) => out.number(number, value.as_int().unwrap_or_default().cast_unsigned()),
@@ -110,11 +113,11 @@ pub(super) fn one(home: &Struct, ty: &Type, value: &Value, number: u32, out: &mu
         Type::Special(special) => out.message(number, |out| special::put(home, *special, value, out)),
         Type::List(list) => out.message(number, |out| {
             for item in value.as_list().into_iter().flat_map(|items| items.iter().rev()) {
-                one(home, &list.item, item, 1, out);
+                put_value(home, &list.item, item, 1, out);
             }
         }),
-        // Nothing of ours has a map in a list or in another map.
-        Type::Map(map) => entries(home, map, value, number, out),
+        // No known type has a map in a list or in another map.
+        Type::Map(map) => put_entries(home, map, value, number, out),
     }
 }
 

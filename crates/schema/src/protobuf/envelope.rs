@@ -36,10 +36,10 @@ pub struct Envelope<'a> {
 /// Error of an envelope in kube-apiserver's words.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
-    /// Nothing at all.
+    /// The input is empty.
     #[error("empty data")]
     NoData,
-    /// Something else.
+    /// The input does not begin with [`MAGIC`].
     #[error("provided data does not appear to be a protobuf message, expected prefix {:?}", GoBytes(MAGIC))]
     NoMagic,
     /// Nothing after the magic.
@@ -63,16 +63,17 @@ impl<'a> Envelope<'a> {
         if unknown.is_empty() {
             return Err(EnvelopeError::NoBody);
         }
+
         let mut envelope = Envelope::default();
-        for (number, read) in fields("Unknown", unknown)? {
-            match (number, read) {
+        for (number, content) in fields("Unknown", unknown)? {
+            match (number, content) {
                 (TYPE_META, FieldContent::Bytes(message)) => envelope.read_type(message)?,
                 (RAW, FieldContent::Bytes(raw)) => envelope.raw = raw,
                 (CONTENT_ENCODING | CONTENT_TYPE, FieldContent::Bytes(_)) => {}
-                (TYPE_META..=CONTENT_TYPE, read) => {
+                (TYPE_META..=CONTENT_TYPE, content) => {
                     let names = ["TypeMeta", "Raw", "ContentEncoding", "ContentType"];
                     let field = names[number as usize - 1].to_owned();
-                    return Err(ProtobufError::WrongWire { wire: read.wire(), field }.into());
+                    return Err(ProtobufError::WrongWire { wire: content.wire(), field }.into());
                 }
                 _ => {}
             }
@@ -81,13 +82,13 @@ impl<'a> Envelope<'a> {
     }
 
     fn read_type(&mut self, message: &[u8]) -> Result<(), ProtobufError> {
-        for (number, read) in fields("TypeMeta", message)? {
-            match (number, read) {
+        for (number, content) in fields("TypeMeta", message)? {
+            match (number, content) {
                 (API_VERSION, FieldContent::Bytes(bytes)) => self.api_version = lossy_text(bytes),
                 (KIND, FieldContent::Bytes(bytes)) => self.kind = lossy_text(bytes),
-                (API_VERSION | KIND, read) => {
-                    let field = if number == KIND { "Kind" } else { "APIVersion" }.to_owned();
-                    return Err(ProtobufError::WrongWire { wire: read.wire(), field });
+                (API_VERSION | KIND, content) => {
+                    let name = if number == KIND { "Kind" } else { "APIVersion" };
+                    return Err(ProtobufError::WrongWire { wire: content.wire(), field: name.to_owned() });
                 }
                 _ => {}
             }
@@ -129,9 +130,9 @@ impl<'a> Envelope<'a> {
 /// # Errors
 /// [`TooDeep`]
 pub fn enveloped(ty: &Struct, document: &Value) -> Result<Bytes, TooDeep> {
-    let says = |key: &str| document.get(key).and_then(Value::as_str).unwrap_or_default();
+    let text_of = |key: &str| document.get(key).and_then(Value::as_str).unwrap_or_default();
     let out = ReverseWriter::reused();
-    seal(says("apiVersion"), says("kind"), out, |out| put(ty, document, out))
+    seal(text_of("apiVersion"), text_of("kind"), out, |out| put(ty, document, out))
 }
 
 /// Envelope of the message that `message` writes.

@@ -5,7 +5,7 @@ use super::wire::{TooDeep, WireError};
 /// Error of a message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProtobufError {
-    /// No message at all.
+    /// The bytes are not in the wire format.
     #[error(transparent)]
     Wire(WireError),
     /// A tag that this message can't have.
@@ -16,7 +16,7 @@ pub enum ProtobufError {
         /// Cause.
         error: WireError,
     },
-    /// A field of another type.
+    /// A field with the wrong wire type.
     #[error("proto: wrong wireType = {wire} for field {field}")]
     WrongWire {
         /// The wire type it came in.
@@ -24,7 +24,7 @@ pub enum ProtobufError {
         /// Go's name of the field.
         field: String,
     },
-    /// More messages inside each other than are read.
+    /// Messages are nested too deeply.
     #[error("the message nests too deeply")]
     TooDeep,
     /// A value that its type rejects.

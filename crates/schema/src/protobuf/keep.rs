@@ -22,9 +22,9 @@ pub fn has_unknown(ty: &Struct, message: &[u8]) -> Result<bool, ProtobufError> {
     Shape::of(ty).any_unknown(message, NESTING_MAX)
 }
 
-/// Writes the message `now` with the unknown fields of `before`, which [`has_unknown`] found.
-pub fn put_with_unknown(ty: &Struct, before: &[u8], now: &[u8], out: &mut ReverseWriter) {
-    Shape::of(ty).put_kept(before, now, out);
+/// Writes `new_message` with the unknown fields of `old_message`, which [`has_unknown`] found.
+pub fn put_with_unknown(ty: &Struct, old_message: &[u8], new_message: &[u8], out: &mut ReverseWriter) {
+    Shape::of(ty).put_merged(old_message, new_message, out);
 }
 
 /// Fields of a struct, or of one that is embedded in it.
@@ -60,15 +60,16 @@ impl<'t> Shape<'t> {
 
     fn any_unknown(self, message: &[u8], nesting: usize) -> Result<bool, ProtobufError> {
         let nesting = nesting.checked_sub(1).ok_or(ProtobufError::TooDeep)?;
+
         let mut guess = 0;
         for field in Fields::new(message) {
-            let (number, read) = field.map_err(ProtobufError::Wire)?;
-            let Some(at) = self.layout.find(number, guess) else { return Ok(true) };
-            guess = at;
+            let (number, content) = field.map_err(ProtobufError::Wire)?;
+            let Some(position) = self.layout.find(number, guess) else { return Ok(true) };
+            guess = position;
 
-            if let FieldContent::Bytes(bytes @ [_, ..]) = read
-                && self.layout.tags()[at].unset != Unset::Empty
-                && let Some(inner) = self.inside(at)
+            if let FieldContent::Bytes(bytes @ [_, ..]) = content
+                && self.layout.tags()[position].unset != Unset::Empty
+                && let Some(inner) = self.inside(position)
                 && inner.any_unknown(bytes, nesting)?
             {
                 return Ok(true);
@@ -77,18 +78,19 @@ impl<'t> Shape<'t> {
         Ok(false)
     }
 
-    fn put_kept(self, before: &[u8], now: &[u8], out: &mut ReverseWriter) {
-        let before = pieces(before);
-        let unknown = before.iter().rev().filter(|piece| self.layout.find(piece.number, 0).is_none());
+    fn put_merged(self, old_message: &[u8], new_message: &[u8], out: &mut ReverseWriter) {
+        // The writer goes backwards, so the unknown fields end up after the known ones.
+        let old_pieces = pieces(old_message);
+        let unknown = old_pieces.iter().rev().filter(|piece| self.layout.find(piece.number, 0).is_none());
         for piece in unknown {
             out.bytes(piece.raw);
         }
 
-        let mut earlier = Earlier::of(&before);
-        for piece in pieces(now).iter().rev() {
+        let mut earlier = Earlier::of(&old_pieces);
+        for piece in pieces(new_message).iter().rev() {
             match self.counterpart(&mut earlier, piece) {
-                Some((inner, before)) => {
-                    out.message(piece.number, |out| inner.put_kept(&before, piece.bytes(), out));
+                Some((inner, replaced)) => {
+                    out.message(piece.number, |out| inner.put_merged(&replaced, piece.bytes(), out));
                 }
                 None => out.bytes(piece.raw),
             }
@@ -104,7 +106,8 @@ impl<'t> Shape<'t> {
         let position = self.layout.find(piece.number, 0)?;
         let inner = self.inside(position)?;
         let messages = earlier.messages.get(&piece.number)?;
-        let found = match self.type_at(position) {
+
+        let old_message = match self.type_at(position) {
             Some(Type::List(list)) => {
                 let items = earlier.items.entry(piece.number);
                 let items = items.or_insert_with(|| by_identity(list, inner.home, messages));
@@ -117,7 +120,8 @@ impl<'t> Shape<'t> {
                 ref parts => Cow::Owned(parts.concat()),
             },
         };
-        Some((inner, found))
+
+        Some((inner, old_message))
     }
 }
 
@@ -141,7 +145,7 @@ impl<'m> Earlier<'m> {
 /// Field of a message.
 struct Piece<'m> {
     number: u32,
-    read: FieldContent<'m>,
+    content: FieldContent<'m>,
     /// All of it, number and length included.
     raw: &'m [u8],
 }
@@ -149,7 +153,7 @@ struct Piece<'m> {
 impl<'m> Piece<'m> {
     /// Message in the field; empty if the field cannot have one.
     fn bytes(&self) -> &'m [u8] {
-        match self.read {
+        match self.content {
             FieldContent::Bytes(bytes) => bytes,
             _ => &[],
         }
@@ -161,23 +165,23 @@ fn pieces(message: &[u8]) -> Vec<Piece<'_>> {
     let mut fields = Fields::new(message);
     let mut pieces = Vec::new();
     let mut rest = message;
-    while let Some(Ok((number, read))) = fields.next() {
+    while let Some(Ok((number, content))) = fields.next() {
         let raw = &rest[..rest.len() - fields.rest().len()];
         rest = fields.rest();
-        pieces.push(Piece { number, read, raw });
+        pieces.push(Piece { number, content, raw });
     }
     pieces
 }
 
 /// Items by key, or by content if the list has no keys. Of equal ones the first counts.
 fn by_identity<'m>(list: &ListType, ty: &Struct, items: &[&'m [u8]]) -> HashMap<Vec<u8>, &'m [u8]> {
-    let mut all = HashMap::with_capacity(items.len());
+    let mut index = HashMap::with_capacity(items.len());
     for item in items {
         if let Some(identity) = keys_of(list, ty, item).or_else(|| known_part(ty, item).ok()) {
-            all.entry(identity).or_insert(*item);
+            index.entry(identity).or_insert(*item);
         }
     }
-    all
+    index
 }
 
 /// Encoded keys of an item; `None` if the list has no keys.
@@ -190,15 +194,17 @@ fn keys_of(list: &ListType, ty: &Struct, item: &[u8]) -> Option<Vec<u8>> {
 
 /// The bytes of one member of a message.
 fn member(ty: &Struct, message: &[u8], name: &Str) -> Vec<u8> {
-    let number =
-        super::numbers(ty, std::slice::from_ref(name)).filter(|path| path.len() == 1).map(|path| path[0]);
+    let path = super::numbers(ty, std::slice::from_ref(name));
+    let number = path.filter(|path| path.len() == 1).map(|path| path[0]);
+
     let found = pieces(message).into_iter().filter(|piece| Some(piece.number) == number);
     found.flat_map(|piece| piece.raw.to_vec()).collect()
 }
 
 /// Message without its unknown fields, as this server writes it.
 fn known_part(ty: &Struct, message: &[u8]) -> Result<Vec<u8>, Unreadable> {
-    Ok(encode(ty, &decode(ty, message)?)?.to_vec())
+    let document = decode(ty, message)?;
+    Ok(encode(ty, &document)?.to_vec())
 }
 
 /// The message cannot be compared.

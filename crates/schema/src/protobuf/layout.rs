@@ -4,7 +4,7 @@ use super::wire::{BYTES, FIXED64, VARINT};
 use crate::types::{Content, Entry, Field, MessageLayout, Omit, Struct, Tag, Type, Unset};
 use pintle_meta::Str;
 
-/// Fields that are searched after the previous one before the binary search.
+/// Number of fields that are searched linearly, from the previous one on, before a binary search.
 const AHEAD: usize = 4;
 
 impl Struct {
@@ -26,8 +26,8 @@ impl MessageLayout {
         let numbered = part.fields().iter().filter(|field| field.number > 0);
         // A field of the embedded struct with the same name as one of `home` is not in JSON.
         let fields = numbered.filter_map(|field| {
-            let (at, _) = home.field(&field.name)?;
-            Some(Entry { number: field.number, content: Content::Field(at) })
+            let (index, _) = home.field(&field.name)?;
+            Some(Entry { number: field.number, content: Content::Field(index) })
         });
         let inlines = part.inlines().iter().map(|inline| {
             let name = inline.ty.go_name.to_string();
@@ -35,6 +35,7 @@ impl MessageLayout {
             let content = Content::Inline { name, go_name, layout: MessageLayout::within(home, &inline.ty) };
             Entry { number: inline.number, content }
         });
+
         let mut entries: Vec<Entry> = fields.chain(inlines).collect();
         entries.sort_by_key(|entry| entry.number);
         let tags = entries.iter().map(|entry| entry.tag(home)).collect();
@@ -52,7 +53,7 @@ impl MessageLayout {
     /// Message of the field at `position`, if that is an embedded struct.
     #[inline]
     pub(super) fn embedded(&self, position: usize) -> Option<&MessageLayout> {
-        // Few fields are, and reading an entry costs a cache miss.
+        // Few fields are embedded, and reading an entry costs a cache miss.
         if self.tags[position].index != Tag::EMBEDDED {
             return None;
         }
@@ -64,12 +65,12 @@ impl MessageLayout {
     }
 
     /// Field numbers that lead to the field at this index of the struct, through embedded structs.
-    fn path_to(&self, position: usize) -> Option<Vec<u32>> {
+    fn path_to(&self, field_index: usize) -> Option<Vec<u32>> {
         self.entries.iter().find_map(|entry| match &entry.content {
-            Content::Field(at) if *at == position => Some(vec![entry.number]),
+            Content::Field(index) if *index == field_index => Some(vec![entry.number]),
             Content::Field(_) => None,
             Content::Inline { layout, .. } => {
-                let rest = layout.path_to(position)?;
+                let rest = layout.path_to(field_index)?;
                 Some([&[entry.number][..], &rest].concat())
             }
         })
@@ -89,8 +90,9 @@ impl MessageLayout {
 /// Field numbers of `path` through structs; `None` if the field does not exist or is not in a message.
 pub fn numbers(ty: &Struct, path: &[Str]) -> Option<Vec<u32>> {
     let (first, rest) = path.split_first()?;
-    let (at, field) = ty.field(first)?;
-    let mut numbers = ty.message_layout().path_to(at)?;
+    let (index, field) = ty.field(first)?;
+    let mut numbers = ty.message_layout().path_to(index)?;
+
     if !rest.is_empty() {
         numbers.extend(self::numbers(field.ty.as_struct()?, rest)?);
     }
@@ -100,11 +102,11 @@ pub fn numbers(ty: &Struct, path: &[Str]) -> Option<Vec<u32>> {
 impl Entry {
     fn tag(&self, home: &Struct) -> Tag {
         let number = self.number;
-        let Content::Field(at) = self.content else {
+        let Content::Field(index) = self.content else {
             return Tag { number, index: Tag::EMBEDDED, unset: Unset::Other };
         };
 
-        let field = &home.fields()[at];
+        let field = &home.fields()[index];
         let unset = match field.ty {
             _ if can_be_nil(field) => Unset::Omitted,
             // Its zero value differs from a missing one.
@@ -113,7 +115,7 @@ impl Entry {
             Type::String => Unset::Empty,
             _ => Unset::Other,
         };
-        Tag { number, index: u16::try_from(at).expect("a Go struct has few fields"), unset }
+        Tag { number, index: u16::try_from(index).expect("a Go struct has few fields"), unset }
     }
 }
 
@@ -126,7 +128,7 @@ impl Content {
     /// Wire type of a value that is not packed.
     pub(super) fn wire(&self, home: &Struct) -> u8 {
         match self {
-            Content::Field(at) => wire(&home.fields()[*at].ty),
+            Content::Field(index) => wire(&home.fields()[*index].ty),
             Content::Inline { .. } => BYTES,
         }
     }
@@ -134,8 +136,8 @@ impl Content {
     /// Whether several values can be packed into one field.
     pub(super) fn packable(&self, home: &Struct) -> bool {
         match self {
-            Content::Field(at) => {
-                matches!(&home.fields()[*at].ty, Type::List(list) if wire(&list.item) != BYTES)
+            Content::Field(index) => {
+                matches!(&home.fields()[*index].ty, Type::List(list) if wire(&list.item) != BYTES)
             }
             Content::Inline { .. } => false,
         }
@@ -144,13 +146,13 @@ impl Content {
     /// The Go field's own name.
     pub(super) fn go_name<'a>(&'a self, home: &'a Struct) -> &'a str {
         match self {
-            Content::Field(at) => own_name(&home.fields()[*at]),
+            Content::Field(index) => own_name(&home.fields()[*index]),
             Content::Inline { go_name, .. } => go_name,
         }
     }
 }
 
-/// The wire type of a value; of a list's items.
+/// Wire type of a value, or of the items of a list.
 pub(super) fn wire(ty: &Type) -> u8 {
     match ty {
         Type::Bool | Type::Int(_) => VARINT,

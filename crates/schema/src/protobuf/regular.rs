@@ -14,7 +14,8 @@ const LEVELS_MAX: usize = 100;
 
 /// Canonical form of a regular message.
 pub(super) fn decode(ty: &Struct, message: &[u8], view: View<'_>) -> Option<Value> {
-    Decoder { root: ty, builder: StructBuilder::new(), levels: LEVELS_MAX }.structure(ty, message, view)
+    let mut decoder = Decoder { root: ty, builder: StructBuilder::new(), levels: LEVELS_MAX };
+    decoder.structure(ty, message, view)
 }
 
 struct Decoder<'a> {
@@ -35,11 +36,12 @@ impl Decoder<'_> {
         self.levels = self.levels.checked_sub(1)?;
         self.members(ty, ty.message_layout(), message, view)?;
         self.levels += 1;
-        Some(if view.is_whole() {
-            self.builder.finish(ty, begun)
+
+        if view.is_whole() {
+            Some(self.builder.finish(ty, begun))
         } else {
-            self.builder.finish_part(ty, begun)
-        })
+            Some(self.builder.finish_part(ty, begun))
+        }
     }
 
     fn members(
@@ -55,7 +57,7 @@ impl Decoder<'_> {
         let mut position = 0;
 
         while let Some(field) = fields.next() {
-            let (number, read) = field.ok()?;
+            let (number, content) = field.ok()?;
             if number <= previous {
                 return None;
             }
@@ -69,7 +71,7 @@ impl Decoder<'_> {
             // About half of all fields have their zero value. A part only has those that Go prints.
             let index = usize::from(tag.index);
             let is_zero = matches!(
-                (tag.unset, read),
+                (tag.unset, content),
                 (Unset::Zero, FieldContent::Varint(0)) | (Unset::Empty, FieldContent::Bytes([]))
             );
             if is_zero && (view.is_whole() || home.fields()[index].omit != Omit::Never) {
@@ -77,28 +79,33 @@ impl Decoder<'_> {
             }
 
             let Some(field) = home.fields().get(index) else {
-                self.members(home, layout.embedded(position)?, bytes(read)?, view)?;
+                self.members(home, layout.embedded(position)?, bytes(content)?, view)?;
                 continue;
             };
-            let run = if is_repeated(field) { Run::take(number, read, &mut fields) } else { Run::of(read) };
+
+            // The run is taken first, so that a field outside the view is skipped as a whole.
+            let run =
+                if is_repeated(field) { Run::take(number, content, &mut fields) } else { Run::of(content) };
             let Some(inner) = view.of(field) else { continue };
 
             let value = match &field.ty {
                 Type::List(list) if !list.boxed => self.list(&list.item, run, inner)?,
                 Type::Map(map) => self.map(&map.value, run, inner)?,
-                ty => self.one(ty, read, inner)?,
+                ty => self.value(ty, content, inner)?,
             };
+
             if view.is_whole() {
                 self.builder.set(index, field, value)?;
             } else {
                 self.builder.set_in_part(tag.index, value);
             }
         }
+
         Some(())
     }
 
-    fn one(&mut self, ty: &Type, read: FieldContent<'_>, view: View<'_>) -> Option<Value> {
-        match (ty, read) {
+    fn value(&mut self, ty: &Type, content: FieldContent<'_>, view: View<'_>) -> Option<Value> {
+        match (ty, content) {
             (Type::String, FieldContent::Bytes(bytes)) => Some(Value::from_bytes(bytes)),
             (Type::Bool, FieldContent::Varint(number)) => Some(Value::Bool(number != 0)),
             (Type::Int(int), FieldContent::Varint(number)) => {
@@ -122,14 +129,14 @@ impl Decoder<'_> {
     }
 
     /// Item of a list or value of a map.
-    fn element(&mut self, ty: &Type, read: FieldContent<'_>, view: View<'_>) -> Option<Value> {
-        self.one(ty, read, view).filter(|value| !value.is_null())
+    fn element(&mut self, ty: &Type, content: FieldContent<'_>, view: View<'_>) -> Option<Value> {
+        self.value(ty, content, view).filter(|value| !value.is_null())
     }
 
     fn list(&mut self, item: &Type, run: Run<'_>, view: View<'_>) -> Option<Value> {
         let mut items = List::with_capacity(run.length);
-        for read in run.contents() {
-            items.push(self.element(item, read, view)?);
+        for content in run.contents() {
+            items.push(self.element(item, content, view)?);
         }
         Some(Value::List(items))
     }
@@ -143,6 +150,7 @@ impl Decoder<'_> {
             if parts.next().is_some() {
                 return None;
             }
+
             let key = std::str::from_utf8(bytes(key)?).ok()?;
             entries.push((Str::from(key), self.element(member, value, view)?));
         }
@@ -180,7 +188,7 @@ impl<'m> Run<'m> {
 
     fn contents(self) -> impl Iterator<Item = FieldContent<'m>> {
         let later = self.later.take(self.length - 1).flatten();
-        std::iter::once(self.first).chain(later.map(|(_, read)| read))
+        std::iter::once(self.first).chain(later.map(|(_, content)| content))
     }
 }
 
@@ -191,8 +199,8 @@ fn is_repeated(field: &Field) -> bool {
     }
 }
 
-fn bytes(read: FieldContent<'_>) -> Option<&[u8]> {
-    match read {
+fn bytes(content: FieldContent<'_>) -> Option<&[u8]> {
+    match content {
         FieldContent::Bytes(bytes) => Some(bytes),
         _ => None,
     }

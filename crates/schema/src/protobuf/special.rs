@@ -13,10 +13,10 @@ use pintle_meta::value::{Original, ParseError, lossy_text, parse};
 use pintle_meta::{List, Map, Value};
 use smallvec::SmallVec;
 
-/// Type of an IntOrString with text.
-const TEXT: i64 = 1;
-const MICRO: i64 = 1_000_000;
-const NANO: i64 = 1_000;
+/// `Type` of an IntOrString that holds a string.
+const STRING_TYPE: i64 = 1;
+const MICROS_PER_SECOND: i64 = 1_000_000;
+const NANOS_PER_MICRO: i64 = 1_000;
 
 /// Decodes a value.
 pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<Value, ProtobufError> {
@@ -27,7 +27,7 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
         Special::Time => Ok(Time::from_unix(fields.number(1)).to_value()),
         Special::MicroTime => {
             // Nanoseconds are an int32 to Go.
-            let micros = i64::from(fields.number(2) as i32) / NANO;
+            let micros = i64::from(fields.number(2) as i32) / NANOS_PER_MICRO;
             Ok(MicroTime::value_of(fields.number(1), micros))
         }
         Special::Duration => Ok(Value::from(Duration::from_nanos(fields.number(1)).to_string())),
@@ -40,7 +40,7 @@ pub(super) fn decode(reader: Reader<'_>, ty: Special, message: &[u8]) -> Result<
         },
         Special::IntOrString => match fields.number(1) {
             0 => Ok(Value::Int(i64::from(fields.number(2) as i32))),
-            TEXT => Ok(Value::from_bytes(fields.bytes(3).unwrap_or_default())),
+            STRING_TYPE => Ok(Value::from_bytes(fields.bytes(3).unwrap_or_default())),
             _ => Err(ProtobufError::Value("impossible IntOrString.Type".to_owned())),
         },
         Special::RawExtension | Special::FieldsV1 | Special::Json => match fields.bytes(1) {
@@ -77,8 +77,8 @@ fn raw_json(ty: Special, json: &[u8], origin: Origin) -> Result<Value, ParseErro
         (Special::FieldsV1, Origin::Request) => parse(json).map(|value| raw::with_text(value, json)),
         (_, Origin::Request) => raw::parse(json),
         (_, Origin::Storage) => {
-            Ok(raw::parse(json)
-                .unwrap_or_else(|_| Value::lossy(lossy_text(json), Original::Raw(json.into()))))
+            let verbatim = |_| Value::lossy(lossy_text(json), Original::Raw(json.into()));
+            Ok(raw::parse(json).unwrap_or_else(verbatim))
         }
     }
 }
@@ -92,12 +92,13 @@ pub(super) fn put(home: &Struct, ty: Special, value: &Value, out: &mut ReverseWr
             put_time(time.unix(), 0, out);
         }
         (Special::MicroTime, value) if let Some(Original::Time { seconds, micros }) = value.original() => {
-            put_time(*seconds, micros * NANO, out);
+            put_time(*seconds, micros * NANOS_PER_MICRO, out);
         }
         (Special::MicroTime, value) => {
             let time = value.as_str().and_then(|text| MicroTime::parse(text).ok());
             let micros = time.unwrap_or(MicroTime::ZERO).unix_micros();
-            put_time(micros.div_euclid(MICRO), micros.rem_euclid(MICRO) * NANO, out);
+            let nanos = micros.rem_euclid(MICROS_PER_SECOND) * NANOS_PER_MICRO;
+            put_time(micros.div_euclid(MICROS_PER_SECOND), nanos, out);
         }
         (Special::Duration, value) => {
             let duration = value.as_str().and_then(|text| Duration::parse(text).ok());
@@ -150,17 +151,15 @@ impl<'m> Message<'m> {
     fn read(ty: Special, message: &'m [u8]) -> Result<Message<'m>, ProtobufError> {
         let mut found = Message { numbers: [0; 3], texts: Default::default() };
         let mut wrong_wire = None;
-        for read in Fields::new(message) {
-            let (number, read) = read.map_err(|error| ProtobufError::within(message_name(ty), error))?;
-            let place = number as usize - 1;
-            match (read, field(ty, number)) {
+        for next in Fields::new(message) {
+            let (number, content) = next.map_err(|error| ProtobufError::within(message_name(ty), error))?;
+            let index = number as usize - 1;
+            match (content, field(ty, number)) {
                 (_, None) => {}
-                (FieldContent::Varint(number), Some((_, false))) => {
-                    found.numbers[place] = number.cast_signed()
-                }
-                (FieldContent::Bytes(bytes), Some((_, true))) => found.texts[place].push(bytes),
-                (read, Some((field, _))) => {
-                    wrong_wire.get_or_insert((read.wire(), field));
+                (FieldContent::Varint(value), Some((_, false))) => found.numbers[index] = value.cast_signed(),
+                (FieldContent::Bytes(bytes), Some((_, true))) => found.texts[index].push(bytes),
+                (content, Some((field, _))) => {
+                    wrong_wire.get_or_insert((content.wire(), field));
                 }
             }
         }
@@ -193,7 +192,7 @@ impl<'m> Message<'m> {
     }
 }
 
-/// A field's Go name, and whether it is of bytes and not a number.
+/// A field's Go name, and whether it is length-delimited. All others are varints.
 fn field(ty: Special, number: u32) -> Option<(&'static str, bool)> {
     Some(match (ty, number) {
         (Special::Time | Special::MicroTime, 1) => ("Seconds", false),

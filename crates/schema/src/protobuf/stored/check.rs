@@ -42,7 +42,9 @@ impl Checker<'_> {
         let plan = ty.plan()?;
         let mut found = Found::default();
         self.fields(plan, &plan.rules, message, nesting.checked_sub(1)?, &mut found)?;
-        if plan.defaulted & !found.set == 0 { Some(()) } else { None }
+
+        let lacking_defaults = plan.defaulted & !found.set;
+        if lacking_defaults == 0 { Some(()) } else { None }
     }
 
     fn fields(
@@ -73,6 +75,7 @@ impl Checker<'_> {
             if !field.is_zero || (rule.role != Role::OmitEmpty && plan.members[index].is_pointer) {
                 found.set |= 1 << index;
             }
+
             match rule.content_check {
                 ContentCheck::Nothing => {}
                 ContentCheck::Struct => {
@@ -93,6 +96,7 @@ impl Checker<'_> {
         let mut quantity = Scanner::new(self.input, entry.expect(2, BYTES)?)?;
         let text = quantity.expect(1, BYTES)?.bytes(self.input)?;
 
+        // Canonical quantities finer than a thousandth have the suffix `n` or `u`, or a negative exponent.
         let may_be_finer = matches!(text.last(), Some(b'n' | b'u')) || text.contains(&b'-');
         if may_be_finer || !entry.is_at_end() || !quantity.is_at_end() { None } else { Some(()) }
     }

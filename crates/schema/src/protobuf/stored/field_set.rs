@@ -60,6 +60,7 @@ mod tests {
         for set in [r#"{}"#, r#"{"f:a":{}}"#, r#"{"f:a":{".":{},"k:{\"a\\b\":1}":{}},"f:b":{}}"#] {
             assert!(is_compact_set(set.as_bytes()), "{set}");
         }
+
         for other in [
             "",
             "{",

@@ -153,6 +153,7 @@ impl Printer<'_> {
                 Shape::List => self.list(read.ty, &member.kind, slot, free, out)?,
                 Shape::Map => self.map(read.ty, &member.kind, slot, free, out)?,
             }
+
             if member.omits_zero && out[start + member.name_len..] == *member.texts.zero {
                 out.truncate(start);
             }
@@ -195,10 +196,12 @@ impl Printer<'_> {
 
         let mut scanner = Scanner::new(self.input, fields)?;
         while !scanner.is_at_end() {
-            let mut entry = Scanner::new(self.input, scanner.tagged()?.1)?;
+            let (_, entry) = scanner.tagged()?;
+            let mut entry = Scanner::new(self.input, entry)?;
             let key = entry.expect(1, BYTES)?;
             let value = entry.expect(2, wire)?;
 
+            // JSON has the keys sorted and unique. Any other map has to be decoded.
             let key_text = key.bytes(self.input);
             if !entry.is_at_end() || last_key >= key_text {
                 return None;
@@ -241,6 +244,7 @@ fn fill_slots(
                 slots[index] = field.content;
             }
         } else if rule.role == Role::Repeated {
+            // One span covers all items, so they have to be adjacent.
             let slot = &mut slots[index];
             if found.filled & bit == 0 {
                 found.filled |= bit;

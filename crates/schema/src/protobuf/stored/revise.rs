@@ -30,7 +30,8 @@ impl<'a> Revised<'a> {
 
         let Kind::Struct(metadata_type) = &member.kind else { return None };
         let plan = metadata_type.plan()?;
-        let (metadata, _) = Around::find(metadata, plan.members[plan.resource_version?].number)?;
+        let resource_version = &plan.members[plan.resource_version?];
+        let (metadata, _) = Around::find(metadata, resource_version.number)?;
 
         Some(Revised { object, metadata, revision: Decimal::new(revision) })
     }

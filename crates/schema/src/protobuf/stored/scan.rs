@@ -39,31 +39,32 @@ pub(super) struct Scanned {
 pub(super) struct Scanner<'a> {
     /// The input up to the end of the message.
     input: &'a [u8],
-    at: usize,
+    position: usize,
 }
 
 impl<'a> Scanner<'a> {
     #[inline(always)]
     pub(super) fn new(input: &'a [u8], message: Span) -> Option<Scanner<'a>> {
-        Some(Scanner { input: input.get(..message.end)?, at: message.start })
+        Some(Scanner { input: input.get(..message.end)?, position: message.start })
     }
 
     #[inline(always)]
     pub(super) fn position(&self) -> usize {
-        self.at
+        self.position
     }
 
     #[inline(always)]
     pub(super) fn is_at_end(&self) -> bool {
-        self.at >= self.input.len()
+        self.position >= self.input.len()
     }
 
     /// The next field and its rule. Only varints and length-delimited fields can be known.
     #[inline(always)]
     pub(super) fn field(&mut self, rules: &Rules) -> Option<(Rule, Scanned)> {
-        let start = self.at;
+        let start = self.position;
         let tag = self.varint()?;
-        let rule = rules.fields.get(usize::try_from(tag >> 3).ok()?).copied().unwrap_or(Rule::UNKNOWN);
+        let number = usize::try_from(tag >> 3).ok()?;
+        let rule = rules.fields.get(number).copied().unwrap_or(Rule::UNKNOWN);
         if rule.wire == wire_type(tag) {
             return Some((rule, self.content(rule.wire)?));
         }
@@ -71,8 +72,8 @@ impl<'a> Scanner<'a> {
         if rule.role != Role::Unknown {
             return None;
         }
-        self.at = end_of_unknown(self.input, start, tag)?;
-        Some((rule, Scanned { content: Span { start, end: self.at }, is_zero: false }))
+        self.position = end_of_unknown(self.input, start, tag)?;
+        Some((rule, Scanned { content: Span { start, end: self.position }, is_zero: false }))
     }
 
     /// The tag and the content of the next field, which must be a varint or length-delimited.
@@ -93,39 +94,40 @@ impl<'a> Scanner<'a> {
 
     #[inline(always)]
     fn content(&mut self, wire: u8) -> Option<Scanned> {
-        let start = self.at;
+        let start = self.position;
         let number = self.varint()?;
         let is_zero = number == 0;
         if wire == VARINT {
-            return Some(Scanned { content: Span { start, end: self.at }, is_zero });
+            return Some(Scanned { content: Span { start, end: self.position }, is_zero });
         }
 
-        let start = self.at;
+        let start = self.position;
         let length = usize::try_from(number).ok()?;
         if wire != BYTES || length > self.input.len() - start {
             return None;
         }
-        self.at = start + length;
-        Some(Scanned { content: Span { start, end: self.at }, is_zero })
+
+        self.position = start + length;
+        Some(Scanned { content: Span { start, end: self.position }, is_zero })
     }
 
     #[inline(always)]
     pub(super) fn varint(&mut self) -> Option<u64> {
-        let first = *self.input.get(self.at)?;
+        let first = *self.input.get(self.position)?;
         if first < 0x80 {
-            self.at += 1;
+            self.position += 1;
             return Some(u64::from(first));
         }
 
         // The tags of all fields from 16 on have two bytes.
-        let second = *self.input.get(self.at + 1)?;
+        let second = *self.input.get(self.position + 1)?;
         if second < 0x80 {
-            self.at += 2;
+            self.position += 2;
             return Some(u64::from(first & 0x7f) | u64::from(second) << 7);
         }
 
-        let (number, end) = long_varint(self.input, self.at)?;
-        self.at = end;
+        let (number, end) = long_varint(self.input, self.position)?;
+        self.position = end;
         Some(number)
     }
 }

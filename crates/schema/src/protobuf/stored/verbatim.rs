@@ -27,10 +27,11 @@ impl Verbatim {
         Verbatim { shift: position_bits.saturating_sub(REGIONS.ilog2()), suspected: suspected.0, found: 0 }
     }
 
-    /// Whether the text at this position can be copied without a look at it.
+    /// Whether the text at this position can be copied without being examined.
     #[inline(always)]
     pub(super) fn is_known(&self, position: usize) -> bool {
-        self.suspected >> (position >> self.shift) & 1 == 0
+        let region = position >> self.shift;
+        (self.suspected >> region) & 1 == 0
     }
 
     /// Notes that the text at this position is not the same in JSON.

@@ -21,7 +21,7 @@ pub(crate) const FIXED32: u8 = 5;
 /// Error of the wire format, with the texts of kube-apiserver's decoder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// A field or a number ends behind the end.
+    /// A field or a number extends past the end of the message.
     #[error("unexpected EOF")]
     Truncated,
     /// A number of more than ten bytes.

@@ -13,7 +13,7 @@ pub enum FieldContent<'a> {
     Fixed32(u32),
     /// Text, a message, or packed numbers.
     Bytes(&'a [u8]),
-    /// A group, which nothing of ours is.
+    /// A group. Kubernetes types have none.
     Group,
 }
 
@@ -49,16 +49,16 @@ impl<'a> Fields<'a> {
     #[inline(always)]
     fn next_field(&mut self) -> Result<(u32, FieldContent<'a>), WireError> {
         let (tag, wire) = self.tag()?;
-        // Go counts fields in an i32.
-        let number = (tag >> 3) as i32;
         if wire == END_GROUP {
             return Err(WireError::EndGroup);
         }
-        let number = u32::try_from(number)
-            .ok()
-            .filter(|number| *number > 0)
-            .ok_or(WireError::IllegalTag { number, wire })?;
-        Ok((number, self.content(wire)?))
+
+        // Go counts fields in an i32.
+        let number = (tag >> 3) as i32;
+        if number <= 0 {
+            return Err(WireError::IllegalTag { number, wire });
+        }
+        Ok((number.cast_unsigned(), self.content(wire)?))
     }
 
     #[inline(always)]
@@ -76,7 +76,8 @@ impl<'a> Fields<'a> {
             BYTES => {
                 let length = varint(&mut self.0)?;
                 let length = i64::try_from(length).map_err(|_| WireError::NegativeLength)?;
-                FieldContent::Bytes(self.take(usize::try_from(length).map_err(|_| WireError::Truncated)?)?)
+                let length = usize::try_from(length).map_err(|_| WireError::Truncated)?;
+                FieldContent::Bytes(self.take(length)?)
             }
             GROUP => {
                 self.skip_group()?;
@@ -90,7 +91,8 @@ impl<'a> Fields<'a> {
     fn skip_group(&mut self) -> Result<(), WireError> {
         let mut depth = 1usize;
         while depth > 0 {
-            match self.tag()?.1 {
+            let (_, wire) = self.tag()?;
+            match wire {
                 GROUP => depth += 1,
                 END_GROUP => depth -= 1,
                 wire => drop(self.content(wire)?),
@@ -121,6 +123,7 @@ impl<'a> Iterator for Fields<'a> {
         if self.0.is_empty() {
             return None;
         }
+
         let field = self.next_field();
         if field.is_err() {
             self.0 = &[];
@@ -129,13 +132,13 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Removes a varint from the start of `bytes`.
+/// Removes a varint from the start of `rest`.
 ///
 /// # Errors
 /// [`WireError::Truncated`] or [`WireError::Overflow`].
 #[inline(always)]
 pub fn varint(rest: &mut &[u8]) -> Result<u64, WireError> {
-    // Most are small.
+    // Most varints have one byte.
     if let Some((byte, after)) = rest.split_first()
         && *byte < 0x80
     {
@@ -184,6 +187,7 @@ mod tests {
             (4, FieldContent::Fixed32(2)),
             (5, FieldContent::Group),
         ];
+
         assert_eq!(read(&message).unwrap(), expected);
     }
 

@@ -80,6 +80,7 @@ impl ReverseWriter {
     /// Writes a field with the message that `write` writes.
     pub fn message(&mut self, field: u32, write: impl FnOnce(&mut ReverseWriter)) {
         let before = self.len();
+
         self.nesting += 1;
         if self.nesting > NESTING_MAX {
             self.too_deep = true;
@@ -87,6 +88,7 @@ impl ReverseWriter {
             write(self);
         }
         self.nesting -= 1;
+
         self.begin(field, self.len() - before);
     }
 
@@ -104,6 +106,7 @@ impl ReverseWriter {
         if self.too_deep {
             return Err(TooDeep);
         }
+
         if self.is_reused && self.buffer.len() <= BUFFER_MAX {
             let message = Bytes::copy_from_slice(&self.buffer[self.start..]);
             BUFFER.set(self.buffer);
@@ -120,9 +123,10 @@ impl ReverseWriter {
     /// Writes a tag and the varint after it.
     #[inline]
     fn header(&mut self, tag: u64, number: u64) {
-        // Most have one byte each.
+        // In most fields, both have one byte.
         if (tag | number) < 0x80 {
-            return self.bytes(&[tag as u8, number as u8]);
+            self.bytes(&[tag as u8, number as u8]);
+            return;
         }
 
         self.varint(number);
@@ -154,6 +158,7 @@ impl ReverseWriter {
         let written = self.len();
         let capacity = (written + more).max(self.buffer.len() * 2).max(256);
         let mut buffer = vec![0; capacity];
+
         buffer[capacity - written..].copy_from_slice(&self.buffer[self.start..]);
         self.start = capacity - written;
         self.buffer = buffer;
@@ -189,7 +194,9 @@ pub fn put_text(field: u32, text: &[u8], out: &mut Vec<u8>) {
 
 /// Number of bytes that [`put_text`] adds for a text of this length.
 pub fn text_len(field: u32, length: usize) -> usize {
-    varint(tag(field, BYTES)).1 + varint(length as u64).1 + length
+    let (_, tag_len) = varint(tag(field, BYTES));
+    let (_, length_len) = varint(length as u64);
+    tag_len + length_len + length
 }
 
 #[cfg(test)]
@@ -210,9 +217,11 @@ mod tests {
             out.text(2, b"");
             out.number(1, 0);
             let bytes = out.finish().unwrap();
+
             let fields: Vec<_> = Fields::new(&bytes).map(Result::unwrap).collect();
             assert_eq!(fields[..2], [(1, FieldContent::Varint(0)), (2, FieldContent::Bytes(b""))]);
             assert_eq!(fields[3], (4, FieldContent::Fixed64(0.5f64.to_bits())));
+
             let FieldContent::Bytes(inner) = fields[2].1 else { panic!("{fields:?}") };
             let inner: Vec<_> = Fields::new(inner).map(Result::unwrap).collect();
             assert_eq!(
@@ -229,13 +238,14 @@ mod tests {
                 out.message(1, |out| nest(out, levels - 1));
             }
         }
-        let all = || {
+
+        let check_limits = || {
             for (levels, fits) in [(NESTING_MAX, true), (NESTING_MAX + 1, false), (NESTING_MAX * 2, false)] {
                 let mut out = ReverseWriter::default();
                 nest(&mut out, levels);
                 assert_eq!(out.finish().is_ok(), fits, "{levels}");
             }
         };
-        std::thread::Builder::new().stack_size(STACK_SIZE).spawn(all).unwrap().join().unwrap();
+        std::thread::Builder::new().stack_size(STACK_SIZE).spawn(check_limits).unwrap().join().unwrap();
     }
 }

@@ -77,6 +77,7 @@ impl Printer<'_> {
         if !int.fits(number) {
             return None;
         }
+
         put_int(number, out);
         Some(())
     }
@@ -109,13 +110,15 @@ impl Printer<'_> {
 
     fn decoded(&self, home: &Struct, ty: Special, message: Span, out: &mut Vec<u8>) -> Option<()> {
         let reader = Reader::new(home, Origin::Storage);
-        write_json(&special::decode(reader, ty, message.bytes(self.input)?).ok()?, out);
+        let value = special::decode(reader, ty, message.bytes(self.input)?).ok()?;
+        write_json(&value, out);
         Some(())
     }
 
     fn time(&self, message: Span, out: &mut Vec<u8>) -> Option<()> {
         let mut scanner = Scanner::new(self.input, message)?;
-        let time = Time::from_unix(self.number(scanner.expect(1, VARINT)?)?);
+        let seconds = self.number(scanner.expect(1, VARINT)?)?;
+        let time = Time::from_unix(seconds);
         scanner.expect(2, VARINT)?;
         if !scanner.is_at_end() || time.is_zero() {
             return None;
@@ -133,9 +136,11 @@ impl Printer<'_> {
         let ty = self.number(scanner.expect(1, VARINT)?)?;
         let number = scanner.expect(2, VARINT)?;
         let text = scanner.expect(3, BYTES)?;
+        if !scanner.is_at_end() {
+            return None;
+        }
 
         match ty {
-            _ if !scanner.is_at_end() => None,
             0 => self.integer(IntType::I32, number, out),
             1 => self.string(text, out),
             _ => None,
@@ -150,7 +155,8 @@ impl Printer<'_> {
 
         let start = out.len();
         self.decoded(home, Special::Quantity, message, out)?;
-        if out.get(start + 1..out.len() - 1) != text.bytes(self.input) {
+        let unquoted = out.get(start + 1..out.len() - 1);
+        if unquoted != text.bytes(self.input) {
             self.verbatim.mark_escaped(text.start);
         }
         Some(())
