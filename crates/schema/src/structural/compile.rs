@@ -8,10 +8,10 @@ use pintle_meta::{Str, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Nested schemas.
+/// Maximum nesting of schemas.
 const DEPTH_MAX: usize = 1_000;
 
-/// Members that no structural schema has.
+/// Keywords that no structural schema has, each with its name in the error message.
 const UNSUPPORTED: [(&str, &str); 7] = [
     ("id", "id"),
     ("$schema", "schema"),
@@ -68,6 +68,7 @@ impl Compiler {
         if self.depth > DEPTH_MAX {
             return Err(format!("OpenAPIV3Schema is nested more than {DEPTH_MAX} levels deep"));
         }
+
         for (key, name) in UNSUPPORTED {
             if self.ignores_dialect && key == "$schema" {
                 continue;
@@ -76,16 +77,18 @@ impl Compiler {
                 return Err(format!("OpenAPIV3Schema '{name}' is not supported"));
             }
         }
+
         let ty = match text(json, "type") {
             "" => None,
             name if self.accepts_unknown_types => SchemaType::parse(name),
             name => Some(SchemaType::parse(name).ok_or_else(|| format!("type {name:?} is not supported"))?),
         };
-        let mut made = Structural {
+
+        let mut structural = Structural {
             ty,
             nullable: flag(json, "nullable"),
             int_or_string: flag(json, "x-kubernetes-int-or-string"),
-            preserve_unknown_fields: preserves(json)?,
+            preserve_unknown_fields: preserves_unknown_fields(json)?,
             embedded_resource: flag(json, "x-kubernetes-embedded-resource"),
             default: json.get("default").cloned().unwrap_or_default(),
             list_type: match text(json, "x-kubernetes-list-type") {
@@ -97,31 +100,39 @@ impl Compiler {
             rules: list(json, "x-kubernetes-validations").to_vec(),
             ..Structural::default()
         };
-        made.items = match json.get("items") {
+
+        structural.items = match json.get("items") {
             Some(Value::List(_)) => {
                 return Err("OpenAPIV3Schema 'items' must be a schema, but is an array".to_owned());
             }
             Some(items) if !items.is_null() => Some(Arc::new(self.schema(items)?)),
             _ => None,
         };
+
         let properties = json.get("properties").and_then(Value::as_map);
         for (name, property) in properties.into_iter().flat_map(|map| map.iter()) {
-            made.properties.push((name.clone(), Arc::new(self.schema(property)?)));
+            structural.properties.push((name.clone(), Arc::new(self.schema(property)?)));
         }
-        made.properties.sort_by(|a, b| a.0.cmp(&b.0));
-        made.additional_properties = match json.get("additionalProperties") {
+        // `Structural::property` does a binary search.
+        structural.properties.sort_by(|a, b| a.0.cmp(&b.0));
+
+        structural.additional_properties = match json.get("additionalProperties") {
             None | Some(Value::Null) => None,
             Some(Value::Bool(false)) => Some(AdditionalProperties::None),
             Some(Value::Bool(true)) => Some(AdditionalProperties::Any),
             Some(schema) => Some(AdditionalProperties::Schema(Arc::new(self.schema(schema)?))),
         };
-        made.constraints = self.constraints(json, &made)?;
-        made.contains = contains(&made);
-        made.has_rules = has_rules(&made);
-        made.key_positions = made.list_map_keys.iter().cloned().zip(0..).collect();
-        made.defaults = Defaults::of(&made);
+
+        structural.constraints = self.constraints(json, &structural)?;
+
+        // These are derived from the compiled children, so they come last.
+        structural.contains = contains(&structural);
+        structural.has_rules = has_rules(&structural);
+        structural.key_positions = structural.list_map_keys.iter().cloned().zip(0..).collect();
+        structural.defaults = Defaults::of(&structural);
+
         self.depth -= 1;
-        Ok(made)
+        Ok(structural)
     }
 
     fn constraints(&mut self, json: &Value, schema: &Structural) -> Result<Option<Box<Constraints>>, String> {
@@ -149,8 +160,9 @@ impl Compiler {
         if !KEYWORDS.iter().any(|keyword| json.get(keyword).is_some_and(|value| !value.is_null())) {
             return Ok(None);
         }
+
         let format = Str::from(text(json, "format"));
-        // A value of either type has the formats of text.
+        // An int-or-string value is checked for the formats of strings.
         let checked_for = if schema.int_or_string { None } else { schema.ty };
         Ok(Some(Box::new(Constraints {
             checked_format: Format::of(&format, checked_for),
@@ -169,9 +181,9 @@ impl Compiler {
             min_properties: int(json, "minProperties"),
             required: texts(json, "required"),
             allowed: list(json, "enum").to_vec(),
-            all_of: self.all(list(json, "allOf"))?,
-            any_of: self.all(list(json, "anyOf"))?,
-            one_of: self.all(list(json, "oneOf"))?,
+            all_of: self.schemas(list(json, "allOf"))?,
+            any_of: self.schemas(list(json, "anyOf"))?,
+            one_of: self.schemas(list(json, "oneOf"))?,
             not: match json.get("not") {
                 Some(not) if !not.is_null() => Some(Box::new(self.schema(not)?)),
                 _ => None,
@@ -179,7 +191,7 @@ impl Compiler {
         })))
     }
 
-    fn all(&mut self, schemas: &[Value]) -> Result<Vec<Structural>, String> {
+    fn schemas(&mut self, schemas: &[Value]) -> Result<Vec<Structural>, String> {
         schemas.iter().map(|schema| self.schema(schema)).collect()
     }
 
@@ -197,11 +209,11 @@ fn has_rules(schema: &Structural) -> bool {
     let properties = schema.properties.iter().map(|(_, property)| property);
     let mut all_of = schema.constraints.iter().flat_map(|constraints| &constraints.all_of);
     !schema.rules.is_empty()
-        || properties.chain(&schema.items).chain(schema.values()).any(|below| below.has_rules)
-        || all_of.any(|one| one.has_rules)
+        || properties.chain(&schema.items).chain(schema.values()).any(|child| child.has_rules)
+        || all_of.any(|nested| nested.has_rules)
 }
 
-fn preserves(json: &Value) -> Result<bool, String> {
+fn preserves_unknown_fields(json: &Value) -> Result<bool, String> {
     match json.get("x-kubernetes-preserve-unknown-fields") {
         Some(Value::Bool(false)) => {
             Err("internal error: 'x-kubernetes-preserve-unknown-fields' must be true or undefined".to_owned())
@@ -216,11 +228,12 @@ fn contains(schema: &Structural) -> Contains {
         unique_lists: schema.list_type != ListType::Atomic,
         embedded_resources: schema.embedded_resource,
     };
+
     let properties = schema.properties.iter().map(|(_, property)| property);
-    for below in properties.chain(&schema.items).chain(schema.values()) {
-        found.defaults |= below.contains.defaults;
-        found.unique_lists |= below.contains.unique_lists;
-        found.embedded_resources |= below.contains.embedded_resources;
+    for child in properties.chain(&schema.items).chain(schema.values()) {
+        found.defaults |= child.contains.defaults;
+        found.unique_lists |= child.contains.unique_lists;
+        found.embedded_resources |= child.contains.embedded_resources;
     }
     found
 }

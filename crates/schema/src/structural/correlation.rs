@@ -36,7 +36,8 @@ impl<'s, 'a: 's> OldItems<'s, 'a> {
 
     /// Old item with the keys of `item`.
     pub fn get(&self, item: &Value) -> Option<&'a Value> {
-        self.items.as_ref()?.get(ItemKey::of(item, self.key_names)?)
+        let items = self.items.as_ref()?;
+        items.get(ItemKey::of(item, self.key_names)?)
     }
 }
 
@@ -65,11 +66,13 @@ impl<'a> Changes<'a> {
         if let Some(known) = self.known.get(&address) {
             return *known;
         }
+
         let equal = match (value, old) {
             (Value::Map(map), Value::Map(old)) => self.is_same_map(schema, map, old),
             (Value::List(list), Value::List(old)) => self.is_same_list(schema, list, old),
             (value, old) => return value == old,
         };
+
         self.known.insert(address, equal);
         equal
     }

@@ -35,16 +35,16 @@ impl Defaults {
     /// Defaults of a schema whose items and properties have theirs.
     pub(super) fn of(schema: &Structural) -> Defaults {
         let mut defaults = Defaults::default();
-        for (at, (name, property)) in schema.properties.iter().enumerate() {
+        for (index, (name, property)) in schema.properties.iter().enumerate() {
             if !property.default.is_null() {
-                defaults.properties.push(at);
+                defaults.properties.push(index);
                 defaults.properties_size += member_size(name, property);
             }
         }
 
         if !schema.default.is_null() {
-            let below = added_size(schema, defaults.properties_size, &schema.default);
-            defaults.size = SIZE_MAX.min(to_json(&schema.default).len() + below);
+            let size_below = added_size(schema, defaults.properties_size, &schema.default);
+            defaults.size = SIZE_MAX.min(to_json(&schema.default).len() + size_below);
         }
         defaults
     }
@@ -63,7 +63,7 @@ pub fn set_defaults(schema: &Structural, object: &mut Value) -> Result<(), TooMa
         return Err(TooManyDefaults);
     }
 
-    // Each default has a size.
+    // Each default adds some bytes, so 0 means that nothing changes.
     if added > 0
         && let Some(changed) = with_defaults(schema, object)
     {
@@ -87,7 +87,8 @@ fn added_size(schema: &Structural, properties_size: usize, value: &Value) -> usi
     if !schema.contains.defaults {
         return 0;
     }
-    let below = |schema: &Structural, value: &Value| {
+
+    let child_size = |schema: &Structural, value: &Value| {
         if takes_default(schema, value) {
             schema.defaults.size
         } else {
@@ -97,23 +98,24 @@ fn added_size(schema: &Structural, properties_size: usize, value: &Value) -> usi
 
     let size = match (value, &schema.items) {
         (Value::Map(map), _) => {
+            // Every property with a default counts as missing, until it turns up in the map.
             let mut size = properties_size;
             for (name, value) in map.iter() {
                 if properties_size == 0 && is_scalar(value) {
                     continue;
                 }
                 if let Some(property) = schema.property(name) {
-                    size += below(property, value);
+                    size += child_size(property, value);
                     if !property.default.is_null() {
                         size -= member_size(name, property);
                     }
                 } else if let Some(values) = schema.values() {
-                    size += below(values, value);
+                    size += child_size(values, value);
                 }
             }
             size
         }
-        (Value::List(list), Some(items)) => list.iter().map(|item| below(items, item)).sum(),
+        (Value::List(list), Some(items)) => list.iter().map(|item| child_size(items, item)).sum(),
         _ => 0,
     };
     size.min(SIZE_MAX)
@@ -124,6 +126,7 @@ fn with_defaults(schema: &Structural, value: &Value) -> Option<Value> {
     if !schema.contains.defaults {
         return None;
     }
+
     match value {
         Value::Map(map) => {
             let changed = map.replaced(|key, value| {
@@ -132,11 +135,12 @@ fn with_defaults(schema: &Structural, value: &Value) -> Option<Value> {
                 }
                 replaced(schema.member(key)?, value)
             });
+
             let missing: Vec<(Str, Value)> = schema
                 .defaults
                 .properties
                 .iter()
-                .map(|at| &schema.properties[*at])
+                .map(|index| &schema.properties[*index])
                 .filter(|(name, _)| !map.contains_key(name))
                 .map(|(name, property)| (name.clone(), default_of(property)))
                 .collect();

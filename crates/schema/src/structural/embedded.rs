@@ -19,8 +19,8 @@ pub enum MalformedMetadata {
     Drop,
 }
 
-/// Converts the metadata of embedded objects to `metadata_type`, which is ObjectMeta. Adds the paths of its unknown fields to
-/// `unknown`, sorted.
+/// Converts the metadata of embedded objects to `metadata_type`, which is ObjectMeta. Adds the paths of its unknown
+/// fields to `unknown`, sorted.
 ///
 /// # Errors
 /// The first field of the wrong type, unless `malformed` says that these are removed. The object has not changed then.
@@ -41,10 +41,12 @@ pub fn coerce_embedded_metadata(
         unknown_size: 0,
         error: None,
     };
-    let changed = coercer.value(schema, object);
+
+    let changed = coercer.coerce(schema, object);
     if let Some(error) = coercer.error {
         return Err(error);
     }
+
     if let Some(changed) = changed {
         *object = changed;
     }
@@ -66,10 +68,11 @@ struct Coercer<'a> {
 }
 
 impl Coercer<'_> {
-    fn value(&mut self, schema: &Structural, value: &Value) -> Option<Value> {
+    fn coerce(&mut self, schema: &Structural, value: &Value) -> Option<Value> {
         if !schema.contains.embedded_resources || self.error.is_some() {
             return None;
         }
+
         let length = self.path.len();
         match value {
             Value::Map(map) => {
@@ -77,11 +80,12 @@ impl Coercer<'_> {
                     push_member(&mut self.path, key);
                     let mut edit = Edit::Keep;
                     if schema.embedded_resource {
-                        edit = self.of_resource(key, value);
+                        edit = self.coerce_resource_member(key, value);
                     }
                     if let (Edit::Keep, Some(schema)) = (&edit, schema.member(key)) {
-                        edit = self.value(schema, value).into();
+                        edit = self.coerce(schema, value).into();
                     }
+
                     self.path.truncate(length);
                     edit
                 });
@@ -93,7 +97,7 @@ impl Coercer<'_> {
                 let changed = list.replaced(|item| {
                     self.path.push_str(&format!("[{index}]"));
                     index += 1;
-                    let changed = self.value(items, item);
+                    let changed = self.coerce(items, item);
                     self.path.truncate(length);
                     changed
                 });
@@ -104,7 +108,7 @@ impl Coercer<'_> {
     }
 
     /// Member of an embedded object.
-    fn of_resource(&mut self, key: &str, value: &Value) -> Edit {
+    fn coerce_resource_member(&mut self, key: &str, value: &Value) -> Edit {
         match key {
             "apiVersion" | "kind" if !matches!(value, Value::String(_)) => {
                 if self.malformed == MalformedMetadata::Drop {
@@ -113,7 +117,7 @@ impl Coercer<'_> {
                 self.reject(value, "must be a string");
                 Edit::Keep
             }
-            "metadata" => self.metadata(value),
+            "metadata" => self.coerce_metadata(value),
             _ => Edit::Keep,
         }
     }
@@ -123,10 +127,10 @@ impl Coercer<'_> {
     }
 
     /// Upstream: apiserver/schema/objectmeta.GetObjectMetaWithOptions
-    fn metadata(&mut self, value: &Value) -> Edit {
+    fn coerce_metadata(&mut self, value: &Value) -> Edit {
         let decoded = match decode::value(value.clone(), self.metadata_type) {
             Ok(decoded) => {
-                self.note_unknown(&decoded.strict);
+                self.record_unknown(&decoded.strict);
                 decoded.value
             }
             Err(error) if self.malformed == MalformedMetadata::Reject => {
@@ -138,8 +142,9 @@ impl Coercer<'_> {
                 _ => return Edit::Keep,
             },
         };
-        let made = sorted(&decoded);
-        if made == *value { Edit::Keep } else { Edit::Replace(made) }
+
+        let coerced = sorted(&decoded);
+        if coerced == *value { Edit::Keep } else { Edit::Replace(coerced) }
     }
 
     /// Metadata without the fields that cannot be decoded.
@@ -148,14 +153,14 @@ impl Coercer<'_> {
         decode::remove_malformed(&mut kept, self.metadata_type);
         match decode::value(Value::Map(kept), self.metadata_type) {
             Ok(decoded) => {
-                self.note_unknown(&decoded.strict);
+                self.record_unknown(&decoded.strict);
                 decoded.value
             }
             Err(_) => Value::map(),
         }
     }
 
-    fn note_unknown(&mut self, strict: &[String]) {
+    fn record_unknown(&mut self, strict: &[String]) {
         let paths =
             strict.iter().filter_map(|error| error.strip_prefix("unknown field \"")?.strip_suffix('"'));
         for path in paths {
@@ -174,9 +179,9 @@ fn sorted(value: &Value) -> Value {
     match value {
         Value::Map(map) => {
             let set = map.iter().filter(|(_, value)| !value.is_null());
-            let mut made: Map = set.map(|(key, value)| (key.clone(), sorted(value))).collect();
-            made.sort();
-            Value::Map(made)
+            let mut members: Map = set.map(|(key, value)| (key.clone(), sorted(value))).collect();
+            members.sort();
+            Value::Map(members)
         }
         Value::List(list) => list.iter().map(sorted).collect(),
         other => other.clone(),
@@ -194,14 +199,16 @@ fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut 
     if !schema.contains.embedded_resources || errors.is_full() {
         return;
     }
+
     let length = path.len();
     match value {
         Value::Map(map) => {
             if schema.embedded_resource {
-                validate_resource(map, path, errors);
+                validate_embedded_resource(map, path, errors);
             }
+
             for (key, value) in map.iter() {
-                let below = match schema.property(key) {
+                let member_schema = match schema.property(key) {
                     Some(property) => {
                         push_member(path, key);
                         Some(property)
@@ -211,7 +218,7 @@ fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut 
                         schema.values()
                     }
                 };
-                if let Some(schema) = below {
+                if let Some(schema) = member_schema {
                     validate(schema, value, path, errors);
                 }
                 path.truncate(length);
@@ -232,13 +239,14 @@ fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut 
 /// Errors of the type and metadata of an object at `path`, which is "" for the root.
 ///
 /// Upstream: apiserver/schema/objectmeta.validateEmbeddedResource
-fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
-    let below = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
+fn validate_embedded_resource(object: &Map, path: &str, errors: &mut ErrorList) {
+    let child_path = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     for name in ["apiVersion", "kind"] {
         if !object.contains_key(name) {
-            errors.push(FieldError::required(below(name), ""));
+            errors.push(FieldError::required(child_path(name), ""));
         }
     }
+
     for name in ["apiVersion", "kind"] {
         let Some(value) = object.get(name) else { continue };
         let detail = match value {
@@ -256,12 +264,13 @@ fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
             },
             _ => "must be a string".to_owned(),
         };
-        errors.push(FieldError::invalid(below(name), value, detail));
+        errors.push(FieldError::invalid(child_path(name), value, detail));
     }
+
     match object.get("metadata") {
         None | Some(Value::Null) => {}
         Some(metadata) if let Some(detail) = decode::raw::unstorable_error(metadata) => {
-            errors.push(FieldError::invalid(below("metadata"), metadata, detail));
+            errors.push(FieldError::invalid(child_path("metadata"), metadata, detail));
         }
         Some(Value::Map(metadata)) => {
             let text = |key: &str| metadata.get(key).and_then(Value::as_str).unwrap_or_default();
@@ -270,15 +279,17 @@ fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
                 // Embedded objects need no name.
                 metadata_only.insert("name", "fakename");
             }
+
             let namespaced = !text("namespace").is_empty();
             let holder = Value::from([("metadata", Value::Map(metadata_only))]);
-            let found = object_meta::validate(&holder, namespaced, names::name_is_path_segment).into_iter();
-            errors.extend(found.map(|error| FieldError { path: below(&error.path), ..error }));
+            let metadata_errors = object_meta::validate(&holder, namespaced, names::name_is_path_segment);
+            let with_full_path = |error: FieldError| FieldError { path: child_path(&error.path), ..error };
+            errors.extend(metadata_errors.into_iter().map(with_full_path));
         }
         Some(other) => {
             let kind = other.json_kind();
             let detail = format!("json: cannot unmarshal {kind} into Go value of type v1.ObjectMeta");
-            errors.push(FieldError::invalid(below("metadata"), other, detail));
+            errors.push(FieldError::invalid(child_path("metadata"), other, detail));
         }
     }
 }

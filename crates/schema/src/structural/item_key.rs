@@ -42,7 +42,8 @@ impl<'a> ItemKey<'a> {
     /// The members `names` of an item; `None` if there are no names, or if one is missing or no scalar.
     pub(super) fn of(item: &'a Value, names: &'a [Str]) -> Option<ItemKey<'a>> {
         let (first_name, other_names) = names.split_first()?;
-        let key = ItemKey { first: Scalar::of(item.get(first_name)?)?, other_names, item };
+        let first = Scalar::of(item.get(first_name)?)?;
+        let key = ItemKey { first, other_names, item };
         if key.others().all(|other| other.is_some()) { Some(key) } else { None }
     }
 

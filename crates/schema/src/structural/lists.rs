@@ -15,17 +15,18 @@ use std::hash::Hash;
 ///
 /// Upstream: apiserver/schema/listtype.ValidateListSetsAndMaps
 pub fn validate_lists(schema: &Structural, object: &Value, old: Option<&Value>, errors: &mut ErrorList) {
-    let mut found = ErrorList::new();
-    walk(schema, object, &mut PathStack::default(), &mut found);
-    if found.is_empty() {
+    let mut new_errors = ErrorList::new();
+    walk(schema, object, &mut PathStack::default(), &mut new_errors);
+    if new_errors.is_empty() {
         return;
     }
-    let mut of_old = ErrorList::new();
+
+    let mut old_errors = ErrorList::new();
     if let Some(old) = old {
-        walk(schema, old, &mut PathStack::default(), &mut of_old);
+        walk(schema, old, &mut PathStack::default(), &mut old_errors);
     }
-    if of_old.is_empty() {
-        errors.extend(found);
+    if old_errors.is_empty() {
+        errors.extend(new_errors);
     }
 }
 
@@ -33,13 +34,14 @@ fn walk<'a>(schema: &Structural, value: &'a Value, path: &mut PathStack<'a>, err
     if !schema.contains.unique_lists || errors.is_full() {
         return;
     }
+
     if let Value::List(list) = value
         && !has_distinct_scalars(schema, list)
     {
         duplicate_errors(schema, list, path, errors);
     }
 
-    let mut below = |step: PathStep<'a>, schema: &Structural, value: &'a Value| {
+    let mut descend = |step: PathStep<'a>, schema: &Structural, value: &'a Value| {
         path.push(step);
         walk(schema, value, path, errors);
         path.pop();
@@ -49,18 +51,18 @@ fn walk<'a>(schema: &Structural, value: &'a Value, path: &mut PathStack<'a>, err
             let containers = || map.iter().filter(|(_, member)| !is_scalar(member));
             if let Some(values) = schema.values() {
                 for (key, member) in containers() {
-                    below(PathStep::Key(key), values, member);
+                    descend(PathStep::Key(key), values, member);
                 }
             }
             for (name, member) in containers() {
                 if let Some(property) = schema.property(name) {
-                    below(PathStep::Member(name), property, member);
+                    descend(PathStep::Member(name), property, member);
                 }
             }
         }
         (Value::List(list), Some(items)) if items.contains.unique_lists => {
             for (index, item) in list.iter().enumerate() {
-                below(PathStep::Index(index), items, item);
+                descend(PathStep::Index(index), items, item);
             }
         }
         _ => {}
@@ -68,7 +70,7 @@ fn walk<'a>(schema: &Structural, value: &'a Value, path: &mut PathStack<'a>, err
 }
 
 /// Whether the items, or their keys, are scalars that all differ. Such a list has no [`duplicate_errors`], and
-/// nearly all lists are such. Floats are left out, because some equal an integer.
+/// nearly all lists are like that. Floats are left out, because some equal an integer.
 fn has_distinct_scalars(schema: &Structural, list: &[Value]) -> bool {
     match schema.list_type {
         ListType::Atomic => true,
@@ -94,7 +96,7 @@ fn duplicate_errors(schema: &Structural, list: &[Value], path: &PathStack<'_>, e
             let error = |index: usize| FieldError::duplicate(item_path(path, index), &list[index]);
             errors.extend(duplicates(list.iter().map(Some)).into_iter().map(error));
         }
-        ListType::Map => keyed(schema, list, path, errors),
+        ListType::Map => validate_list_map(schema, list, path, errors),
     }
 }
 
@@ -103,20 +105,23 @@ fn item_path(list: &PathStack<'_>, index: usize) -> String {
 }
 
 /// Upstream: apiserver/schema/listtype.validateListMap
-fn keyed(schema: &Structural, list: &[Value], path: &PathStack<'_>, errors: &mut ErrorList) {
-    let is_other = |item: &Value| !matches!(item, Value::Null | Value::Map(_));
-    if let Some(index) = list.iter().position(is_other) {
+fn validate_list_map(schema: &Structural, list: &[Value], path: &PathStack<'_>, errors: &mut ErrorList) {
+    let is_not_object = |item: &Value| !matches!(item, Value::Null | Value::Map(_));
+    if let Some(index) = list.iter().position(is_not_object) {
         let detail = "must be an object for an array of list-type map";
-        return errors.push(FieldError::invalid(item_path(path, index), &list[index], detail));
+        errors.push(FieldError::invalid(item_path(path, index), &list[index], detail));
+        return;
     }
+
     let key = |item: &Value| -> Value {
-        // By its members, because a schema can have far more keys than an item has members.
+        // The members are walked, because a schema can have far more keys than an item has members.
         let members = item.as_map().into_iter().flat_map(|map| map.iter());
         let mut keys: Vec<(&Str, &Value)> =
             members.filter(|(name, _)| schema.key_positions.contains_key(*name)).collect();
         keys.sort_by_key(|(name, _)| schema.key_positions[*name]);
         Value::Map(keys.into_iter().map(|(name, value)| (name.clone(), value.clone())).collect())
     };
+
     let repeated = match schema.list_map_keys.as_slice() {
         [name] => duplicates(list.iter().map(|item| item.get(name))),
         _ => {
@@ -124,6 +129,7 @@ fn keyed(schema: &Structural, list: &[Value], path: &PathStack<'_>, errors: &mut
             duplicates(keys.iter().map(Some))
         }
     };
+
     let error = |index: usize| FieldError::duplicate(item_path(path, index), &key(&list[index]));
     errors.extend(repeated.into_iter().map(error));
 }
@@ -139,9 +145,9 @@ fn duplicates<'a>(values: impl ExactSizeIterator<Item = Option<&'a Value>>) -> V
     let mut seen = HashMap::with_capacity(values.len());
     let mut found = Vec::new();
     for (index, value) in values.enumerate() {
-        let times = seen.entry(value.map(identity)).or_insert(0_u32);
-        *times += 1;
-        if *times == 2 {
+        let count = seen.entry(value.map(identity)).or_insert(0_u32);
+        *count += 1;
+        if *count == 2 {
             found.push(index);
         }
     }

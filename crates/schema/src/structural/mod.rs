@@ -44,8 +44,8 @@ pub enum Scope {
     Status,
 }
 
-/// Errors of a custom object: values, metadata of embedded objects, and duplicates in sets and maps. `old` is the stored
-/// object that an update replaces: errors in values that have not changed are dropped.
+/// Errors of a custom object: values, metadata of embedded objects, and duplicates in sets and maps. `old` is the
+/// stored object that an update replaces: errors in values that have not changed are dropped.
 ///
 /// Callers with rules that belong between these steps call [`validate_values`], [`validate_embedded_metadata`] and
 /// [`validate_lists`] themselves.
@@ -60,6 +60,7 @@ pub fn validate(
     errors: &mut ErrorList,
 ) {
     let old = old.map(FieldValue::value);
+
     validate_values(schema, object.value(), old, scope, errors);
     if scope == Scope::Object {
         validate_embedded_metadata(schema, object.value(), errors);
@@ -67,7 +68,7 @@ pub fn validate(
     validate_lists(schema, object.value(), old, errors);
 }
 
-/// Whether a value is a boolean, a number or a text. No walk finds anything to change in one, so it needs no schema.
+/// Whether a value is a boolean, a number or a text. Walks never change these, so they can skip the schema lookup.
 fn is_scalar(value: &Value) -> bool {
     !matches!(value, Value::Null | Value::List(_) | Value::Map(_))
 }

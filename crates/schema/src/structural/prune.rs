@@ -7,23 +7,24 @@ use pintle_meta::Value;
 use std::fmt::Write;
 
 /// Members that all objects have.
-const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
+const META_FIELDS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// Bytes of the paths of all unknown members: in a deep object, each one has a long path.
 pub(super) const PATHS_MAX: usize = 8 * 1024 * 1024;
 
-/// Removes from a custom object the members that its schema does not have, then nulls that are neither valid nor replaced
-/// by a default. Adds the paths of unknown members to `unknown`, sorted: `spec.template.x`.
+/// Removes from a custom object the members that its schema does not have, then nulls that are neither valid nor
+/// replaced by a default. Adds the paths of unknown members to `unknown`, sorted: `spec.template.x`.
 ///
 /// Upstream: apiserver/schema/pruning.PruneWithOptions
 /// Upstream: apiserver/schema/defaulting.PruneNonNullableNullsWithoutDefaults
 pub fn prune(schema: &Structural, object: &mut Value, unknown: Option<&mut Vec<String>>) {
-    if let Some(pruned) = Pruner::default().object(Some(schema), object, true) {
+    if let Some(pruned) = Pruner::default().prune(Some(schema), object, true) {
         if let Some(unknown) = unknown {
             unknown.extend(unknown_paths(schema, object));
         }
         *object = pruned;
     }
+
     if let Some(pruned) = without_nulls(Some(schema), object) {
         *object = pruned;
     }
@@ -31,13 +32,13 @@ pub fn prune(schema: &Structural, object: &mut Value, unknown: Option<&mut Vec<S
 
 /// Whether a value below the root of an object has members that its schema does not have.
 pub fn has_unknown_members(schema: &Structural, value: &Value) -> bool {
-    Pruner::default().object(Some(schema), value, schema.embedded_resource).is_some()
+    Pruner::default().prune(Some(schema), value, schema.embedded_resource).is_some()
 }
 
 /// Sorted paths of the unknown members of an object. Few objects have any, so this is a walk of its own.
 fn unknown_paths(schema: &Structural, object: &Value) -> Vec<String> {
     let mut pruner = Pruner { paths: Some(Vec::new()), ..Pruner::default() };
-    pruner.object(Some(schema), object, true);
+    pruner.prune(Some(schema), object, true);
 
     let mut paths = pruner.paths.unwrap_or_default();
     paths.sort();
@@ -48,26 +49,29 @@ fn unknown_paths(schema: &Structural, object: &Value) -> Vec<String> {
 struct Pruner {
     /// Paths of unknown members, if the caller collects them.
     paths: Option<Vec<String>>,
+    /// Path of the current value; empty unless `paths` are collected.
     path: String,
+    /// Bytes of `paths`.
     size: usize,
 }
 
 impl Pruner {
     /// Pruned value; `None` if nothing changes. `is_resource` is whether it has metadata.
-    fn object(&mut self, schema: Option<&Structural>, value: &Value, is_resource: bool) -> Option<Value> {
+    fn prune(&mut self, schema: Option<&Structural>, value: &Value, is_resource: bool) -> Option<Value> {
         if schema.is_some_and(|schema| schema.preserve_unknown_fields) {
-            return self.preserved(schema, value, is_resource);
+            return self.skip_prune(schema, value, is_resource);
         }
+
         match value {
             Value::Map(map) => {
                 let pruned = edit::members(map, |key, value| {
-                    if is_resource && META.contains(&key) {
+                    if is_resource && META_FIELDS.contains(&key) {
                         return Edit::Keep;
                     }
-                    match declared(schema, key) {
-                        Some(schema) => self.below(key, schema, value).into(),
+                    match member_schema(schema, key) {
+                        Some(schema) => self.prune_member(key, schema, value).into(),
                         None => {
-                            self.found_unknown(key);
+                            self.record_unknown(key);
                             Edit::Remove
                         }
                     }
@@ -75,12 +79,13 @@ impl Pruner {
                 pruned.map(Value::Map)
             }
             Value::List(list) => {
-                let mut at = 0;
+                let items = schema.and_then(|schema| schema.items.as_deref());
+
+                let mut index = 0;
                 let pruned = list.replaced(|item| {
-                    at += 1;
-                    self.at(at - 1, |pruner| {
-                        pruner.value(schema.and_then(|schema| schema.items.as_deref()), item)
-                    })
+                    let pruned = self.prune_item(index, |pruner| pruner.prune_value(items, item));
+                    index += 1;
+                    pruned
                 });
                 pruned.map(Value::List)
             }
@@ -88,22 +93,22 @@ impl Pruner {
         }
     }
 
-    fn value(&mut self, schema: Option<&Structural>, value: &Value) -> Option<Value> {
-        self.object(schema, value, schema.is_some_and(|schema| schema.embedded_resource))
+    fn prune_value(&mut self, schema: Option<&Structural>, value: &Value) -> Option<Value> {
+        self.prune(schema, value, schema.is_some_and(|schema| schema.embedded_resource))
     }
 
     /// Value whose unknown members stay. Known ones are pruned by their own schema.
     ///
     /// Upstream: apiserver/schema/pruning.skipPrune
-    fn preserved(&mut self, schema: Option<&Structural>, value: &Value, is_resource: bool) -> Option<Value> {
+    fn skip_prune(&mut self, schema: Option<&Structural>, value: &Value, is_resource: bool) -> Option<Value> {
         let schema = schema?;
         match value {
             Value::Map(map) => {
                 let pruned = map.replaced(|key, value| {
-                    if is_resource && META.contains(&key) {
+                    if is_resource && META_FIELDS.contains(&key) {
                         return None;
                     }
-                    self.below(key, declared(Some(schema), key)?, value)
+                    self.prune_member(key, member_schema(Some(schema), key)?, value)
                 });
                 pruned.map(Value::Map)
             }
@@ -111,10 +116,11 @@ impl Pruner {
                 let items = schema.items.as_deref();
                 let is_resource = items.is_some_and(|items| items.embedded_resource);
 
-                let mut at = 0;
+                let mut index = 0;
                 let pruned = list.replaced(|item| {
-                    at += 1;
-                    self.at(at - 1, |pruner| pruner.preserved(items, item, is_resource))
+                    let pruned = self.prune_item(index, |pruner| pruner.skip_prune(items, item, is_resource));
+                    index += 1;
+                    pruned
                 });
                 pruned.map(Value::List)
             }
@@ -122,7 +128,7 @@ impl Pruner {
         }
     }
 
-    fn below(&mut self, key: &str, schema: Option<&Structural>, value: &Value) -> Option<Value> {
+    fn prune_member(&mut self, key: &str, schema: Option<&Structural>, value: &Value) -> Option<Value> {
         if is_scalar(value) {
             return None;
         }
@@ -131,12 +137,16 @@ impl Pruner {
         if self.paths.is_some() {
             push_member(&mut self.path, key);
         }
-        let pruned = self.value(schema, value);
+        let pruned = self.prune_value(schema, value);
         self.path.truncate(length);
         pruned
     }
 
-    fn at(&mut self, index: usize, prune: impl FnOnce(&mut Pruner) -> Option<Value>) -> Option<Value> {
+    fn prune_item(
+        &mut self,
+        index: usize,
+        prune: impl FnOnce(&mut Pruner) -> Option<Value>,
+    ) -> Option<Value> {
         let length = self.path.len();
         if self.paths.is_some() {
             // Writing to a String cannot fail.
@@ -147,21 +157,25 @@ impl Pruner {
         pruned
     }
 
-    fn found_unknown(&mut self, key: &str) {
-        if self.size > PATHS_MAX || self.paths.is_none() || self.path.is_empty() && META.contains(&key) {
+    fn record_unknown(&mut self, key: &str) {
+        if self.size > PATHS_MAX {
             return;
         }
+        let Some(paths) = &mut self.paths else { return };
+        if self.path.is_empty() && META_FIELDS.contains(&key) {
+            return;
+        }
+
         let length = self.path.len();
         push_member(&mut self.path, key);
         self.size += self.path.len();
-        let path = self.path.clone();
+        paths.push(self.path.clone());
         self.path.truncate(length);
-        self.paths.get_or_insert_default().push(path);
     }
 }
 
 /// Schema of a member: `None` if the member is unknown, `Some(None)` if it may have any value.
-fn declared<'a>(schema: Option<&'a Structural>, key: &str) -> Option<Option<&'a Structural>> {
+fn member_schema<'a>(schema: Option<&'a Structural>, key: &str) -> Option<Option<&'a Structural>> {
     let schema = schema?;
     if let Some(property) = schema.property(key) {
         return Some(Some(property));

@@ -67,6 +67,7 @@ impl Pruner<'_> {
             Step::Member(name) => value.get(name),
             Step::Item => value.items_at(&[]).first(),
         });
-        Some(pruned.cloned().unwrap_or_default()).filter(|pruned| pruned != default)
+        let pruned = pruned.cloned().unwrap_or_default();
+        if pruned == *default { None } else { Some(pruned) }
     }
 }

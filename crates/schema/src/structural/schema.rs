@@ -50,7 +50,7 @@ pub struct Structural {
     pub(super) contains: Contains,
 }
 
-/// What a schema and those below it have, so that walks can skip the others.
+/// What a schema and those below it have, so that walks can skip subtrees without it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Contains {
     pub(super) defaults: bool,

@@ -8,9 +8,7 @@ use std::net::IpAddr;
 /// Upstream: net/mail.ParseAddress
 pub(super) fn is_address(text: &str) -> bool {
     let mut parser = Parser { rest: text };
-    parser
-        .addresses(true)
-        .is_some_and(|count| parser.skip_comments().is_some() && parser.rest.is_empty() && count == 1)
+    parser.addresses(true) == Some(1) && parser.skip_comments().is_some() && parser.rest.is_empty()
 }
 
 /// Each method returns `None` for malformed text.
@@ -30,25 +28,30 @@ impl<'a> Parser<'a> {
             }
             return Some(1);
         }
+
         if !self.rest.starts_with('<') {
             self.phrase()?;
         }
         self.skip_space();
+
         if allows_group && self.consume(':') {
             return self.group();
         }
-        self.consume('<').then_some(())?;
+
+        self.expect('<')?;
         self.address()?;
-        self.consume('>').then_some(1)
+        self.expect('>')?;
+        Some(1)
     }
 
     fn group(&mut self) -> Option<usize> {
         self.skip_space();
-        let mut count = 0;
         if self.consume(';') {
             self.skip_comments()?;
-            return Some(count);
+            return Some(0);
         }
+
+        let mut count = 0;
         loop {
             count += self.addresses(false)?;
             self.skip_comments()?;
@@ -56,7 +59,7 @@ impl<'a> Parser<'a> {
                 self.skip_comments()?;
                 return Some(count);
             }
-            self.consume(',').then_some(())?;
+            self.expect(',')?;
         }
     }
 
@@ -69,13 +72,15 @@ impl<'a> Parser<'a> {
         } else {
             parser.atom(true)?;
         }
-        parser.consume('@').then_some(())?;
+
+        parser.expect('@')?;
         parser.skip_space();
         if parser.consume('[') {
             parser.literal_address()?;
         } else {
             parser.atom(true)?;
         }
+
         *self = parser;
         Some(())
     }
@@ -88,36 +93,40 @@ impl<'a> Parser<'a> {
                 self.skip_comments()?;
             }
             self.skip_space();
-            let found = match self.rest.as_bytes().first() {
-                None => break,
-                Some(b'"') => self.quoted().map(|_| ()),
-                Some(_) => self.atom(false).filter(|word| !has_unknown_charset(word)).map(|_| ()),
+            let is_word = match self.rest.as_bytes().first() {
+                None => false,
+                Some(b'"') => self.quoted().is_some(),
+                Some(_) => self.atom(false).is_some_and(|word| !has_unknown_charset(word)),
             };
-            if found.is_none() {
+            if !is_word {
                 break;
             }
             words += 1;
         }
-        (words > 0 || self.rest.is_empty()).then_some(())
+
+        if words > 0 || self.rest.is_empty() { Some(()) } else { None }
     }
 
     /// Quoted text; its length in characters.
     fn quoted(&mut self) -> Option<usize> {
         let mut escaped = false;
         let mut length = 0;
-        for (at, letter) in self.rest.char_indices().skip(1) {
-            match letter {
-                letter if escaped => {
-                    (is_visible(letter) || matches!(letter, ' ' | '\t')).then_some(())?;
-                    (escaped, length) = (false, length + 1);
+        for (offset, character) in self.rest.char_indices().skip(1) {
+            if !is_visible(character) && !matches!(character, ' ' | '\t') {
+                return None;
+            }
+
+            match character {
+                _ if escaped => {
+                    escaped = false;
+                    length += 1;
                 }
                 '"' => {
-                    self.rest = &self.rest[at + 1..];
+                    self.rest = &self.rest[offset + 1..];
                     return Some(length);
                 }
                 '\\' => escaped = true,
-                letter if is_visible(letter) || matches!(letter, ' ' | '\t') => length += 1,
-                _ => return None,
+                _ => length += 1,
             }
         }
         None
@@ -125,15 +134,16 @@ impl<'a> Parser<'a> {
 
     /// Word of letters and dots. `strict` is whether dots must separate something.
     fn atom(&mut self, strict: bool) -> Option<&'a str> {
-        let is_part = |letter: char| is_visible(letter) && !"()<>[]:;@\\,\"".contains(letter);
-        let end = self.rest.find(|letter| !is_part(letter)).unwrap_or(self.rest.len());
+        let is_atom_text = |character: char| is_visible(character) && !"()<>[]:;@\\,\"".contains(character);
+        let end = self.rest.find(|character| !is_atom_text(character)).unwrap_or(self.rest.len());
         let (atom, rest) = self.rest.split_at(end);
         if atom.is_empty() {
             return None;
         }
+
         self.rest = rest;
         let has_odd_dot = atom.starts_with('.') || atom.ends_with('.') || atom.contains("..");
-        (!strict || !has_odd_dot).then_some(atom)
+        if strict && has_odd_dot { None } else { Some(atom) }
     }
 
     /// `IPv6:::1]` or `1.2.3.4]`.
@@ -153,8 +163,8 @@ impl<'a> Parser<'a> {
     fn comment(&mut self) -> Option<()> {
         let mut depth = 1;
         let mut escaped = false;
-        for (at, letter) in self.rest.char_indices() {
-            match letter {
+        for (offset, character) in self.rest.char_indices() {
+            match character {
                 _ if escaped => escaped = false,
                 '\\' => escaped = true,
                 '(' => depth += 1,
@@ -162,7 +172,7 @@ impl<'a> Parser<'a> {
                 _ => {}
             }
             if depth == 0 {
-                self.rest = &self.rest[at + 1..];
+                self.rest = &self.rest[offset + 1..];
                 return Some(());
             }
         }
@@ -182,15 +192,20 @@ impl<'a> Parser<'a> {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
     }
 
-    fn consume(&mut self, letter: char) -> bool {
-        let behind = self.rest.strip_prefix(letter);
-        self.rest = behind.unwrap_or(self.rest);
-        behind.is_some()
+    /// Skips `character`, and returns whether it was next.
+    fn consume(&mut self, character: char) -> bool {
+        self.expect(character).is_some()
+    }
+
+    /// Skips `character`, which must be next.
+    fn expect(&mut self, character: char) -> Option<()> {
+        self.rest = self.rest.strip_prefix(character)?;
+        Some(())
     }
 }
 
-fn is_visible(letter: char) -> bool {
-    matches!(letter, '!'..='~') || !letter.is_ascii()
+fn is_visible(character: char) -> bool {
+    matches!(character, '!'..='~') || !character.is_ascii()
 }
 
 /// Whether a word is encoded (RFC 2047) in a character set that Go cannot read.
@@ -224,6 +239,7 @@ mod tests {
         ] {
             assert!(is_address(text), "{text:?}");
         }
+
         for text in [
             "",
             "a",

@@ -75,6 +75,7 @@ impl Format {
         if name.is_empty() {
             return None;
         }
+
         Some(match name.replace('-', "").as_str() {
             "bsonobjectid" => Format::BsonObjectId,
             "byte" => Format::Byte,
@@ -216,12 +217,12 @@ mod tests {
             ),
             ("uuid5", &["a8098c1a-f86e-51da-ad1a-00112444be1e"], &[uuid]),
         ] {
-            let found = Format::parse(format).unwrap_or_else(|| panic!("{format}"));
+            let parsed = Format::parse(format).unwrap_or_else(|| panic!("{format}"));
             for text in valid {
-                assert!(found.accepts(text), "{format} should accept {text:?}");
+                assert!(parsed.accepts(text), "{format} should accept {text:?}");
             }
             for text in invalid {
-                assert!(!found.accepts(text), "{format} should not accept {text:?}");
+                assert!(!parsed.accepts(text), "{format} should not accept {text:?}");
             }
         }
     }

@@ -40,6 +40,7 @@ pub(super) fn is_isbn10(text: &str) -> bool {
     if digits.len() != 9 || !digits.iter().all(u8::is_ascii_digit) {
         return false;
     }
+
     let sum: u32 = (1..).zip(digits).map(|(factor, digit)| factor * u32::from(digit - b'0')).sum();
     (sum + 10 * last).is_multiple_of(11)
 }
@@ -47,12 +48,11 @@ pub(super) fn is_isbn10(text: &str) -> bool {
 /// Upstream: govalidator.IsISBN
 pub(super) fn is_isbn13(text: &str) -> bool {
     let text = compact(text);
+    if text.len() != 13 || !text.iter().all(u8::is_ascii_digit) {
+        return false;
+    }
+
     let factors = [1, 3].into_iter().cycle();
-    text.len() == 13
-        && text.iter().all(u8::is_ascii_digit)
-        && factors
-            .zip(&text)
-            .map(|(factor, digit)| factor * u32::from(digit - b'0'))
-            .sum::<u32>()
-            .is_multiple_of(10)
+    let sum: u32 = factors.zip(&text).map(|(factor, digit)| factor * u32::from(digit - b'0')).sum();
+    sum.is_multiple_of(10)
 }

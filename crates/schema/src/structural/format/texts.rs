@@ -30,12 +30,14 @@ pub(super) fn is_hostname(text: &str) -> bool {
     if text.len() > 255 || text.split('.').any(|label| label.len() > 63) {
         return false;
     }
+
     let is_plain = |text: &str| matches(&HOST_CHARACTERS, text);
     let Some((labels, last)) = text.rsplit_once('.') else {
         let Some(first) = text.chars().next() else { return false };
         let (first, rest) = text.split_at(first.len_utf8());
         return is_plain(first) && is_plain(rest.strip_prefix('-').unwrap_or(rest));
     };
+
     let is_label = |label: &str| {
         !label.is_empty()
             && !label.starts_with('-')
@@ -52,7 +54,9 @@ pub(super) fn is_mac(text: &str) -> bool {
         [_, _, _, _, b'.', ..] => (b'.', 4),
         digits => return matches!(digits.len(), 12 | 16 | 40) && digits.iter().all(u8::is_ascii_hexdigit),
     };
+
     let mut groups = text.split(char::from(separator));
     let is_group = |group: &str| group.len() == digits && group.bytes().all(|byte| byte.is_ascii_hexdigit());
-    matches!((groups.clone().count() * digits) / 2, 6 | 8 | 20) && groups.all(is_group)
+    let byte_count = groups.clone().count() * digits / 2;
+    matches!(byte_count, 6 | 8 | 20) && groups.all(is_group)
 }

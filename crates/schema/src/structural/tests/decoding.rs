@@ -11,6 +11,7 @@ use std::sync::Arc;
 fn check_pruned(properties: &str, object: &str, pruned: &str, unknown: &[&str]) {
     let mut object = json(object);
     let mut paths = Vec::new();
+
     prune(&schema(properties), &mut object, Some(&mut paths));
     assert_eq!(object, json(pruned));
     assert_eq!(paths, unknown);
@@ -19,9 +20,11 @@ fn check_pruned(properties: &str, object: &str, pruned: &str, unknown: &[&str]) 
 #[test]
 fn unknown_members_are_pruned() {
     check_pruned(
-        r#""s":{"type":"object","properties":{"a":{"type":"integer"}}},"m":{"type":"object","additionalProperties":true},
+        r#""s":{"type":"object","properties":{"a":{"type":"integer"}}},
+            "m":{"type":"object","additionalProperties":true},
             "l":{"type":"array","items":{"type":"object","properties":{"a":{"type":"integer"}}}}"#,
-        r#"{"apiVersion":"v1","metadata":{"x":1},"s":{"a":1,"b":2},"m":{"k":{"x":1},"l":1},"l":[{"a":1},{"c":1}],"z":1}"#,
+        r#"{"apiVersion":"v1","metadata":{"x":1},"s":{"a":1,"b":2},"m":{"k":{"x":1},"l":1},
+            "l":[{"a":1},{"c":1}],"z":1}"#,
         r#"{"apiVersion":"v1","metadata":{"x":1},"s":{"a":1},"m":{"k":{},"l":1},"l":[{"a":1},{}]}"#,
         &["l[1].c", "m.k.x", "s.b", "z"],
     );
@@ -40,6 +43,7 @@ fn preserved_members_stay_whole() {
         r#"{"p":{"u":{"v":[{"w":1}]},"d":{"a":1}},"l":[{"u":1,"d":{}}]}"#,
         &["l[0].d.b", "p.d.b"],
     );
+
     check_pruned(
         r#""l":{"type":"array","x-kubernetes-preserve-unknown-fields":true,
             "items":{"type":"object","properties":{"a":{"type":"integer"}}}}"#,
@@ -66,8 +70,10 @@ fn nulls_are_kept_defaulted_or_removed() {
         "m":{"type":"object","additionalProperties":{"type":"string"}}"#;
     let mut object = json(r#"{"a":null,"b":null,"c":null,"l":[null],"m":{"k":null},"u":null}"#);
     let schema = schema(properties);
+
     prune(&schema, &mut object, None);
     assert_eq!(object, json(r#"{"a":null,"b":null,"l":[null],"m":{}}"#));
+
     set_defaults(&schema, &mut object).unwrap();
     assert_eq!(object, json(r#"{"a":null,"b":"x","l":[null],"m":{}}"#));
 }
@@ -85,6 +91,7 @@ fn defaults_need_their_parent() {
         set_defaults(&schema, &mut object).unwrap();
         String::from_utf8(to_json(&object)).unwrap()
     };
+
     assert_eq!(defaulted("{}"), r#"{"d":{"x":{"y":3,"z":1}}}"#);
     assert_eq!(
         defaulted(r#"{"d":{"x":{"y":9}},"s":{"b":5},"l":[{},{"a":1}]}"#),
@@ -97,6 +104,7 @@ fn unchanged_objects_are_not_copied() {
     let schema = schema(r#""a":{"type":"object","properties":{"b":{"type":"integer","default":1}}}"#);
     let object = json(r#"{"a":{"b":2}}"#);
     let mut same = object.clone();
+
     prune(&schema, &mut same, None);
     set_defaults(&schema, &mut same).unwrap();
     assert!(same.as_map().unwrap().shares(object.as_map().unwrap()));
@@ -122,6 +130,7 @@ fn metadata_of_embedded_objects_gets_its_type() {
             coerce_embedded_metadata(&schema, &mut object, &metadata_type, malformed, Some(&mut unknown));
         (outcome.map_err(|error| error.to_string()), String::from_utf8(to_json(&object)).unwrap(), unknown)
     };
+
     let (outcome, object, unknown) = coerce(
         r#"{"l":[{"kind":"A","metadata":{"name":"a","foo":1,"labels":{"b":"c"}},"spec":{}}]}"#,
         MalformedMetadata::Reject,
@@ -134,6 +143,7 @@ fn metadata_of_embedded_objects_gets_its_type() {
     let (outcome, object, _) = coerce(malformed, MalformedMetadata::Reject);
     assert_eq!(outcome, Err("l[0].kind: Invalid value: 1: must be a string".to_owned()));
     assert_eq!(object, malformed);
+
     let (outcome, object, _) = coerce(malformed, MalformedMetadata::Drop);
     assert_eq!((outcome, object.as_str()), (Ok(()), r#"{"l":[{"metadata":{"labels":{"b":"c"}}}]}"#));
 }

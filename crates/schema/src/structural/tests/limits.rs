@@ -1,4 +1,4 @@
-//! Schemas and objects that are made to take long, or to need much memory.
+//! Schemas and objects that would take long, or need much memory, without limits.
 
 use super::{compile, errors, json, schema};
 use crate::structural::{Scope, Structural, prune, set_defaults};
@@ -13,26 +13,30 @@ fn too_many_checks_stop_validation() {
         alternatives.join(",")
     ));
     let list: Value = (0..50_000).map(|_| Value::Int(9_999)).collect();
-    let found = errors(&schema, &Value::from([("a", list)]), None, Scope::Object);
-    assert_eq!(found.len(), 1);
-    assert!(found[0].starts_with("<nil>: Internal error: validation stopped after"), "{found:?}");
+
+    let messages = errors(&schema, &Value::from([("a", list)]), None, Scope::Object);
+    assert_eq!(messages.len(), 1);
+    assert!(messages[0].starts_with("<nil>: Internal error: validation stopped after"), "{messages:?}");
 }
 
 #[test]
 fn defaults_of_many_objects_are_rejected() {
     let long = "x".repeat(1_000);
     let schema = schema(&format!(
-        r#""a":{{"type":"array","items":{{"type":"object","properties":{{"b":{{"type":"string","default":"{long}"}}}}}}}}"#
+        r#""a":{{"type":"array","items":{{"type":"object",
+            "properties":{{"b":{{"type":"string","default":"{long}"}}}}}}}}"#
     ));
     let list = |length| Value::from([("a", (0..length).map(|_| Value::map()).collect::<Value>())]);
     let mut few = list(10);
     let mut many = list(100_000);
+
     assert!(set_defaults(&schema, &mut few).is_ok());
     assert!(set_defaults(&schema, &mut many).is_err());
     assert_eq!(many, list(100_000));
-    let found = errors(&schema, &many, None, Scope::Object);
-    assert_eq!(found.len(), 1);
-    assert!(found[0].contains("default values would make the object larger"), "{found:?}");
+
+    let messages = errors(&schema, &many, None, Scope::Object);
+    assert_eq!(messages.len(), 1);
+    assert!(messages[0].contains("default values would make the object larger"), "{messages:?}");
 }
 
 #[test]
@@ -40,7 +44,10 @@ fn defaults_that_double_on_each_level_meet_the_limit() {
     let doubling = |levels: usize| {
         let innermost = r#""z":{"type":"string","default":"x"}"#.to_owned();
         schema(&(0..levels).fold(innermost, |inner, _| {
-            format!(r#""a":{{"type":"array","default":[{{}},{{}}],"items":{{"type":"object","properties":{{{inner}}}}}}}"#)
+            format!(
+                r#""a":{{"type":"array","default":[{{}},{{}}],
+                "items":{{"type":"object","properties":{{{inner}}}}}}}"#
+            )
         }))
     };
 
@@ -58,7 +65,8 @@ fn defaults_that_double_on_each_level_meet_the_limit() {
 fn names_of_defaults_count_for_their_size() {
     let name = "k".repeat(100_000);
     let schema = schema(&format!(
-        r#""a":{{"type":"array","items":{{"type":"object","properties":{{"{name}":{{"type":"integer","default":1}}}}}}}}"#
+        r#""a":{{"type":"array","items":{{"type":"object",
+            "properties":{{"{name}":{{"type":"integer","default":1}}}}}}}}"#
     ));
     let mut object = Value::from([("a", (0..1_000).map(|_| Value::map()).collect::<Value>())]);
     assert!(set_defaults(&schema, &mut object).is_err());
@@ -70,13 +78,14 @@ fn patterns_and_required_names_count_as_checks() {
     let items = vec![r#"{"b":1}"#; 5_000].join(",");
     let pattern = "a{1000}".repeat(3_000);
     let texts = vec![r#""""#; 100_000].join(",");
+
     for (items_schema, items) in [
         (format!(r#"{{"type":"object","required":[{required}]}}"#), items),
         (format!(r#"{{"type":"string","pattern":"|{pattern}"}}"#), texts),
     ] {
         let schema = schema(&format!(r#""a":{{"type":"array","items":{items_schema}}}"#));
-        let found = errors(&schema, &json(&format!(r#"{{"a":[{items}]}}"#)), None, Scope::Object);
-        assert!(found[0].starts_with("<nil>: Internal error: validation stopped after"), "{found:?}");
+        let messages = errors(&schema, &json(&format!(r#"{{"a":[{items}]}}"#)), None, Scope::Object);
+        assert!(messages[0].starts_with("<nil>: Internal error: validation stopped after"), "{messages:?}");
     }
 }
 
@@ -95,6 +104,7 @@ fn unknown_members_of_deep_objects_have_limited_paths() {
     for number in 0..1_000 {
         *object.entry_at(&[&format!("{key}{number}")]).unwrap() = Value::Int(1);
     }
+
     let mut unknown = Vec::new();
     prune(&schema, &mut object, Some(&mut unknown));
     assert_eq!((object, unknown.len()), (Value::map(), 84));
@@ -110,9 +120,10 @@ fn deep_updates_take_linear_time() {
             schema = format!(r#"{{"type":"object","maxProperties":1,"properties":{{"a":{schema}}}}}"#);
             object = format!(r#"{{"a":{object},"b":1}}"#);
         }
+
         let schema = Structural::compile(&json(&schema)).unwrap();
-        let found = errors(&schema, &json(&object), Some(&json(&object)), Scope::Object);
-        assert_eq!(found.len(), 900);
+        let messages = errors(&schema, &json(&object), Some(&json(&object)), Scope::Object);
+        assert_eq!(messages.len(), 900);
     };
     std::thread::Builder::new().stack_size(STACK_SIZE).spawn(work).unwrap().join().unwrap();
 }
@@ -136,5 +147,6 @@ fn patterns_are_shared() {
         let constraints = schema.property(name).and_then(|schema| schema.constraints.as_ref()).unwrap();
         std::sync::Arc::as_ptr(constraints.pattern.as_ref().unwrap())
     };
+
     assert_eq!(pattern("a"), pattern("b"));
 }

@@ -29,20 +29,21 @@ pub(super) fn errors(schema: &Structural, object: &Value, old: Option<&Value>, s
     let ty = Struct::new("Tab", "v1.Tab", "com.example.v1.Tab", false);
     let object = FieldValue::root(object, &ty);
     let old = old.map(|old| FieldValue::root(old, &ty));
+
     let mut errors = ErrorList::new();
     validate(schema, &object, old.as_ref(), scope, &mut errors);
     errors.iter().map(ToString::to_string).collect()
 }
 
-/// Compares the errors of a new object with `wanted`.
+/// Compares the errors of a new object with `expected`.
 #[track_caller]
-pub(super) fn check(properties: &str, object: &str, wanted: &[&str]) {
-    assert_eq!(errors(&schema(properties), &json(object), None, Scope::Object), wanted, "{object}");
+pub(super) fn check(properties: &str, object: &str, expected: &[&str]) {
+    assert_eq!(errors(&schema(properties), &json(object), None, Scope::Object), expected, "{object}");
 }
 
-/// Compares the errors of an update from `old` to `object` with `wanted`.
+/// Compares the errors of an update from `old` to `object` with `expected`.
 #[track_caller]
-pub(super) fn check_update(properties: &str, old: &str, object: &str, wanted: &[&str]) {
-    let found = errors(&schema(properties), &json(object), Some(&json(old)), Scope::Object);
-    assert_eq!(found, wanted, "{old} {object}");
+pub(super) fn check_update(properties: &str, old: &str, object: &str, expected: &[&str]) {
+    let actual = errors(&schema(properties), &json(object), Some(&json(old)), Scope::Object);
+    assert_eq!(actual, expected, "{old} {object}");
 }

@@ -99,12 +99,14 @@ fn status_update_only_validates_changes_of_status() {
         r#""spec":{"type":"object","properties":{"a":{"type":"integer"}},"required":["b"]},
             "status":{"type":"object","properties":{"p":{"type":"string","enum":["x"]},"q":{"type":"integer"}}}"#,
     );
-    let found = |old: &str, object: &str| errors(&schema, &json(object), Some(&json(old)), Scope::Status);
+    let status_errors =
+        |old: &str, object: &str| errors(&schema, &json(object), Some(&json(old)), Scope::Status);
     let old = r#"{"spec":{"a":"no"},"status":{"p":"y"}}"#;
-    assert_eq!(found(old, r#"{"spec":{"a":"no"},"status":{"p":"y","q":1}}"#), [""; 0]);
+
+    assert_eq!(status_errors(old, r#"{"spec":{"a":"no"},"status":{"p":"y","q":1}}"#), [""; 0]);
     assert_eq!(
-        found(old, r#"{"spec":{"a":"no"},"status":{"p":"y","q":"s"}}"#),
+        status_errors(old, r#"{"spec":{"a":"no"},"status":{"p":"y","q":"s"}}"#),
         [r#"status.q: Invalid value: "string": q in body must be of type integer: "string""#]
     );
-    assert_eq!(found(old, "{}"), [""; 0]);
+    assert_eq!(status_errors(old, "{}"), [""; 0]);
 }

@@ -18,6 +18,7 @@ fn types() {
             r#"f: Invalid value: "array": f in body must be of type object: "array""#,
         ],
     );
+
     check(r#""a":{"type":"integer"},"b":{"type":"number"}"#, r#"{"a":2.0,"b":3}"#, &[]);
 }
 
@@ -64,6 +65,7 @@ fn numbers() {
             "f: Invalid value: 3e+07: f in body should be less than or equal to 1.0000005e+06",
         ],
     );
+
     check(
         r#""a":{"type":"integer","maximum":1.5}"#,
         r#"{"a":2}"#,
@@ -94,7 +96,8 @@ fn texts() {
 #[test]
 fn enums() {
     check(
-        r#""a":{"type":"string","enum":["b","a"]},"b":{"type":"integer","enum":[1,2]},"c":{"type":"number","enum":[1]}"#,
+        r#""a":{"type":"string","enum":["b","a"]},"b":{"type":"integer","enum":[1,2]},
+            "c":{"type":"number","enum":[1]}"#,
         r#"{"a":"c","b":3,"c":1.0}"#,
         &[
             r#"a: Unsupported value: "c": supported values: "b", "a""#,
@@ -122,6 +125,7 @@ fn sizes_and_members() {
             r#"f: Invalid value: "k": f.k in body is a forbidden property"#,
         ],
     );
+
     let schema = compile(r#"{"type":"object","maxProperties":1,"required":["spec"]}"#);
     assert_eq!(
         errors(&schema, &json(r#"{"a":1,"b":1}"#), None, Scope::Object),
@@ -131,17 +135,19 @@ fn sizes_and_members() {
 
 #[test]
 fn alternatives() {
-    let general = |text: &str| format!(r#"<nil>: Invalid value: "": {text}"#);
+    let error_without_path = |text: &str| format!(r#"<nil>: Invalid value: "": {text}"#);
     check(
-        r#""a":{"type":"integer","allOf":[{"minimum":1},{"maximum":3}]},"b":{"type":"integer","allOf":[{"minimum":9}]}"#,
+        r#""a":{"type":"integer","allOf":[{"minimum":1},{"maximum":3}]},
+            "b":{"type":"integer","allOf":[{"minimum":9}]}"#,
         r#"{"a":4,"b":1}"#,
         &[
             "a: Invalid value: 4: a in body should be less than or equal to 3",
-            &general(r#""a" must validate all the schemas (allOf)"#),
+            &error_without_path(r#""a" must validate all the schemas (allOf)"#),
             "b: Invalid value: 1: b in body should be greater than or equal to 9",
-            &general(r#""b" must validate all the schemas (allOf). None validated"#),
+            &error_without_path(r#""b" must validate all the schemas (allOf). None validated"#),
         ],
     );
+
     let one_required = |keyword: &str| {
         format!(
             r#""a":{{"type":"object","properties":{{"x":{{"type":"string"}},"y":{{"type":"string"}}}},
@@ -151,18 +157,22 @@ fn alternatives() {
     check(
         &one_required("anyOf"),
         r#"{"a":{}}"#,
-        &[&general(r#""a" must validate at least one schema (anyOf)"#), "a.x: Required value"],
+        &[&error_without_path(r#""a" must validate at least one schema (anyOf)"#), "a.x: Required value"],
     );
+
     check(&one_required("oneOf"), r#"{"a":{"y":"1"}}"#, &[]);
     check(
         &one_required("oneOf"),
         r#"{"a":{"x":"1","y":"2"}}"#,
-        &[&general(r#""a" must validate one and only one schema (oneOf). Found 2 valid alternatives"#)],
+        &[&error_without_path(
+            r#""a" must validate one and only one schema (oneOf). Found 2 valid alternatives"#,
+        )],
     );
+
     check(
         r#""a":{"type":"string","not":{"enum":["x"]}}"#,
         r#"{"a":"x"}"#,
-        &[&general(r#""a" must not validate the schema (not)"#)],
+        &[&error_without_path(r#""a" must not validate the schema (not)"#)],
     );
 }
 
@@ -189,7 +199,8 @@ fn duplicates_in_sets_and_maps() {
             "b":{{"type":"object","additionalProperties":{{"type":"array","x-kubernetes-list-type":"set",
                 "items":{{"type":"object","x-kubernetes-map-type":"atomic"}}}}}},
             "c":{{"type":"array","items":{item},"x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["n"]}},
-            "d":{{"type":"array","items":{item},"x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["n","v"]}}"#
+            "d":{{"type":"array","items":{item},"x-kubernetes-list-type":"map",
+            "x-kubernetes-list-map-keys":["n","v"]}}"#
         ),
         r#"{"a":["x","y","x","x"],"b":{"k":[{"p":1,"q":2},{"q":2,"p":1}]},
             "c":[{"n":"x"},{"v":1},{"n":"x","v":2},{"v":2}],"d":[{"n":"x","v":1},{"n":"x","v":2},{"n":"x","v":1}]}"#,
@@ -205,7 +216,8 @@ fn duplicates_in_sets_and_maps() {
 
 #[test]
 fn embedded_objects() {
-    let schema = r#""r":{"type":"object","x-kubernetes-embedded-resource":true,"x-kubernetes-preserve-unknown-fields":true}"#;
+    let schema = r#""r":{"type":"object","x-kubernetes-embedded-resource":true,
+        "x-kubernetes-preserve-unknown-fields":true}"#;
     check(schema, r#"{"r":{"apiVersion":"a/v1","kind":"A","metadata":{}}}"#, &[]);
     check(
         schema,

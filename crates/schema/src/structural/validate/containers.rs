@@ -12,7 +12,7 @@ const NAMES_PER_CHECK: usize = 2;
 
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.schemaSliceValidator.Validate
-    pub(super) fn list(
+    pub(super) fn validate_list(
         &mut self,
         schema: &Structural,
         list: &'a List,
@@ -27,22 +27,23 @@ impl<'a> Validator<'a> {
                     return;
                 }
                 let old = old.as_ref().and_then(|old| old.get(item));
-                outcome.merge(self.value(items, item, old, &Path::Index(path, index)));
+                outcome.merge(self.validate(items, item, old, &Path::Index(path, index)));
             }
         }
+
         let Some(constraints) = schema.constraints.as_deref() else { return };
         let length = length(list.len());
-        if let Some(least) = constraints.min_items.filter(|least| length < *least) {
-            let detail = format!("{path} in body should have at least {least} items");
+        if let Some(min) = constraints.min_items.filter(|min| length < *min) {
+            let detail = format!("{path} in body should have at least {min} items");
             self.error(outcome, FieldErrorKind::Invalid, path, Some(length.to_string()), detail);
         }
-        if let Some(most) = constraints.max_items.filter(|most| length > *most) {
-            self.too_many(outcome, path, length, most);
+        if let Some(max) = constraints.max_items.filter(|max| length > *max) {
+            self.too_many(outcome, path, length, max);
         }
     }
 
     /// Upstream: validation/validate.objectValidator.Validate
-    pub(super) fn map(
+    pub(super) fn validate_object(
         &mut self,
         schema: &Structural,
         map: &'a Map,
@@ -55,37 +56,42 @@ impl<'a> Validator<'a> {
 
         if let Some(constraints) = schema.constraints.as_deref() {
             let length = length(map.len());
-            if let Some(least) = constraints.min_properties.filter(|least| length < *least) {
-                let detail = format!("{path} in body should have at least {least} properties");
+            if let Some(min) = constraints.min_properties.filter(|min| length < *min) {
+                let detail = format!("{path} in body should have at least {min} properties");
                 self.error(outcome, FieldErrorKind::Invalid, path, Some(length.to_string()), detail);
             }
-            if let Some(most) = constraints.max_properties.filter(|most| length > *most) {
-                self.too_many(outcome, path, length, most);
+            if let Some(max) = constraints.max_properties.filter(|max| length > *max) {
+                self.too_many(outcome, path, length, max);
             }
         }
+
         if let Some(additional) = &schema.additional_properties {
             for (key, value) in map.iter().filter(|(key, _)| schema.property(key).is_none()) {
+                if self.has_stopped() {
+                    return;
+                }
                 match additional {
-                    _ if self.has_stopped() => return,
                     AdditionalProperties::None => {
                         let detail = format!("{path}.{key} in body is a forbidden property");
                         self.error(outcome, FieldErrorKind::Invalid, path, Some(go_quote(key)), detail);
                     }
-                    AdditionalProperties::Schema(schema_of_values) => {
+                    AdditionalProperties::Schema(value_schema) => {
                         let old = old.and_then(|old| old.get(key));
-                        outcome.merge(self.value(schema_of_values, value, old, &Path::Key(path, key)));
+                        outcome.merge(self.validate(value_schema, value, old, &Path::Key(path, key)));
                     }
                     AdditionalProperties::Any => {}
                 }
             }
         }
+
         for (key, value) in map.iter() {
             let Some(property) = schema.property(key) else { continue };
-            // Both objects have been converted to the same type, so changes of it cannot be seen.
-            let is_type = matches!(path, Path::Root) && matches!(key.as_str(), "kind" | "apiVersion");
-            let old = if is_type { None } else { old.and_then(|old| old.get(key)) };
-            outcome.merge(self.value(property, value, old, &Path::Member(path, key)));
+            // Both objects were converted to the same version, so a change of these two cannot be seen.
+            let is_type_meta = matches!(path, Path::Root) && matches!(key.as_str(), "kind" | "apiVersion");
+            let old = if is_type_meta { None } else { old.and_then(|old| old.get(key)) };
+            outcome.merge(self.validate(property, value, old, &Path::Member(path, key)));
         }
+
         for name in required.iter().filter(|name| !map.contains_key(name)) {
             if self.has_stopped() {
                 return;
@@ -94,10 +100,10 @@ impl<'a> Validator<'a> {
         }
     }
 
-    fn too_many(&mut self, outcome: &mut Outcome, path: &Path<'_>, length: i64, most: i64) {
-        let items = if most == 1 { "item" } else { "items" };
-        let detail = match most {
-            0.. => format!("must have at most {most} {items}"),
+    fn too_many(&mut self, outcome: &mut Outcome, path: &Path<'_>, length: i64, max: i64) {
+        let items = if max == 1 { "item" } else { "items" };
+        let detail = match max {
+            0.. => format!("must have at most {max} {items}"),
             _ => "has too many items".to_owned(),
         };
         self.error(outcome, FieldErrorKind::TooMany, path, Some(length.to_string()), detail);

@@ -21,8 +21,8 @@ use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, Value};
 use std::collections::HashSet;
 
-/// Values that are compared with a schema; a value counts for each schema that applies to it. Long texts count several
-/// times. Real objects need less than a thousandth.
+/// Limit of checks, each of which compares one value with one schema. Long texts count several times. Real objects
+/// need less than a thousandth.
 const CHECKS_MAX: u64 = 20_000_000;
 
 /// Checks that take as long as making an error.
@@ -55,7 +55,8 @@ pub fn validate_values(
             let (Some(status), Some(schema)) = (object.get("status"), schema.property("status")) else {
                 return;
             };
-            run(schema, status, old.and_then(|old| old.get("status")), &|| "status".to_owned(), None, errors);
+            let old_status = old.and_then(|old| old.get("status"));
+            run(schema, status, old_status, &|| "status".to_owned(), None, errors);
         }
     }
 }
@@ -89,36 +90,40 @@ fn run(
     value: &Value,
     old: Option<&Value>,
     prefix: &dyn Fn() -> String,
-    of_defaults: Option<&mut Checks>,
+    shared_checks: Option<&mut Checks>,
     errors: &mut ErrorList,
 ) {
     let mut validator = Validator {
         prefix,
-        of_default: of_defaults.is_some(),
-        checks_left: of_defaults.as_ref().map_or(CHECKS_MAX, |checks| checks.0),
+        of_default: shared_checks.is_some(),
+        checks_left: shared_checks.as_ref().map_or(CHECKS_MAX, |checks| checks.0),
         bytes_left: ERROR_BYTES_MAX,
         changes: Changes::default(),
     };
-    let outcome = validator.value(schema, value, old, &Path::Root);
-    if let Some(checks) = of_defaults {
+    let outcome = validator.validate(schema, value, old, &Path::Root);
+    if let Some(checks) = shared_checks {
         checks.0 = validator.checks_left;
     }
-    let place = || Path::Root.below(&prefix());
+
+    let root_path = || Path::Root.below(&prefix());
     if validator.checks_left == 0 {
         let detail =
             format!("validation stopped after {CHECKS_MAX} checks; use a smaller object or a simpler schema");
-        return errors.push(FieldError::new(FieldErrorKind::Internal, place(), detail));
+        errors.push(FieldError::new(FieldErrorKind::Internal, root_path(), detail));
+        return;
     }
+
     if outcome.errors.is_empty() && !outcome.is_valid {
-        errors.push(FieldError::new(FieldErrorKind::Internal, place(), "the object has too many errors"));
+        errors.push(FieldError::new(FieldErrorKind::Internal, root_path(), "the object has too many errors"));
     }
+
     let mut seen = HashSet::new();
     let is_new = |error: &FieldError| seen.insert((error.path.clone(), error.detail.clone()));
     errors.extend(outcome.errors.into_iter().filter(is_new));
 }
 
 struct Validator<'a> {
-    /// Makes the path of the value that is validated. Messages do not contain it.
+    /// Returns the path of the value that is validated. Messages do not contain it.
     prefix: &'a dyn Fn() -> String,
     /// Whether the value is a default: kube-apiserver validates these with all formats, and without int-or-string.
     of_default: bool,
@@ -130,7 +135,7 @@ struct Validator<'a> {
 
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.SchemaValidator.Validate, apiserver/validation.ratchetingValueValidator.Validate
-    fn value(
+    fn validate(
         &mut self,
         schema: &Structural,
         value: &'a Value,
@@ -140,7 +145,9 @@ impl<'a> Validator<'a> {
         if !self.count(1) {
             return Outcome::default();
         }
-        let outcome = self.all_checks(schema, value, old, path);
+
+        let outcome = self.validate_keywords(schema, value, old, path);
+        // Ratcheting: an update may keep an invalid value as it is.
         match old {
             Some(old) if !outcome.is_valid && self.changes.is_unchanged(schema, value, old) => {
                 Outcome { matches: outcome.matches, ..Outcome::default() }
@@ -149,7 +156,7 @@ impl<'a> Validator<'a> {
         }
     }
 
-    fn all_checks(
+    fn validate_keywords(
         &mut self,
         schema: &Structural,
         value: &'a Value,
@@ -158,42 +165,46 @@ impl<'a> Validator<'a> {
     ) -> Outcome {
         let constraints = schema.constraints.as_deref();
         let mut outcome = Outcome::default();
-        self.type_of(schema, value, path, &mut outcome);
+
+        self.validate_type(schema, value, path, &mut outcome);
         if value.is_null() {
             if let Some(constraints) = constraints {
-                self.allowed(constraints, value, path, &mut outcome);
+                self.validate_enum(constraints, value, path, &mut outcome);
             }
             return outcome;
         }
+
         if let Some(constraints) = constraints {
-            self.alternatives(constraints, value, path, &mut outcome);
+            self.validate_alternatives(constraints, value, path, &mut outcome);
         }
+
         // The sums are those of upstream, which counts validators that apply, some of them twice.
         outcome.matches += 4;
         match value.plain() {
             Value::String(text) => {
                 outcome.matches += 1;
                 if let Some(constraints) = constraints {
-                    self.text(constraints, text, path, &mut outcome);
+                    self.validate_string(constraints, text, path, &mut outcome);
                 }
             }
             Value::Int(_) | Value::Float(_) => {
                 outcome.matches += 2;
                 // Also without constraints: integers have a range.
-                self.number(schema, value, path, &mut outcome);
+                self.validate_number(schema, value, path, &mut outcome);
             }
             Value::List(list) => {
                 outcome.matches += 2;
-                self.list(schema, list, old, path, &mut outcome);
+                self.validate_list(schema, list, old, path, &mut outcome);
             }
             _ => {}
         }
+
         if let Some(constraints) = constraints {
-            self.allowed(constraints, value, path, &mut outcome);
+            self.validate_enum(constraints, value, path, &mut outcome);
         }
         if let Value::Map(map) = value {
             outcome.matches += 1;
-            self.map(schema, map, old, path, &mut outcome);
+            self.validate_object(schema, map, old, path, &mut outcome);
         }
         outcome
     }
@@ -208,7 +219,7 @@ impl<'a> Validator<'a> {
         self.checks_left == 0
     }
 
-    /// Adds an error at `path`. `value` is what the error shows.
+    /// Adds an error at `path`. `shown` is the value that the error shows.
     fn error(
         &mut self,
         outcome: &mut Outcome,
@@ -217,18 +228,19 @@ impl<'a> Validator<'a> {
         shown: Option<String>,
         detail: String,
     ) {
-        let place = path.below(&(self.prefix)());
-        self.push(outcome, FieldError { kind, path: place, shown, detail });
+        let field_path = path.below(&(self.prefix)());
+        self.push(outcome, FieldError { kind, path: field_path, shown, detail });
     }
 
     /// Adds an error without a path, as upstream does for alternatives.
-    fn general(&mut self, outcome: &mut Outcome, detail: String) {
-        let place = Path::Root.below(&(self.prefix)());
-        self.push(outcome, FieldError::invalid(place, &"".into(), detail));
+    fn error_without_path(&mut self, outcome: &mut Outcome, detail: String) {
+        let field_path = Path::Root.below(&(self.prefix)());
+        self.push(outcome, FieldError::invalid(field_path, &"".into(), detail));
     }
 
     fn push(&mut self, outcome: &mut Outcome, error: FieldError) {
         outcome.is_valid = false;
+
         let size = error_size(&error);
         // An error takes longer than a check.
         self.count(ERROR_CHECKS + (size / ERROR_BYTES_PER_CHECK) as u64);

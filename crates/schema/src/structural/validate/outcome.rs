@@ -9,8 +9,8 @@ pub(super) struct Outcome {
     pub(super) errors: Vec<FieldError>,
     /// Whether there was no error.
     pub(super) is_valid: bool,
-    /// Number of checks that applied. Of several alternatives that fail, the errors of the one with the highest number are
-    /// returned.
+    /// Number of checks that applied. Of several alternatives that fail, the errors of the one with the highest
+    /// number are returned.
     pub(super) matches: u64,
 }
 

@@ -20,8 +20,8 @@ impl fmt::Display for Path<'_> {
         match self {
             Path::Root => Ok(()),
             Path::Member(Path::Root, name) => f.write_str(name),
-            Path::Member(above, name) | Path::Key(above, name) => write!(f, "{above}.{name}"),
-            Path::Index(above, index) => write!(f, "{above}[{index}]"),
+            Path::Member(parent, name) | Path::Key(parent, name) => write!(f, "{parent}.{name}"),
+            Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
         }
     }
 }

@@ -18,7 +18,7 @@ const STEPS_PER_CHECK: u64 = 16;
 
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.typeValidator.Validate
-    pub(super) fn type_of(
+    pub(super) fn validate_type(
         &mut self,
         schema: &Structural,
         value: &Value,
@@ -29,7 +29,8 @@ impl<'a> Validator<'a> {
         let format = schema.constraints.as_deref().map_or("", |constraints| self.format(constraints));
         let has = |ty: SchemaType| types.contains(&ty);
         let names = || types.iter().map(|ty| ty.name()).collect::<Vec<_>>().join(",");
-        let (found, found_format) = match value {
+
+        let (actual_type, actual_format) = match value {
             Value::Null => {
                 if types.is_empty() || schema.nullable {
                     outcome.matches += 1;
@@ -45,37 +46,41 @@ impl<'a> Validator<'a> {
             Value::List(_) => (SchemaType::Array, ""),
             Value::Map(_) => (SchemaType::Object, ""),
         };
+
         if types.is_empty() && format.is_empty() {
             return;
         }
         outcome.matches += 1;
-        let is_whole =
+
+        let is_float_int =
             matches!(value, Value::Float(number) if is_integer(*number)) && has(SchemaType::Integer);
-        let fits = has(found) || is_whole || found == SchemaType::Integer && has(SchemaType::Number);
+        let is_int_float = actual_type == SchemaType::Integer && has(SchemaType::Number);
+        let fits = has(actual_type) || is_float_int || is_int_float;
         let has_text_format = matches!(value, Value::String(_) | Value::List(_)) && !format.is_empty();
+
         if has_text_format && !has(SchemaType::Number) && !has(SchemaType::Integer) {
             // The format is checked instead; upstream accepts any list here.
             outcome.matches += 1;
-        } else if !has_text_format && !format.is_empty() && !fits && found_format != format {
-            self.wrong_type(outcome, path, format, found_format);
+        } else if !has_text_format && !format.is_empty() && !fits && actual_format != format {
+            self.wrong_type(outcome, path, format, actual_format);
         } else if fits {
             outcome.matches += 1;
         } else {
-            self.wrong_type(outcome, path, &names(), found.name());
+            self.wrong_type(outcome, path, &names(), actual_type.name());
         }
     }
 
-    /// Error of a value that is no `wanted`.
-    fn wrong_type(&mut self, outcome: &mut Outcome, path: &Path<'_>, wanted: &str, found: &str) {
-        let shown = go_quote(found);
-        let detail = format!("{path} in body must be of type {wanted}: {shown}");
+    /// Adds the error of a value that is not of the `expected` type or format.
+    fn wrong_type(&mut self, outcome: &mut Outcome, path: &Path<'_>, expected: &str, actual: &str) {
+        let shown = go_quote(actual);
+        let detail = format!("{path} in body must be of type {expected}: {shown}");
         self.error(outcome, FieldErrorKind::TypeInvalid, path, Some(shown), detail);
     }
 
     /// Length, pattern and format. Only the first error of length and pattern counts.
     ///
     /// Upstream: validation/validate.stringValidator.Validate, validation/validate.formatValidator.Validate
-    pub(super) fn text(
+    pub(super) fn validate_string(
         &mut self,
         constraints: &Constraints,
         text: &str,
@@ -83,16 +88,18 @@ impl<'a> Validator<'a> {
         outcome: &mut Outcome,
     ) {
         self.count((text.len() / TEXT_PER_CHECK) as u64);
+
         let length = || super::length(text.chars().count());
         let shown = || Some(go_quote(text));
-        if let Some(most) = constraints.max_length.filter(|most| length() > *most) {
-            let detail = match most {
-                0.. => format!("may not be more than {most} {}", if most == 1 { "byte" } else { "bytes" }),
+        if let Some(max_length) = constraints.max_length.filter(|max_length| length() > *max_length) {
+            let unit = if max_length == 1 { "byte" } else { "bytes" };
+            let detail = match max_length {
+                0.. => format!("may not be more than {max_length} {unit}"),
                 _ => "value is too long".to_owned(),
             };
             self.error(outcome, FieldErrorKind::TooLong, path, None, detail);
-        } else if let Some(least) = constraints.min_length.filter(|least| length() < *least) {
-            let detail = format!("{path} in body should be at least {least} chars long");
+        } else if let Some(min_length) = constraints.min_length.filter(|min_length| length() < *min_length) {
+            let detail = format!("{path} in body should be at least {min_length} chars long");
             self.error(outcome, FieldErrorKind::Invalid, path, shown(), detail);
         } else if let Some(pattern) = &constraints.pattern {
             let source = pattern.source();
@@ -107,6 +114,7 @@ impl<'a> Validator<'a> {
                 self.error(outcome, FieldErrorKind::Invalid, path, shown(), detail);
             }
         }
+
         let name = self.format(constraints);
         let Some(format) = Format::parse(name) else { return };
         outcome.matches += 1;
@@ -118,15 +126,15 @@ impl<'a> Validator<'a> {
 
     /// Whether a pattern matches. False if the search uses up the checks, which fails the whole validation.
     fn is_match(&mut self, pattern: &Program, text: &str) -> bool {
-        let allowed = self.checks_left * STEPS_PER_CHECK;
-        let mut left = allowed;
-        let found = pattern.is_match(text, &mut left);
-        self.count((allowed - left) / STEPS_PER_CHECK);
+        let steps = self.checks_left * STEPS_PER_CHECK;
+        let mut steps_left = steps;
+        let found = pattern.is_match(text, &mut steps_left);
+        self.count((steps - steps_left) / STEPS_PER_CHECK);
         found == Ok(true)
     }
 
     /// Upstream: validation/validate.basicCommonValidator.Validate
-    pub(super) fn allowed(
+    pub(super) fn validate_enum(
         &mut self,
         constraints: &Constraints,
         value: &Value,
@@ -135,9 +143,13 @@ impl<'a> Validator<'a> {
     ) {
         let allowed = &constraints.allowed;
         self.count(allowed.len() as u64 / 8);
-        if allowed.is_empty() || !value.is_null() && allowed.iter().any(|allowed| is_same(value, allowed)) {
+        if allowed.is_empty() {
             return;
         }
+        if !value.is_null() && allowed.iter().any(|allowed| is_same(value, allowed)) {
+            return;
+        }
+
         let quoted = allowed.iter().map(|value| match value {
             Value::String(text) => go_quote(text),
             other => go_quote(&String::from_utf8_lossy(&to_json(other))),
