@@ -19,32 +19,37 @@ pub fn conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
         if !types.insert(condition.value().text_at(&["type"])) {
             errors.push(ty.duplicate());
         }
-        one_condition(&condition, errors);
+        validate_condition(&condition, errors);
     }
 }
 
 /// Upstream: apimachinery/apis/meta/v1.ValidateCondition
-fn one_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
     let ty = condition.get("type");
-    let status = condition.get("status");
     errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
+
+    let status = condition.get("status");
     if !matches!(status.text(), "True" | "False" | "Unknown") {
         errors.push(status.not_supported(&["False", "True", "Unknown"]));
     }
-    let generation = condition.get("observedGeneration");
-    if generation.int() < 0 {
-        errors.push(generation.invalid("must be greater than or equal to zero"));
+
+    let observed_generation = condition.get("observedGeneration");
+    if observed_generation.int() < 0 {
+        errors.push(observed_generation.invalid("must be greater than or equal to zero"));
     }
-    if !condition.get("lastTransitionTime").is_set() {
-        errors.push(condition.get("lastTransitionTime").required(""));
+
+    let last_transition_time = condition.get("lastTransitionTime");
+    if !last_transition_time.is_set() {
+        errors.push(last_transition_time.required(""));
     }
+
     let reason = condition.get("reason");
-    let message = condition.get("message");
     if reason.text().is_empty() {
         errors.push(reason.required(""));
     } else if !is_reason(reason.text()) {
         errors.push(reason.invalid(names::regex_message(
-            "a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_'",
+            "a condition reason must start with alphabetic character, optionally followed by a string of \
+             alphanumeric characters or '_,:', and must end with an alphanumeric character or '_'",
             "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?",
             &["my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"],
         )));
@@ -52,15 +57,17 @@ fn one_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
     if reason.byte_len() > REASON_MAX {
         errors.push(reason.too_long(REASON_MAX));
     }
+
+    let message = condition.get("message");
     if message.byte_len() > MESSAGE_MAX {
         errors.push(message.too_long(MESSAGE_MAX));
     }
 }
 
 fn is_reason(text: &str) -> bool {
-    let word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     let bytes = text.as_bytes();
     bytes.first().is_some_and(u8::is_ascii_alphabetic)
-        && bytes.last().is_some_and(|last| word(*last))
-        && bytes.iter().all(|byte| word(*byte) || matches!(byte, b',' | b':'))
+        && bytes.last().is_some_and(|last| is_word(*last))
+        && bytes.iter().all(|byte| is_word(*byte) || matches!(byte, b',' | b':'))
 }

@@ -21,14 +21,14 @@ impl FieldValue<'_> {
 
 fn same(shape: Option<Shape<'_>>, a: &Value, b: &Value) -> bool {
     match (a, b) {
-        (Value::Map(a), Value::Map(b)) => a.shares(b) || covers(shape, a, b) && adds_nothing(shape, a, b),
+        (Value::Map(a), Value::Map(b)) => a.shares(b) || (covers(shape, a, b) && adds_nothing(shape, a, b)),
         (Value::List(a), Value::List(b)) => {
             let item = shape.and_then(Shape::item);
-            a.shares(b) || a.len() == b.len() && a.iter().zip(b.iter()).all(|(a, b)| same(item, a, b))
+            a.shares(b) || (a.len() == b.len() && a.iter().zip(b.iter()).all(|(a, b)| same(item, a, b)))
         }
         (Value::Null, other) | (other, Value::Null) => {
-            other.is_null()
-                || other.is_empty() && matches!(shape, Some(Shape::Other(Type::List(_) | Type::Map(_))))
+            let is_collection = matches!(shape, Some(Shape::Other(Type::List(_) | Type::Map(_))));
+            other.is_null() || (is_collection && other.is_empty())
         }
         (a, b) => a == b || is_same_amount(shape, a, b),
     }
@@ -36,15 +36,15 @@ fn same(shape: Option<Shape<'_>>, a: &Value, b: &Value) -> bool {
 
 /// Whether `b` has all members of `a` with equal values.
 fn covers(shape: Option<Shape<'_>>, a: &Map, b: &Map) -> bool {
-    let of = |key: &str| shape.and_then(|shape| shape.member(key));
-    a.iter().all(|(key, value)| same(of(key), value, b.get(key).unwrap_or(&Value::Null)))
+    let shape_of = |key: &str| shape.and_then(|shape| shape.member(key));
+    a.iter().all(|(key, value)| same(shape_of(key), value, b.get(key).unwrap_or(&Value::Null)))
 }
 
 /// Whether `b` has no members that `a` lacks.
 fn adds_nothing(shape: Option<Shape<'_>>, a: &Map, b: &Map) -> bool {
-    let of = |key: &str| shape.and_then(|shape| shape.member(key));
+    let shape_of = |key: &str| shape.and_then(|shape| shape.member(key));
     let mut added = b.iter().filter(|(key, _)| !a.contains_key(key));
-    added.all(|(key, value)| same(of(key), &Value::Null, value))
+    added.all(|(key, value)| same(shape_of(key), &Value::Null, value))
 }
 
 fn is_same_amount(shape: Option<Shape<'_>>, a: &Value, b: &Value) -> bool {
@@ -59,29 +59,30 @@ fn lines(value: &Value) -> Vec<String> {
     lines
 }
 
-/// `begin` is the text before the value, `end` the text after it.
-fn write_lines(value: &Value, depth: usize, begin: String, end: &str, lines: &mut Vec<String>) {
-    let line = |text: &str| format!("{:depth$}{text}{end}", "");
+/// `prefix` is the text before the value, `suffix` the text after it.
+fn write_lines(value: &Value, depth: usize, prefix: String, suffix: &str, lines: &mut Vec<String>) {
+    let line = |text: &str| format!("{:depth$}{text}{suffix}", "");
     let comma = |index: usize, len: usize| if index + 1 < len { "," } else { "" };
+
     match value {
         Value::Map(map) if !map.is_empty() => {
-            lines.push(format!("{:depth$}{begin}{{", ""));
+            lines.push(format!("{:depth$}{prefix}{{", ""));
             for (index, (key, value)) in map.iter().enumerate() {
                 let mut name = Vec::new();
                 write_json_string(key, &mut name);
-                let begin = format!("{}: ", String::from_utf8_lossy(&name));
-                write_lines(value, depth + 1, begin, comma(index, map.len()), lines);
+                let prefix = format!("{}: ", String::from_utf8_lossy(&name));
+                write_lines(value, depth + 1, prefix, comma(index, map.len()), lines);
             }
             lines.push(line("}"));
         }
         Value::List(list) if !list.is_empty() => {
-            lines.push(format!("{:depth$}{begin}[", ""));
+            lines.push(format!("{:depth$}{prefix}[", ""));
             for (index, value) in list.iter().enumerate() {
                 write_lines(value, depth + 1, String::new(), comma(index, list.len()), lines);
             }
             lines.push(line("]"));
         }
-        other => lines.push(line(&format!("{begin}{}", String::from_utf8_lossy(&to_json(other))))),
+        other => lines.push(line(&format!("{prefix}{}", String::from_utf8_lossy(&to_json(other))))),
     }
 }
 
@@ -93,7 +94,7 @@ mod tests {
     #[test]
     fn splits_json_into_lines() {
         let value = parse(br#"{"a":[1,{"b":"<"}],"c":{},"d":null}"#).unwrap();
-        let wanted = [
+        let expected = [
             "{",
             " \"a\": [",
             "  1,",
@@ -105,6 +106,6 @@ mod tests {
             " \"d\": null",
             "}",
         ];
-        assert_eq!(lines(&value), wanted);
+        assert_eq!(lines(&value), expected);
     }
 }

@@ -1,4 +1,4 @@
-//! List of field errors of limited size: errors show values, so a request of a few megabytes could otherwise get an
+//! List of field errors of limited size: errors show values, so a request of a few megabytes could otherwise get a
 //! response of many gigabytes.
 
 use pintle_meta::FieldError;
@@ -115,8 +115,10 @@ mod tests {
     fn drops_errors_beyond_maximal_size() {
         let long = Value::from("x".repeat(1024 * 1024));
         let mut errors = ErrorList::new();
+
         errors.extend((0..16).map(|_| FieldError::invalid("a", &long, "")));
         assert_eq!(errors.len(), 7);
+
         errors.push(FieldError::required("b", ""));
         assert_eq!(errors.len(), 8, "short errors still fit");
     }

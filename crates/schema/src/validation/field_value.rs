@@ -88,9 +88,9 @@ impl<'a> FieldValue<'a> {
 
     /// Value of another field of the same struct, such as the metadata of an object whose spec this is.
     pub fn sibling(&self, name: &str) -> &'a Value {
-        let Step::Member(above, names) = self.step else { return &ABSENT };
-        let way = names.rsplit_once('.').map_or("", |(way, _)| way);
-        let holder = way.split_terminator('.').try_fold(above.value, |value, name| value.get(name));
+        let Step::Member(parent, names) = self.step else { return &ABSENT };
+        let holder_path = names.rsplit_once('.').map_or("", |(holder_path, _)| holder_path);
+        let holder = holder_path.split_terminator('.').try_fold(parent.value, |value, name| value.get(name));
         holder.and_then(|holder| holder.get(name)).unwrap_or(&ABSENT)
     }
 
@@ -190,19 +190,19 @@ impl<'a> FieldValue<'a> {
     fn write_path(&self, path: &mut String) {
         match self.step {
             Step::Root(_) | Step::CheckedRoot(_) => {}
-            Step::Member(above, name) => {
-                above.write_path(path);
+            Step::Member(parent, name) => {
+                parent.write_path(path);
                 if !path.is_empty() {
                     path.push('.');
                 }
                 path.push_str(name);
             }
-            Step::Item(above, index) => {
-                above.write_path(path);
+            Step::Item(parent, index) => {
+                parent.write_path(path);
                 path.push_str(&format!("[{index}]"));
             }
-            Step::Key(above, key) => {
-                above.write_path(path);
+            Step::Key(parent, key) => {
+                parent.write_path(path);
                 path.push_str(&format!("[{key}]"));
             }
             Step::ReportedAt(_, other) => other.write_path(path),
@@ -263,27 +263,32 @@ impl<'a> FieldValue<'a> {
         if self.value.is_null() {
             return self.absent().unwrap_or_default();
         }
-        self.shape().map_or_else(|| self.value.clone(), |shape| go_value::in_go(self.value, shape))
+        match self.shape() {
+            Some(shape) => go_value::in_go(self.value, shape),
+            None => self.value.clone(),
+        }
     }
 
     /// Go's zero value of a field that is not set.
     fn absent(&self) -> Option<Value> {
-        let (above, names) = match self.step {
-            Step::Member(above, names) => (above, names),
+        let (parent, names) = match self.step {
+            Step::Member(parent, names) => (parent, names),
             Step::ReportedAt(field, _) => return field.absent(),
             _ => return None,
         };
-        let (way, name) = names.rsplit_once('.').unwrap_or(("", names));
-        way.split_terminator('.').try_fold(above.shape()?, Shape::member)?.absent(name)
+
+        let (holder_path, name) = names.rsplit_once('.').unwrap_or(("", names));
+        let holder = holder_path.split_terminator('.').try_fold(parent.shape()?, Shape::member)?;
+        holder.absent(name)
     }
 
     /// Type of the value, if the schema has it.
     pub(super) fn shape(&self) -> Option<Shape<'a>> {
         match self.step {
             Step::Root(ty) | Step::CheckedRoot(ty) => Some(Shape::Struct(ty)),
-            Step::Member(above, names) => names.split('.').try_fold(above.shape()?, Shape::member),
-            Step::Item(above, _) => above.shape()?.item(),
-            Step::Key(above, key) => above.shape()?.member(key),
+            Step::Member(parent, names) => names.split('.').try_fold(parent.shape()?, Shape::member),
+            Step::Item(parent, _) => parent.shape()?.item(),
+            Step::Key(parent, key) => parent.shape()?.member(key),
             Step::ReportedAt(field, _) => field.shape(),
         }
     }
@@ -318,10 +323,10 @@ mod tests {
     fn finds_a_dot_at_any_position() {
         for length in 0..40 {
             assert!(!has_dot(&vec![b'a'; length]));
-            for at in 0..length {
+            for index in 0..length {
                 let mut path = vec![b'a'; length];
-                path[at] = b'.';
-                assert!(has_dot(&path), "{at} of {length}");
+                path[index] = b'.';
+                assert!(has_dot(&path), "{index} of {length}");
             }
         }
     }

@@ -27,7 +27,7 @@ impl<'a> Shape<'a> {
     /// Type of a field, or of the values of a map.
     pub(super) fn member(self, name: &str) -> Option<Shape<'a>> {
         match self {
-            Shape::Struct(ty) => Some(Shape::of(&ty.field(name)?.1.ty)),
+            Shape::Struct(ty) => ty.field(name).map(|(_, field)| Shape::of(&field.ty)),
             Shape::Other(Type::Map(map)) => Some(Shape::of(&map.value)),
             Shape::Other(_) => None,
         }
@@ -36,7 +36,7 @@ impl<'a> Shape<'a> {
     /// Value of a field that is not set; `None` if the field does not exist.
     pub(super) fn absent(self, name: &str) -> Option<Value> {
         match self {
-            Shape::Struct(ty) => Some(go_field(ty, ty.field(name)?.1, &Map::new())),
+            Shape::Struct(ty) => ty.field(name).map(|(_, field)| go_field(ty, field, &Map::new())),
             Shape::Other(_) => None,
         }
     }
@@ -74,22 +74,30 @@ pub(super) fn in_go(value: &Value, shape: Shape<'_>) -> Value {
 fn go_struct(ty: &Struct, members: &Map) -> Value {
     let name = |field: &Field| Str::from(field.go_name.rsplit('.').next().unwrap_or_default());
     let is_embedded = |field: &Field| matches!(field.go_name.as_str(), "ObjectMeta" | "ListMeta");
+
     // Metadata is embedded and has JSON tags, so its fields are shown inline.
     let embedded = ty.fields().iter().filter(|field| is_embedded(field));
     let metadata = embedded.filter_map(|field| members.get(&field.name)?.as_map());
     let mut shown: Map =
         metadata.flat_map(|map| map.iter().map(|(key, value)| (key.clone(), value.clone()))).collect();
-    let own = |field: &&Field| !field.go_name.starts_with("TypeMeta.") && !is_embedded(field);
+
+    let is_own = |field: &&Field| !field.go_name.starts_with("TypeMeta.") && !is_embedded(field);
     let Some(printed) = ty.printed_as() else {
-        shown.extend(ty.fields().iter().filter(own).map(|field| (name(field), go_field(ty, field, members))));
+        let own_fields = ty.fields().iter().filter(is_own);
+        shown.extend(own_fields.map(|field| (name(field), go_field(ty, field, members))));
         return Value::Map(shown);
     };
-    let entry = |(printed, only_here): &(Str, Option<Value>)| {
-        let field = || ty.fields().iter().find(|field| name(field) == *printed);
-        // Fields of the internal type only; callers may have set them.
-        let given = only_here.as_ref().map(|value| members.get(printed).unwrap_or(value).clone());
-        let value = given.or_else(|| Some(go_field(ty, field()?, members)));
-        (printed.clone(), value.unwrap_or_default())
+
+    let entry = |(printed_name, internal_only): &(Str, Option<Value>)| {
+        let value = match internal_only {
+            // Only the internal type has the field; callers may have set it.
+            Some(default) => members.get(printed_name).unwrap_or(default).clone(),
+            None => {
+                let field = ty.fields().iter().find(|field| name(field) == *printed_name);
+                field.map(|field| go_field(ty, field, members)).unwrap_or_default()
+            }
+        };
+        (printed_name.clone(), value)
     };
     shown.extend(printed.iter().map(entry));
     Value::Map(shown)
@@ -113,18 +121,22 @@ fn is_schema_or_other(ty: &Type) -> bool {
 
 /// Value that is a schema like the one that contains it, or a list of schemas, or a boolean.
 fn schema_or_other(schema: &Struct, ty: &Type, value: &Value) -> Value {
-    let one = match value {
+    let single = match value {
         Value::Map(_) => in_go(value, Shape::Struct(schema)),
         _ => Value::Null,
     };
+
     match ty {
         Type::Special(Special::SchemaOrBool) => {
-            Value::from([("Allows", (*value != Value::Bool(false)).into()), ("Schema", one)])
+            let allows = *value != Value::Bool(false);
+            Value::from([("Allows", Value::Bool(allows)), ("Schema", single)])
         }
         _ => {
-            let all =
-                value.as_list().map(|all| all.iter().map(|one| in_go(one, Shape::Struct(schema))).collect());
-            Value::from([("Schema", one), ("JSONSchemas", all.unwrap_or_default())])
+            let schemas = match value.as_list() {
+                Some(items) => items.iter().map(|item| in_go(item, Shape::Struct(schema))).collect(),
+                None => Value::Null,
+            };
+            Value::from([("Schema", single), ("JSONSchemas", schemas)])
         }
     }
 }

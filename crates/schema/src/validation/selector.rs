@@ -8,7 +8,9 @@ use pintle_meta::names;
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabelSelector
 pub fn label_selector(selector: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     labels(&selector.get("matchLabels"), errors);
-    selector.get("matchExpressions").items().for_each(|item| requirement(&item, lenient, errors));
+    for expression in selector.get("matchExpressions").items() {
+        requirement(&expression, lenient, errors);
+    }
 }
 
 /// Item of `matchExpressions`.
@@ -18,18 +20,20 @@ pub fn requirement(requirement: &FieldValue<'_>, lenient: bool, errors: &mut Err
     let key = requirement.get("key");
     let operator = requirement.get("operator");
     let values = requirement.get("values");
+
     match operator.text() {
         "In" | "NotIn" if values.is_empty() => {
             errors.push(values.required("must be specified when `operator` is 'In' or 'NotIn'"));
         }
         "In" | "NotIn" => {}
         "Exists" | "DoesNotExist" if !values.is_empty() => {
-            errors
-                .push(values.forbidden("may not be specified when `operator` is 'Exists' or 'DoesNotExist'"));
+            let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
+            errors.push(values.forbidden(detail));
         }
         "Exists" | "DoesNotExist" => {}
         _ => errors.push(operator.invalid("not a valid selector operator")),
     }
+
     errors.extend(key.each_invalid(names::qualified_name(key.text())));
     if !lenient {
         for value in values.items() {

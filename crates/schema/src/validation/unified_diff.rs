@@ -16,27 +16,26 @@ const LINES_MAX: usize = 20_000;
 /// Changed lines in hunks; empty if there are none.
 pub(super) fn unified(old: &[String], new: &[String]) -> String {
     let mut text = String::new();
-    for hunk in hunks(&blocks(old, new), old.len(), new.len()) {
+    for hunk in hunks(&matching_blocks(old, new), old.len(), new.len()) {
         let first = &hunk[0];
         let last = &hunk[hunk.len() - 1];
-        let ranges = [first.old.start..last.old.end, first.new.start..last.new.end].map(range_text);
-        text.push_str(&format!("@@ -{} +{} @@\n", ranges[0], ranges[1]));
+        let old_range = format_range(first.old.start..last.old.end);
+        let new_range = format_range(first.new.start..last.new.end);
+        text.push_str(&format!("@@ -{old_range} +{new_range} @@\n"));
+
         for part in &hunk {
-            let mut add = |sign: char, lines: &[String]| {
-                lines.iter().for_each(|line| text.push_str(&format!("{sign}{line}\n")));
-            };
             if part.is_kept {
-                add(' ', &old[part.old.clone()]);
+                push_lines(' ', &old[part.old.clone()], &mut text);
             } else {
-                add('-', &old[part.old.clone()]);
-                add('+', &new[part.new.clone()]);
+                push_lines('-', &old[part.old.clone()], &mut text);
+                push_lines('+', &new[part.new.clone()], &mut text);
             }
         }
     }
     text
 }
 
-/// Lines that stayed, or gave way to others.
+/// Lines that are kept, or replaced by others.
 #[derive(Clone, Debug)]
 struct Part {
     is_kept: bool,
@@ -44,10 +43,21 @@ struct Part {
     new: Range<usize>,
 }
 
-/// Lines that are the same in both: where they begin, and how many there are.
-type Block = (usize, usize, usize);
+/// Run of lines that is in both texts: where it begins in each, and its length.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Match {
+    old: usize,
+    new: usize,
+    len: usize,
+}
 
-fn range_text(range: Range<usize>) -> String {
+fn push_lines(sign: char, lines: &[String], text: &mut String) {
+    for line in lines {
+        text.push_str(&format!("{sign}{line}\n"));
+    }
+}
+
+fn format_range(range: Range<usize>) -> String {
     match range.len() {
         0 => format!("{},0", range.start),
         1 => (range.start + 1).to_string(),
@@ -55,18 +65,23 @@ fn range_text(range: Range<usize>) -> String {
     }
 }
 
-/// The parts with changes and some lines around them; changes that are close to each other together.
-fn hunks(blocks: &[Block], old_len: usize, new_len: usize) -> Vec<Vec<Part>> {
+/// Changes with the lines around them. Changes that are close to each other share a hunk.
+fn hunks(blocks: &[Match], old_len: usize, new_len: usize) -> Vec<Vec<Part>> {
     let mut hunks = Vec::new();
     let mut hunk = Vec::new();
-    let mut old_at = 0;
-    let mut new_at = 0;
-    for (old, new, len) in blocks.iter().copied().chain([(old_len, new_len, 0)]) {
-        if old_at < old || new_at < new {
-            hunk.push(Part { is_kept: false, old: old_at..old, new: new_at..new });
+    let mut old_end = 0;
+    let mut new_end = 0;
+
+    // An empty match at the end closes a change that comes after the last real one.
+    let sentinel = Match { old: old_len, new: new_len, len: 0 };
+    for Match { old, new, len } in blocks.iter().copied().chain([sentinel]) {
+        if old_end < old || new_end < new {
+            hunk.push(Part { is_kept: false, old: old_end..old, new: new_end..new });
         }
-        (old_at, new_at) = (old + len, new + len);
-        let is_last = old_at == old_len && new_at == new_len;
+        old_end = old + len;
+        new_end = new + len;
+
+        let is_last = old_end == old_len && new_end == new_len;
         let kept = |from: usize, to: usize| Part {
             is_kept: true,
             old: old + from..old + to,
@@ -83,111 +98,123 @@ fn hunks(blocks: &[Block], old_len: usize, new_len: usize) -> Vec<Vec<Part>> {
         } else {
             hunk.push(kept(0, len));
         }
+
         if is_last {
             break;
         }
     }
+
     hunks.retain(|hunk| hunk.iter().any(|part| !part.is_kept));
     hunks
 }
 
-/// All lines that are the same in both, in order.
-fn blocks(old: &[String], new: &[String]) -> Vec<Block> {
+/// All lines that are the same in both texts, in order.
+fn matching_blocks(old: &[String], new: &[String]) -> Vec<Match> {
     if old.len().max(new.len()) > LINES_MAX {
-        return ends(old, new);
+        return common_ends(old, new);
     }
-    let places = places(new);
-    let mut found = Vec::new();
-    let mut open = vec![(0..old.len(), 0..new.len())];
-    while let Some((in_old, in_new)) = open.pop() {
-        let (old_at, new_at, len) = longest(old, new, &places, &in_old, &in_new);
-        if len > 0 {
-            found.push((old_at, new_at, len));
-            open.push((in_old.start..old_at, in_new.start..new_at));
-            open.push((old_at + len..in_old.end, new_at + len..in_new.end));
+
+    let positions = line_positions(new);
+    let mut matched = Vec::new();
+    let mut pending = vec![(0..old.len(), 0..new.len())];
+    while let Some((in_old, in_new)) = pending.pop() {
+        let longest = find_longest_match(old, new, &positions, &in_old, &in_new);
+        if longest.len > 0 {
+            matched.push(longest);
+            pending.push((in_old.start..longest.old, in_new.start..longest.new));
+            pending.push((longest.old + longest.len..in_old.end, longest.new + longest.len..in_new.end));
         }
     }
-    found.sort_unstable();
-    joined(found)
+
+    matched.sort_unstable();
+    join_adjacent(matched)
 }
 
-/// Blocks that follow each other in both texts are one.
-fn joined(blocks: Vec<Block>) -> Vec<Block> {
-    let mut all: Vec<Block> = Vec::new();
-    for (old, new, len) in blocks {
-        match all.last_mut() {
-            Some(last) if last.0 + last.2 == old && last.1 + last.2 == new => last.2 += len,
-            _ => all.push((old, new, len)),
+/// Joins the blocks that follow each other in both texts.
+fn join_adjacent(blocks: Vec<Match>) -> Vec<Match> {
+    let mut joined: Vec<Match> = Vec::new();
+    for block in blocks {
+        match joined.last_mut() {
+            Some(last) if last.old + last.len == block.old && last.new + last.len == block.new => {
+                last.len += block.len;
+            }
+            _ => joined.push(block),
         }
     }
-    all
+    joined
 }
 
 /// Common start and end of both texts.
-fn ends(old: &[String], new: &[String]) -> Vec<Block> {
-    let begin = old.iter().zip(new).take_while(|(old, new)| old == new).count();
-    let rest = &old[begin..];
-    let new_rest = &new[begin..];
-    let end = rest.iter().rev().zip(new_rest.iter().rev()).take_while(|(old, new)| old == new).count();
-    let blocks = [(0, 0, begin), (old.len() - end, new.len() - end, end)];
-    blocks.into_iter().filter(|(.., len)| *len > 0).collect()
+fn common_ends(old: &[String], new: &[String]) -> Vec<Match> {
+    let prefix = old.iter().zip(new).take_while(|(old, new)| old == new).count();
+    let old_rest = old[prefix..].iter().rev();
+    let new_rest = new[prefix..].iter().rev();
+    let suffix = old_rest.zip(new_rest).take_while(|(old, new)| old == new).count();
+
+    let start = Match { old: 0, new: 0, len: prefix };
+    let end = Match { old: old.len() - suffix, new: new.len() - suffix, len: suffix };
+    [start, end].into_iter().filter(|block| block.len > 0).collect()
 }
 
 /// Lines with their positions. In a long text, frequent lines are left out.
-fn places(text: &[String]) -> HashMap<&str, Vec<usize>> {
-    let mut places: HashMap<&str, Vec<usize>> = HashMap::new();
-    for (at, line) in text.iter().enumerate() {
-        places.entry(line).or_default().push(at);
+fn line_positions(text: &[String]) -> HashMap<&str, Vec<usize>> {
+    let mut positions: HashMap<&str, Vec<usize>> = HashMap::new();
+    for (index, line) in text.iter().enumerate() {
+        positions.entry(line).or_default().push(index);
     }
+
     if text.len() >= LONG {
-        places.retain(|_, places| places.len() <= text.len() / 100 + 1);
+        positions.retain(|_, indexes| indexes.len() <= text.len() / 100 + 1);
     }
-    places
+    positions
 }
 
 /// The longest run of lines that is in both ranges; the first one of several.
-fn longest(
+fn find_longest_match(
     old: &[String],
     new: &[String],
-    places: &HashMap<&str, Vec<usize>>,
+    positions: &HashMap<&str, Vec<usize>>,
     in_old: &Range<usize>,
     in_new: &Range<usize>,
-) -> Block {
-    let mut old_at = in_old.start;
-    let mut new_at = in_new.start;
-    let mut len = 0;
-    // How long the run is that ends at each line of `new`, up to the line of `old` before this one.
+) -> Match {
+    let mut best = Match { old: in_old.start, new: in_new.start, len: 0 };
+
+    // For each line of `new`, the length of the run that ends there and at the previous line of `old`.
     let mut runs: HashMap<usize, usize> = HashMap::new();
-    for at in in_old.clone() {
-        let mut longer = HashMap::new();
-        let same = places.get(old[at].as_str()).map_or(&[][..], Vec::as_slice);
-        for field in same.iter().copied().filter(|field| in_new.contains(field)) {
-            let run =
-                1 + field.checked_sub(1).and_then(|before| runs.get(&before)).copied().unwrap_or_default();
-            longer.insert(field, run);
-            if run > len {
-                (old_at, new_at, len) = (at + 1 - run, field + 1 - run, run);
+    for old_index in in_old.clone() {
+        let mut next_runs = HashMap::new();
+        let equal_lines = positions.get(old[old_index].as_str()).map_or(&[][..], Vec::as_slice);
+        for new_index in equal_lines.iter().copied().filter(|index| in_new.contains(index)) {
+            let previous = new_index.checked_sub(1).and_then(|index| runs.get(&index));
+            let len = previous.copied().unwrap_or_default() + 1;
+            next_runs.insert(new_index, len);
+            if len > best.len {
+                best = Match { old: old_index + 1 - len, new: new_index + 1 - len, len };
             }
         }
-        runs = longer;
+        runs = next_runs;
     }
-    // Lines that were left out can also be equal.
-    while old_at > in_old.start && new_at > in_new.start && old[old_at - 1] == new[new_at - 1] {
-        (old_at, new_at, len) = (old_at - 1, new_at - 1, len + 1);
+
+    // The frequent lines that `positions` leaves out can extend the match at both ends.
+    while best.old > in_old.start && best.new > in_new.start && old[best.old - 1] == new[best.new - 1] {
+        best = Match { old: best.old - 1, new: best.new - 1, len: best.len + 1 };
     }
-    while old_at + len < in_old.end && new_at + len < in_new.end && old[old_at + len] == new[new_at + len] {
-        len += 1;
+    while best.old + best.len < in_old.end
+        && best.new + best.len < in_new.end
+        && old[best.old + best.len] == new[best.new + best.len]
+    {
+        best.len += 1;
     }
-    (old_at, new_at, len)
+    best
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn check(old: &str, new: &str, wanted: &str) {
+    fn check(old: &str, new: &str, expected: &str) {
         let lines = |text: &str| text.split_terminator(' ').map(str::to_owned).collect::<Vec<String>>();
-        assert_eq!(unified(&lines(old), &lines(new)).replace('\n', " "), wanted, "{old} / {new}");
+        assert_eq!(unified(&lines(old), &lines(new)).replace('\n', " "), expected, "{old} / {new}");
     }
 
     #[test]

@@ -36,7 +36,7 @@ pub struct CompiledRule {
     pub field_path: String,
 }
 
-/// Compiles the rules in `validations` for values of the type `ty`, each when it is asked for.
+/// Compiles the rules in `validations` for values of the type `ty`. The iterator is lazy.
 ///
 /// Upstream: schema/cel.Compile
 pub fn compile<'a>(
@@ -44,16 +44,16 @@ pub fn compile<'a>(
     validations: &'a [Value],
     ty: &'a DeclaredType,
 ) -> impl Iterator<Item = CompiledRule> + 'a {
-    let of_self = ty.ty_named("selfType".to_owned());
-    let environment = Environment::kubernetes().with_variable(SELF, of_self.clone());
-    let strict = environment.clone().with_variable(OLD_SELF, of_self.clone());
-    let optional = environment.with_variable(OLD_SELF, Type::optional(of_self));
-    let rule = move |rule: &Value| {
+    let self_type = ty.ty_named("selfType".to_owned());
+    let environment = Environment::kubernetes().with_variable(SELF, self_type.clone());
+    let strict = environment.clone().with_variable(OLD_SELF, self_type.clone());
+    let optional = environment.with_variable(OLD_SELF, Type::optional(self_type));
+
+    validations.iter().map(move |rule| {
         let optional_old_self = rule.get("optionalOldSelf").and_then(Value::as_bool);
         let environment = if optional_old_self == Some(true) { &optional } else { &strict };
         compile_rule(schema, rule, optional_old_self, environment, ty)
-    };
-    validations.iter().map(rule)
+    })
 }
 
 fn compile_rule(
@@ -76,30 +76,18 @@ fn compile_rule(
         reason: text("reason").into(),
         field_path: String::new(),
     };
+
     if compiled.text.is_empty() {
         return compiled;
     }
-    let program = match environment.compile(text("rule")) {
-        Err(error) => Err(format!("compilation failed: {error}")),
-        Ok(program) if *program.ty() != Type::Bool => {
-            Err("cel expression must evaluate to a bool".to_owned())
-        }
-        Ok(program) => program.constant_error().map_or(Ok(Arc::new(program)), Err),
-    };
+
+    let program = compile_condition(text("rule"), environment);
     if let Ok(program) = &program {
         compiled.uses_old_self = program.uses(OLD_SELF);
         compiled.max_cost = program.estimate_cost(ty).max;
+
         if !text("messageExpression").is_empty() {
-            let message = match environment.compile(text("messageExpression")) {
-                Err(error) => Err(format!("messageExpression compilation failed: {error}")),
-                Ok(program) if *program.ty() != Type::String => {
-                    Err("messageExpression must evaluate to a string".to_owned())
-                }
-                Ok(program) => match program.instantiation_error() {
-                    Some(error) => Err(format!("messageExpression instantiation failed: {error}")),
-                    None => Ok(Arc::new(program)),
-                },
-            };
+            let message = compile_message(text("messageExpression"), environment);
             compiled.message_max_cost = message.as_ref().map_or(0, |program| program.estimate_cost(ty).max);
             compiled.message_expression = Some(message);
         }
@@ -107,6 +95,33 @@ fn compile_rule(
             compiled.field_path = normalize_field_path(text("fieldPath"), schema).unwrap_or_default();
         }
     }
+
     compiled.program = Some(program);
     compiled
+}
+
+fn compile_condition(source: &str, environment: &Environment) -> Result<Arc<Program>, String> {
+    let program = environment.compile(source).map_err(|error| format!("compilation failed: {error}"))?;
+    if *program.ty() != Type::Bool {
+        return Err("cel expression must evaluate to a bool".to_owned());
+    }
+
+    match program.constant_error() {
+        Some(error) => Err(error),
+        None => Ok(Arc::new(program)),
+    }
+}
+
+fn compile_message(source: &str, environment: &Environment) -> Result<Arc<Program>, String> {
+    let program = environment
+        .compile(source)
+        .map_err(|error| format!("messageExpression compilation failed: {error}"))?;
+    if *program.ty() != Type::String {
+        return Err("messageExpression must evaluate to a string".to_owned());
+    }
+
+    match program.instantiation_error() {
+        Some(error) => Err(format!("messageExpression instantiation failed: {error}")),
+        None => Ok(Arc::new(program)),
+    }
 }

@@ -39,6 +39,7 @@ fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType>
         constraints.and_then(limit).map(|limit| u64::try_from(limit).unwrap_or(0))
     };
     let max_length = max(|constraints| constraints.max_length);
+
     let (kind, max_elements, min_size) = if schema.int_or_string {
         (DeclaredKind::IntOrString, max_length.map_or(REQUEST_MAX - 2, |length| length.saturating_mul(4)), 1)
     } else {
@@ -46,25 +47,27 @@ fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType>
             SchemaType::Array => {
                 let items = schema.items.as_deref()?;
                 let item = declared_type(items, items.embedded_resource)?;
-                let most = (REQUEST_MAX - 2) / item.min_size.saturating_add(1);
+                // As many of the smallest items as fit between the brackets, each with a comma.
+                let estimate = (REQUEST_MAX - 2) / item.min_size.saturating_add(1);
                 let list = match schema.list_type {
                     ListType::Atomic => ListKind::Atomic,
                     ListType::Set => ListKind::Set,
                     ListType::Map => ListKind::Map(schema.list_map_keys.clone()),
                 };
-                let max_items = max(|constraints| constraints.max_items).unwrap_or(most);
+                let max_items = max(|constraints| constraints.max_items).unwrap_or(estimate);
                 (DeclaredKind::List(Arc::new(item), list), max_items, 2)
             }
             SchemaType::Object => match schema.values() {
                 Some(values) => {
                     let value = declared_type(values, values.embedded_resource)?;
-                    let most = (REQUEST_MAX - 2) / value.min_size.saturating_add(6);
-                    let max_properties = max(|constraints| constraints.max_properties).unwrap_or(most);
+                    // An entry also has a key of two bytes, its quotes, a colon and a comma.
+                    let estimate = (REQUEST_MAX - 2) / value.min_size.saturating_add(6);
+                    let max_properties = max(|constraints| constraints.max_properties).unwrap_or(estimate);
                     (DeclaredKind::Map(Arc::new(value)), max_properties, 2)
                 }
-                None => object(schema, is_resource_root),
+                None => object_type(schema, is_resource_root),
             },
-            SchemaType::String => string(constraints, max_length),
+            SchemaType::String => string_type(constraints, max_length),
             SchemaType::Boolean => (DeclaredKind::Bool, 0, 4),
             SchemaType::Integer => (DeclaredKind::Int, 0, 1),
             SchemaType::Number => (DeclaredKind::Double, 0, 1),
@@ -73,7 +76,7 @@ fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType>
     Some(DeclaredType { kind, max_elements, min_size, nullable: schema.nullable })
 }
 
-fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
+fn object_type(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
     let required = schema.constraints.iter().flat_map(|constraints| &constraints.required);
     let required: HashSet<&Str> = required.collect();
     let mut properties: BTreeMap<&Str, &Structural> =
@@ -82,6 +85,7 @@ fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u6
         properties.extend(TYPE_AND_NAMES.iter().map(|(name, property)| (name, property)));
     }
 
+    // The smallest object is `{}`. Each required member adds its name, two quotes, a colon and a comma.
     let mut min_size: u64 = 2;
     let mut fields: Vec<(Str, DeclaredType)> = Vec::with_capacity(properties.len());
     for (field, property) in properties {
@@ -95,6 +99,7 @@ fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u6
         }
         fields.push((field.clone(), ty));
     }
+
     (DeclaredKind::Object(Arc::new(DeclaredObject::unnamed(fields))), 0, min_size)
 }
 
@@ -113,7 +118,7 @@ fn declares_type_and_names(schema: &Structural) -> bool {
     has_names && is_text(schema, "apiVersion") && is_text(schema, "kind")
 }
 
-fn string(constraints: Option<&Constraints>, max_length: Option<u64>) -> (DeclaredKind, u64, u64) {
+fn string_type(constraints: Option<&Constraints>, max_length: Option<u64>) -> (DeclaredKind, u64, u64) {
     let format = constraints.map_or("", |constraints| constraints.format.as_str());
     match format {
         "byte" => (DeclaredKind::Bytes, max_length.unwrap_or(REQUEST_MAX - 2), 2),

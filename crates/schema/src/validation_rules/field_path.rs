@@ -1,6 +1,6 @@
 //! Paths to fields of a schema: `.spec.name` or `.spec['a.b']`.
 
-use crate::structural::Structural;
+use crate::structural::{Structural, push_member};
 
 /// Why a path does not lead to a field of the schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +35,7 @@ pub fn find_field<'a>(
     let mut path = String::new();
     let mut rest = text;
     let mut schema = schema;
+
     while let Some(token) = next_token(&mut rest) {
         let name = match token {
             "[" => {
@@ -43,20 +44,22 @@ pub fn find_field<'a>(
                 let inner = inner.ok_or_else(|| {
                     FieldPathError(format!("expected single quoted string but got {quoted}"))
                 })?;
-                unescaped(inner)?
+                unescape_single_quote(inner)?
             }
             "." => next_token(&mut rest).ok_or(END)?.to_owned(),
             other => return Err(FieldPathError(format!("expected [ or . but got: {other}"))),
         };
+
         let is_property = !schema.properties.is_empty();
-        let below = if is_property { schema.property(&name) } else { schema.values() };
-        schema = below.ok_or("does not refer to a valid field")?;
+        let child = if is_property { schema.property(&name) } else { schema.values() };
+        schema = child.ok_or("does not refer to a valid field")?;
+
         if is_property {
-            path.push_str(if path.is_empty() { "" } else { "." });
-            path.push_str(&name);
+            push_member(&mut path, &name);
         } else {
             path.push_str(&format!("[{name}]"));
         }
+
         if token == "[" {
             match next_token(&mut rest).ok_or(END)? {
                 "]" => {}
@@ -73,26 +76,28 @@ fn next_token<'a>(rest: &mut &'a str) -> Option<&'a str> {
     let end = match text.chars().next()? {
         '.' | '[' | ']' => 1,
         '\'' => {
-            let is_end = |(at, _): &(usize, &str)| *at > 0 && !text[..*at].ends_with('\\');
-            text.match_indices('\'').find(is_end).map_or(text.len(), |(at, _)| at + 1)
+            let is_end = |(index, _): &(usize, &str)| *index > 0 && !text[..*index].ends_with('\\');
+            text.match_indices('\'').find(is_end).map_or(text.len(), |(index, _)| index + 1)
         }
         _ => text.find(['.', '[', ']']).unwrap_or(text.len()),
     };
-    let (token, behind) = text.split_at(end);
-    *rest = behind;
+
+    let (token, after) = text.split_at(end);
+    *rest = after;
     Some(token)
 }
 
 /// Upstream: schema/cel.unescapeSingleQuote
-fn unescaped(text: &str) -> Result<String, FieldPathError> {
-    let mut made = String::with_capacity(text.len());
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        if letter != '\\' {
-            made.push(letter);
+fn unescape_single_quote(text: &str) -> Result<String, FieldPathError> {
+    let mut result = String::with_capacity(text.len());
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        if character != '\\' {
+            result.push(character);
             continue;
         }
-        made.push(match letters.next() {
+
+        result.push(match characters.next() {
             Some('a') => '\u{7}',
             Some('b') => '\u{8}',
             Some('f') => '\u{c}',
@@ -107,7 +112,7 @@ fn unescaped(text: &str) -> Result<String, FieldPathError> {
             None => '\\',
         });
     }
-    Ok(made)
+    Ok(result)
 }
 
 #[cfg(test)]
@@ -133,8 +138,8 @@ mod tests {
             (".a['x'", Err("unexpected end of JSON path")),
             (r".a['\d']", Err(r"invalid string literal: invalid escape char \d")),
         ] {
-            let found = normalize_field_path(text, &schema).map_err(|error| error.to_string());
-            assert_eq!(found, path.map(str::to_owned).map_err(str::to_owned), "{text}");
+            let normalized = normalize_field_path(text, &schema).map_err(|error| error.to_string());
+            assert_eq!(normalized, path.map(str::to_owned).map_err(str::to_owned), "{text}");
         }
     }
 }

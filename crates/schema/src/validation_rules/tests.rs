@@ -16,6 +16,7 @@ fn check(schema: &Arc<Structural>, object: &str, old: Option<&str>) -> (Vec<Stri
     let rules = ValidationRules::compile(schema).expect("the schema has rules");
     let object = parse(object.as_bytes()).unwrap();
     let old = old.map(|old| parse(old.as_bytes()).unwrap());
+
     let mut errors = ErrorList::new();
     rules.validate(&object, old.as_ref(), &mut errors);
     (errors.iter().map(ToString::to_string).collect(), errors.warnings().to_vec())
@@ -33,6 +34,7 @@ fn broken_rules_are_reported_at_their_field() {
                 "names":{"type":"array","maxItems":3,"items":{"type":"string",
                     "x-kubernetes-validations":[{"rule":"self.startsWith('a')"}]}}}}}}"#,
     );
+
     let (errors, _) = check(&schema, r#"{"spec":{"min":20,"max":12,"names":["a","b"]}}"#, None);
     assert_eq!(
         errors,
@@ -42,6 +44,7 @@ fn broken_rules_are_reported_at_their_field() {
             "spec.names[1]: Invalid value: \"b\": failed rule: self.startsWith('a')",
         ]
     );
+
     assert!(check(&schema, r#"{"spec":{"min":1,"max":2}}"#, None).0.is_empty());
 }
 
@@ -52,6 +55,7 @@ fn transition_rules_need_an_old_value() {
             "x-kubernetes-validations":[{"rule":"self >= oldSelf","message":"must not shrink"},
                 {"rule":"!oldSelf.hasValue() || self != 7","optionalOldSelf":true,"message":"no seven"}]}}}}}"#,
     );
+
     assert!(check(&schema, r#"{"spec":{"size":7}}"#, None).0.is_empty());
     let (errors, _) = check(&schema, r#"{"spec":{"size":7}}"#, Some(r#"{"spec":{"size":8}}"#));
     assert_eq!(
@@ -67,9 +71,11 @@ fn rules_about_unchanged_values_only_warn() {
             "x-kubernetes-validations":[{"rule":"self == 'x'","message":"must be x"}]},"b":{"type":"string"}}}}}"#,
     );
     let old = r#"{"spec":{"a":"y","b":"1"}}"#;
+
     let (errors, warnings) = check(&schema, r#"{"spec":{"a":"y","b":"2"}}"#, Some(old));
     assert!(errors.is_empty(), "{errors:?}");
     assert_eq!(warnings, ["spec.a: Invalid value: \"y\": must be x"]);
+
     assert_eq!(check(&schema, r#"{"spec":{"a":"z","b":"1"}}"#, Some(old)).0.len(), 1);
 }
 
@@ -94,6 +100,7 @@ fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
         let ty = declared_type(&schema, true).unwrap();
         compile(&schema, &schema.rules, &ty).next().unwrap().max_cost
     };
+
     assert_eq!(cost(r#""kind":{"type":"string"},"#), 3 + 20);
     assert_eq!(cost(""), 3 + 314_573);
 }
@@ -111,10 +118,8 @@ fn errors_of_rule(rule: &str) -> Vec<String> {
 
 #[test]
 fn durations_have_days_and_weeks() {
-    assert!(
-        errors_of_rule(r#"{"rule":"self.keep + self.pauses.sum() == duration('216h') && self == oldSelf"}"#)
-            .is_empty()
-    );
+    let rule = r#"{"rule":"self.keep + self.pauses.sum() == duration('216h') && self == oldSelf"}"#;
+    assert!(errors_of_rule(rule).is_empty());
 }
 
 #[test]
@@ -129,7 +134,8 @@ fn durations_that_are_added_to_a_declared_list_can_be_read() {
 #[test]
 fn items_are_found_by_keys_that_expressions_cannot_write() {
     let schema = schema(
-        r#"{"type":"object","properties":{"list":{"type":"array","x-kubernetes-validations":[{"rule":"self == oldSelf"}],
+        r#"{"type":"object","properties":{"list":{"type":"array",
+            "x-kubernetes-validations":[{"rule":"self == oldSelf"}],
             "x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["@id"],
             "items":{"type":"object","properties":{"@id":{"type":"integer"}}}}}}"#,
     );
@@ -205,6 +211,7 @@ fn message_expressions_get_the_old_value_itself() {
         let rule = r#""rule":"!oldSelf.hasValue()","optionalOldSelf":true,"message":"fallback""#;
         errors_of_rule(&format!(r#"{{{rule},"messageExpression":"{text}"}}"#))
     };
+
     assert_eq!(message("string(oldSelf.orValue(self).n)"), ["<nil>: Invalid value: 3"]);
     assert_eq!(message("string(oldSelf.value().n)"), ["<nil>: Invalid value: fallback"]);
 }
@@ -216,6 +223,7 @@ fn expensive_rules_are_stopped() {
             "x-kubernetes-validations":[{"rule":"self.all(a, self.all(b, self.all(c, a + b + c > -1)))"}]}}}"#,
     );
     let list: Vec<String> = (0..200).map(|number| number.to_string()).collect();
+
     let (errors, _) = check(&schema, &format!(r#"{{"list":[{}]}}"#, list.join(",")), None);
     assert_eq!(errors.len(), 1);
     assert!(errors[0].contains("call cost exceeds limit for rule"), "{errors:?}");
@@ -245,6 +253,7 @@ fn field_paths_lead_to_fields() {
         r#"{"type":"object","properties":{"a.b":{"type":"object","additionalProperties":{"type":"string"}},
             "c":{"type":"object","properties":{"d":{"type":"string"}}}}}"#,
     );
+
     assert_eq!(normalize_field_path("['a.b']['x']", &schema).unwrap(), "a.b[x]");
     assert_eq!(normalize_field_path(".c.d", &schema).unwrap(), "c.d");
     for wrong in [".x", ".c.", "c", "[c]", "['c'", ".c.d.e"] {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 ///
 /// Upstream: celconfig.RuntimeCELCostBudget
 const COST_MAX: u64 = 10_000_000;
-/// Bytes of the longest message that an expression can make.
+/// Bytes of the longest message that an expression may return.
 const MESSAGE_MAX: usize = 5 * 1024;
 const OUT_OF_BUDGET: &str =
     "failed due to running out of cost budget, no further validation rules will be run";
@@ -52,7 +52,7 @@ pub struct ValidationRules {
     /// `None` if expressions cannot use the values.
     ty: Option<DeclaredType>,
     rules: Vec<CompiledRule>,
-    /// Whether there are rules that can't be compiled for want of a type, as in the `items` of an object.
+    /// Whether there are rules that cannot be compiled because they have no type, as in the `items` of an object.
     has_untyped_rules: bool,
     items: Option<Box<ValidationRules>>,
     values: Option<Box<ValidationRules>>,
@@ -74,11 +74,11 @@ impl ValidationRules {
         if !schema.has_rules {
             return None;
         }
-        new(schema, schema, declared_type(schema, is_resource).as_ref())
+        compile_node(schema, schema, declared_type(schema, is_resource).as_ref())
     }
 
-    /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values that
-    /// have not changed only add warnings.
+    /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values
+    /// that have not changed only add warnings.
     pub fn validate<'a>(&'a self, object: &'a Value, old: Option<&'a Value>, errors: &mut ErrorList) {
         self.validate_within(Budget::default(), object, old, errors);
     }
@@ -95,9 +95,10 @@ impl ValidationRules {
         if budget.steps == 0 {
             return budget;
         }
+
         let mut walk = Walk { budget, path: PathStack::default(), changes: Changes::default(), errors };
-        let same = old.map(|old| (&*self.schema, object, old));
-        match walk.value(self, object, old, Correlation { current: same, parent: None }) {
+        let current = old.map(|old| (&*self.schema, object, old));
+        match walk.validate(self, object, old, Correlation { current, parent: None }) {
             Ok(()) => walk.budget,
             Err(Exhausted) => Budget { cost: 0, steps: 0 },
         }
@@ -110,8 +111,8 @@ impl ValidationRules {
 
     /// Rules of a property, if they are compiled as a part of these.
     pub fn of_property(&self, name: &str) -> Option<&ValidationRules> {
-        let at = self.properties.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
-        Some(&self.properties[at].1)
+        let index = self.properties.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
+        Some(&self.properties[index].1)
     }
 
     /// Fields of the rules and message expressions that do not compile. `path` is the field of this schema.
@@ -120,12 +121,12 @@ impl ValidationRules {
         if self.has_untyped_rules {
             fields.push(format!("{path}.x-kubernetes-validations"));
         }
-        for (at, rule) in self.rules.iter().enumerate() {
+        for (index, rule) in self.rules.iter().enumerate() {
             if matches!(rule.program, Some(Err(_))) {
-                fields.push(format!("{path}.x-kubernetes-validations[{at}].rule"));
+                fields.push(format!("{path}.x-kubernetes-validations[{index}].rule"));
             }
             if matches!(rule.message_expression, Some(Err(_))) {
-                fields.push(format!("{path}.x-kubernetes-validations[{at}].messageExpression"));
+                fields.push(format!("{path}.x-kubernetes-validations[{index}].messageExpression"));
             }
         }
 
@@ -151,7 +152,7 @@ impl ValidationRules {
 }
 
 /// Rules of `validation` for the values of `schema`: the same schema, or one of its `allOf`.
-fn new(
+fn compile_node(
     validation: &Structural,
     schema: &Arc<Structural>,
     ty: Option<&DeclaredType>,
@@ -159,45 +160,52 @@ fn new(
     if !validation.has_rules {
         return None;
     }
+
     let rules: Vec<CompiledRule> =
         ty.map(|ty| compile(schema, &validation.rules, ty).collect()).unwrap_or_default();
     let element = match ty.map(|ty| &ty.kind) {
         Some(DeclaredKind::List(element, _) | DeclaredKind::Map(element)) => Some(&**element),
         _ => None,
     };
-    let below = |validation: Option<&Arc<Structural>>, schema: Option<&Arc<Structural>>| {
-        new(validation?, schema?, element).map(Box::new)
+
+    let compile_element = |validation: Option<&Arc<Structural>>, schema: Option<&Arc<Structural>>| {
+        compile_node(validation?, schema?, element).map(Box::new)
     };
+
     let property = |(name, validation): &(Str, Arc<Structural>)| {
         let schema = schema.property(name)?;
         // The rules in a field without a type are never evaluated.
         let rules = match (escape(name), ty.map(|ty| &ty.kind)) {
             (Some(escaped), Some(DeclaredKind::Object(object))) => {
-                new(validation, schema, Some(&object.field(&escaped)?.ty))
+                compile_node(validation, schema, Some(&object.field(&escaped)?.ty))
             }
             (Some(_), _) => None,
             // Other rules cannot name the field, but its own rules know its type.
-            (None, _) => new(validation, schema, Some(&declared_type(schema, schema.embedded_resource)?)),
+            (None, _) => {
+                compile_node(validation, schema, Some(&declared_type(schema, schema.embedded_resource)?))
+            }
         };
         rules.map(|rules| (name.clone(), rules))
     };
+
     let all_of = validation.constraints.as_deref().map_or(&[][..], |constraints| &constraints.all_of);
-    let made = ValidationRules {
+    let compiled = ValidationRules {
         schema: Arc::clone(schema),
         ty: ty.cloned(),
         rules,
         has_untyped_rules: ty.is_none() && !validation.rules.is_empty(),
-        items: below(validation.items.as_ref(), schema.items.as_ref()),
-        values: below(validation.values(), schema.values()),
+        items: compile_element(validation.items.as_ref(), schema.items.as_ref()),
+        values: compile_element(validation.values(), schema.values()),
         properties: validation.properties.iter().filter_map(property).collect(),
-        all_of: all_of.iter().filter_map(|validation| new(validation, schema, ty)).collect(),
+        all_of: all_of.iter().filter_map(|validation| compile_node(validation, schema, ty)).collect(),
     };
+
     let is_empty = validation.rules.is_empty()
-        && made.items.is_none()
-        && made.values.is_none()
-        && made.properties.is_empty()
-        && made.all_of.is_empty();
-    (!is_empty).then_some(made)
+        && compiled.items.is_none()
+        && compiled.values.is_none()
+        && compiled.properties.is_empty()
+        && compiled.all_of.is_empty();
+    if is_empty { None } else { Some(compiled) }
 }
 
 /// Old value that belongs to a value, and the nearest one above it.
@@ -244,7 +252,7 @@ impl<'a> Variables<'a> for Scope<'a> {
 
 impl<'a> Walk<'a, '_> {
     /// Upstream: schema/cel.Validator.validate
-    fn value(
+    fn validate(
         &mut self,
         rules: &'a ValidationRules,
         value: &'a Value,
@@ -254,21 +262,24 @@ impl<'a> Walk<'a, '_> {
         if value.is_null() {
             return Ok(());
         }
+
         self.spend(1 + rules.rules.len())?;
-        self.rules(rules, value, old.filter(|old| !old.is_null()), correlation)?;
+        self.validate_expressions(rules, value, old.filter(|old| !old.is_null()), correlation)?;
+
+        // As in upstream, `allOf` does not get the correlation of the value itself.
         for all_of in &rules.all_of {
-            self.value(all_of, value, old, Correlation { current: None, parent: correlation.parent })?;
+            self.validate(all_of, value, old, Correlation { current: None, parent: correlation.parent })?;
         }
 
         match value {
             Value::List(items) => {
-                let Some(of_items) = &rules.items else { return Ok(()) };
+                let Some(item_rules) = &rules.items else { return Ok(()) };
                 let old_items =
                     OldItems::new(&rules.schema, old.and_then(Value::as_list).map_or(&[], |old| old));
-                for (at, item) in items.iter().enumerate() {
+                for (index, item) in items.iter().enumerate() {
                     let old = old_items.get(item);
-                    self.path.push(PathStep::Index(at));
-                    self.value(of_items, item, old, correlation.below(&of_items.schema, item, old))?;
+                    self.path.push(PathStep::Index(index));
+                    self.validate(item_rules, item, old, correlation.below(&item_rules.schema, item, old))?;
                     self.path.pop();
                 }
             }
@@ -280,21 +291,23 @@ impl<'a> Walk<'a, '_> {
                     }
 
                     let old = old.and_then(|old| old.get(key));
-                    if let Some(of_values) = &rules.values {
+                    if let Some(value_rules) = &rules.values {
+                        let correlation = correlation.below(&value_rules.schema, value, old);
                         self.path.push(PathStep::Key(key));
-                        self.value(of_values, value, old, correlation.below(&of_values.schema, value, old))?;
+                        self.validate(value_rules, value, old, correlation)?;
                         self.path.pop();
                     }
                     if let Some(property) = property {
-                        let is_type =
+                        // Both objects were converted to the same version, so a change of these two cannot be seen.
+                        let is_type_meta =
                             correlation.parent.is_none() && matches!(key.as_str(), "apiVersion" | "kind");
-                        let correlation = if is_type {
+                        let correlation = if is_type_meta {
                             Correlation::default()
                         } else {
                             correlation.below(&property.schema, value, old)
                         };
                         self.path.push(PathStep::Member(key));
-                        self.value(property, value, old, correlation)?;
+                        self.validate(property, value, old, correlation)?;
                         self.path.pop();
                     }
                 }
@@ -309,19 +322,20 @@ impl<'a> Walk<'a, '_> {
         if self.budget.steps > 0 {
             return Ok(());
         }
+
         let detail =
             format!("validation rules stopped after {STEPS_MAX} steps; use a smaller object or fewer rules");
         self.errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
         Err(Exhausted)
     }
 
-    /// Path of an error about the current value, or about the field at `below` in it.
-    fn place(&self, below: &str) -> String {
-        let mut place = self.path.text();
-        if !below.is_empty() {
-            push_member(&mut place, below);
+    /// Path of an error about the current value, or about the field at `field_path` in it.
+    fn error_path(&self, field_path: &str) -> String {
+        let mut path = self.path.text();
+        if !field_path.is_empty() {
+            push_member(&mut path, field_path);
         }
-        if place.is_empty() { "<nil>".to_owned() } else { place }
+        if path.is_empty() { "<nil>".to_owned() } else { path }
     }
 
     fn report(&mut self, error: FieldError) -> Result<(), Exhausted> {
@@ -330,12 +344,12 @@ impl<'a> Walk<'a, '_> {
     }
 
     /// Reports a rule that cannot be evaluated.
-    fn failed(&mut self, rules: &ValidationRules, detail: String) -> Result<(), Exhausted> {
-        self.report(FieldError::invalid(self.place(""), &rules.type_name(), detail))
+    fn report_failure(&mut self, rules: &ValidationRules, detail: String) -> Result<(), Exhausted> {
+        self.report(FieldError::invalid(self.error_path(""), &rules.type_name(), detail))
     }
 
     /// Upstream: schema/cel.Validator.validateExpressions
-    fn rules(
+    fn validate_expressions(
         &mut self,
         rules: &'a ValidationRules,
         value: &'a Value,
@@ -345,14 +359,14 @@ impl<'a> Walk<'a, '_> {
         if rules.has_untyped_rules {
             let detail =
                 "rule compiler initialization error: failed to convert to declType for CEL validation rules";
-            return self.failed(rules, detail.to_owned());
+            return self.report_failure(rules, detail.to_owned());
         }
         if rules.rules.is_empty() {
             return Ok(());
         }
         let Some(ty) = &rules.ty else { return Ok(()) };
         if self.budget.cost == 0 {
-            self.failed(rules, format!("validation {OUT_OF_BUDGET}"))?;
+            self.report_failure(rules, format!("validation {OUT_OF_BUDGET}"))?;
             return Err(Exhausted);
         }
 
@@ -365,40 +379,49 @@ impl<'a> Walk<'a, '_> {
             Some(old) => old.map(|old| Val::Optional(Some(Arc::new(old)))),
         };
         let optional = Scope { this: strict.this.clone(), old: Some(optional) };
+
         for rule in &rules.rules {
             let program = match &rule.program {
                 None => continue,
                 Some(Ok(program)) => program,
                 Some(Err(error)) => {
-                    self.failed(rules, format!("rule compile error: {error}"))?;
+                    self.report_failure(rules, format!("rule compile error: {error}"))?;
                     continue;
                 }
             };
+
             let is_optional = rule.optional_old_self == Some(true);
             if rule.uses_old_self && old.is_none() && !is_optional {
                 continue;
             }
+
             let scope = if is_optional { &optional } else { &strict };
             let name = if rule.message.is_empty() { &rule.text } else { &rule.message };
             match self.evaluate(program, scope) {
                 Ok(Val::Bool(true)) => {}
-                Ok(_) => self.broken(rules, rule, value, &strict, correlation)?,
+                Ok(_) => self.report_violation(rules, rule, value, &strict, correlation)?,
                 Err(Failure::Budget) => {
-                    self.failed(rules, format!("validation {OUT_OF_BUDGET}"))?;
+                    self.report_failure(rules, format!("validation {OUT_OF_BUDGET}"))?;
                     return Err(Exhausted);
                 }
                 Err(Failure::Error(error @ EvalError::CostLimit)) => {
-                    self.failed(rules, format!(
+                    let detail = format!(
                         "'{error}': no further validation rules will be run due to call cost exceeds limit for rule: \
                          {name}"
-                    ))?;
+                    );
+                    self.report_failure(rules, detail)?;
                     return Err(Exhausted);
                 }
-                Err(Failure::Error(error)) if error.is_no_overload() => self.failed(rules, format!(
-                    "'{error}': call arguments did not match a supported operator, function or macro signature for \
-                     rule: {name}"
-                ))?,
-                Err(Failure::Error(error)) => self.failed(rules, format!("{error} evaluating rule: {name}"))?,
+                Err(Failure::Error(error)) if error.is_no_overload() => {
+                    let detail = format!(
+                        "'{error}': call arguments did not match a supported operator, function or macro signature \
+                         for rule: {name}"
+                    );
+                    self.report_failure(rules, detail)?;
+                }
+                Err(Failure::Error(error)) => {
+                    self.report_failure(rules, format!("{error} evaluating rule: {name}"))?
+                }
             }
         }
         Ok(())
@@ -416,7 +439,7 @@ impl<'a> Walk<'a, '_> {
     }
 
     /// Reports a rule that the value breaks.
-    fn broken(
+    fn report_violation(
         &mut self,
         rules: &ValidationRules,
         rule: &'a CompiledRule,
@@ -424,17 +447,19 @@ impl<'a> Walk<'a, '_> {
         scope: &Scope<'a>,
         correlation: Correlation<'a>,
     ) -> Result<(), Exhausted> {
-        let place = self.place(&rule.field_path);
+        let path = self.error_path(&rule.field_path);
         let message = match &rule.message_expression {
-            Some(Ok(program)) => self.message(program, scope),
+            Some(Ok(program)) => self.eval_message_expression(program, scope),
             _ => Ok(None),
         };
+
         let (detail, outcome) = match message {
             Ok(Some(message)) => (message, Ok(())),
             Ok(None) if rule.message.is_empty() => (format!("failed rule: {}", rule.text), Ok(())),
             Ok(None) => (rule.message.to_string(), Ok(())),
             Err(message) => (message, Err(Exhausted)),
         };
+
         let kind = match rule.reason.as_str() {
             "FieldValueForbidden" => FieldErrorKind::Forbidden,
             "FieldValueRequired" => FieldErrorKind::Required,
@@ -442,19 +467,21 @@ impl<'a> Walk<'a, '_> {
             _ => FieldErrorKind::Invalid,
         };
         let error = match (kind, value) {
-            _ if outcome.is_err() => FieldError::invalid(place, &rules.type_name(), detail),
-            (FieldErrorKind::Duplicate, Value::Map(_) | Value::List(_)) => FieldError::new(kind, place, ""),
+            _ if outcome.is_err() => FieldError::invalid(path, &rules.type_name(), detail),
+            (FieldErrorKind::Duplicate, Value::Map(_) | Value::List(_)) => FieldError::new(kind, path, ""),
             (FieldErrorKind::Forbidden | FieldErrorKind::Required, _)
-            | (_, Value::Map(_) | Value::List(_)) => FieldError::new(kind, place, detail),
-            (FieldErrorKind::Duplicate, _) => FieldError::duplicate(place, value),
-            _ => FieldError::invalid(place, value, detail),
+            | (_, Value::Map(_) | Value::List(_)) => FieldError::new(kind, path, detail),
+            (FieldErrorKind::Duplicate, _) => FieldError::duplicate(path, value),
+            _ => FieldError::invalid(path, value, detail),
         };
-        let is_unchanged = correlation
-            .current
-            .or(correlation.parent)
-            .is_some_and(|(schema, value, old)| self.changes.is_unchanged(schema, value, old));
+
+        // Ratcheting: an unchanged value only gets a warning, unless the rule is a transition rule.
+        let nearest = correlation.current.or(correlation.parent);
+        let is_unchanged =
+            nearest.is_some_and(|(schema, value, old)| self.changes.is_unchanged(schema, value, old));
         if is_unchanged && !rule.uses_old_self {
-            self.spend((error_size(&error) + value.as_str().map_or(0, str::len)) / BYTES_PER_STEP)?;
+            let size = error_size(&error) + value.as_str().map_or(0, str::len);
+            self.spend(size / BYTES_PER_STEP)?;
             self.errors.warn(error.to_string());
         } else {
             self.report(error)?;
@@ -465,12 +492,16 @@ impl<'a> Walk<'a, '_> {
     /// Result of a message expression. `None` if it cannot be used, and an error text if the cost limit is reached.
     ///
     /// Upstream: schema/cel.evalMessageExpression
-    fn message(&mut self, program: &'a Program, scope: &Scope<'a>) -> Result<Option<String>, String> {
+    fn eval_message_expression(
+        &mut self,
+        program: &'a Program,
+        scope: &Scope<'a>,
+    ) -> Result<Option<String>, String> {
         match self.evaluate(program, scope) {
             Ok(Val::String(text)) => {
                 let text = text.trim();
                 let is_usable = !text.is_empty() && text.len() <= MESSAGE_MAX && !text.contains('\n');
-                Ok(is_usable.then(|| text.to_owned()))
+                if is_usable { Ok(Some(text.to_owned())) } else { Ok(None) }
             }
             Err(Failure::Budget) => Err(format!("messageExpression evaluation {OUT_OF_BUDGET}")),
             Err(Failure::Error(EvalError::CostLimit)) => Err(format!(

@@ -14,13 +14,13 @@ const SUBRESOURCE_MAX: usize = 256;
 /// Upstream: apimachinery/apis/meta/v1.ValidateManagedFields
 pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
     let mut errors = ErrorList::new();
-    for (at, entry) in metadata.items_at(&["managedFields"]).iter().enumerate() {
+    for (index, entry) in metadata.items_at(&["managedFields"]).iter().enumerate() {
         if errors.is_full() {
             break;
         }
 
         let text = |key: &str| entry.text_at(&[key]);
-        let path = |key: &str| format!("metadata.managedFields[{at}].{key}");
+        let path = |key: &str| format!("metadata.managedFields[{index}].{key}");
         let operation = text("operation");
         let fields_type = text("fieldsType");
 
@@ -40,7 +40,7 @@ pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
     errors
 }
 
-/// Errors of a field manager; "" is valid. `path` makes their field path.
+/// Errors of a field manager; "" is valid. `path` returns their field path.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateFieldManager
 pub fn field_manager_errors(manager: &str, path: impl Fn() -> String) -> Vec<FieldError> {
@@ -51,8 +51,8 @@ pub fn field_manager_errors(manager: &str, path: impl Fn() -> String) -> Vec<Fie
 
     // Each error shows the whole name, so without the limit of the list their size would be quadratic.
     let unprintable = manager.char_indices().filter(|(_, c)| !is_printable(*c));
-    errors.extend(unprintable.map(|(at, c)| {
-        let detail = format!("invalid character U+{:04X} (at position {at})", u32::from(c));
+    errors.extend(unprintable.map(|(position, c)| {
+        let detail = format!("invalid character U+{:04X} (at position {position})", u32::from(c));
         FieldError::new(FieldErrorKind::Invalid, path(), detail).showing(&Value::from(manager))
     }));
     errors.into_vec()
@@ -69,6 +69,7 @@ mod tests {
             br#"{"metadata":{"managedFields":[{"manager":"a b","operation":"Update","fieldsType":"FieldsV1"},
                 {"manager":"a\u200bb","operation":"Put","fieldsType":"FieldsV2"}]}}"#,
         );
+
         let errors = managed_fields_errors(&object.unwrap()["metadata"]);
         let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
         let path = "metadata.managedFields[1]";

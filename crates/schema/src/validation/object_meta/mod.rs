@@ -44,16 +44,16 @@ mod tests {
         let invalid_keys: Value =
             Value::Map((0..40_000).map(|n| (Str::from(format!("!{n:05}")), Value::from(""))).collect());
         let invalid_names: Value = std::iter::repeat_n(Value::from("!"), 80_000).collect();
-        let with =
+        let object_with =
             |name: &str, value: &Value| Value::from([("metadata", Value::from([(name, value.clone())]))]);
 
         for name in ["labels", "annotations"] {
-            let object = with(name, &invalid_keys);
+            let object = object_with(name, &invalid_keys);
             assert_fit_one_list(common_errors(&object, None, false));
             assert_fit_one_list(validate_update(&object, &object));
         }
 
-        let object = with("finalizers", &invalid_names);
+        let object = object_with("finalizers", &invalid_names);
         assert_fit_one_list(common_errors(&object, None, false));
         assert_fit_one_list(unqualified_finalizer_errors(&object));
     }

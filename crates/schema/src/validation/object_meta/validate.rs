@@ -13,7 +13,7 @@ const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", "orphan", "foregroundDelet
 /// Errors of a name, or of a prefix for generated names if the flag is true.
 pub type NameCheck = fn(&str, bool) -> Vec<String>;
 
-/// Makes the field path of an error.
+/// Returns the field path of an error.
 type Path<'a> = &'a dyn Fn() -> String;
 
 /// Metadata of a new or updated object.
@@ -37,7 +37,7 @@ pub fn validate(
 
     labels_and_annotations(metadata, &mut errors);
     errors.extend(owner_reference_errors(metadata));
-    finalizers(metadata, &mut errors);
+    validate_finalizers(metadata, &mut errors);
     errors.extend(managed_fields_errors(metadata));
     errors.into_vec()
 }
@@ -51,18 +51,19 @@ pub(crate) fn name_errors(
     let mut errors = ErrorList::new();
     let prefix = metadata.text_at(&["generateName"]);
     if !prefix.is_empty() {
-        report(&|| "metadata.generateName".into(), prefix, name_check(prefix, true), &mut errors);
+        push_invalid(&|| "metadata.generateName".into(), prefix, name_check(prefix, true), &mut errors);
     }
 
     match metadata.text_at(&["name"]) {
         "" => errors.push(FieldError::required("metadata.name", "name or generateName is required")),
-        name => report(&|| "metadata.name".into(), name, name_check(name, false), &mut errors),
+        name => push_invalid(&|| "metadata.name".into(), name, name_check(name, false), &mut errors),
     }
 
     match (namespaced, metadata.text_at(&["namespace"])) {
         (true, "") => errors.push(FieldError::required("metadata.namespace", "")),
         (true, namespace) => {
-            report(&|| "metadata.namespace".into(), namespace, names::dns1123_label(namespace), &mut errors);
+            let messages = names::dns1123_label(namespace);
+            push_invalid(&|| "metadata.namespace".into(), namespace, messages, &mut errors);
         }
         (false, "") => {}
         (false, _) => errors.push(FieldError::forbidden("metadata.namespace", "not allowed on this type")),
@@ -82,9 +83,9 @@ pub(super) fn labels_and_annotations(metadata: &Value, errors: &mut ErrorList) {
 /// Finalizers without a domain that are not standard ones. Most kinds reject them.
 pub fn unqualified_finalizer_errors(object: &Value) -> Vec<FieldError> {
     let unqualified = |(_, name): &(usize, &str)| !name.contains('/') && !STANDARD_FINALIZERS.contains(name);
-    let error = |(at, name): (usize, &str)| {
+    let error = |(index, name): (usize, &str)| {
         let detail = "name is neither a standard finalizer name nor is it fully qualified";
-        FieldError::invalid(format!("metadata.finalizers[{at}]"), &Value::from(name), detail)
+        FieldError::invalid(format!("metadata.finalizers[{index}]"), &Value::from(name), detail)
     };
 
     let mut errors = ErrorList::new();
@@ -100,8 +101,8 @@ pub(crate) fn label_errors(labels: &Map, path: Path<'_>, errors: &mut ErrorList)
         }
 
         let value = value.as_str().unwrap_or_default();
-        report(path, key, names::qualified_name(key), errors);
-        report(path, value, names::label_value(value), errors);
+        push_invalid(path, key, names::qualified_name(key), errors);
+        push_invalid(path, value, names::label_value(value), errors);
     }
 }
 
@@ -117,7 +118,7 @@ pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>, errors: &mut 
 
         // Case does not matter. A key that is valid as it is written is valid in lower case, too.
         if !names::qualified_name(key).is_empty() {
-            report(path, key, names::qualified_name(&key.to_lowercase()), errors);
+            push_invalid(path, key, names::qualified_name(&key.to_lowercase()), errors);
         }
         size += key.len() + value.as_bytes().unwrap_or_default().len();
     }
@@ -136,14 +137,15 @@ pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
         |reference: &Value| format!("{}/{}", reference.text_at(&["kind"]), reference.text_at(&["name"]));
 
     let mut errors = ErrorList::new();
-    let mut controller = None;
+    let mut first_controller = None;
     for reference in metadata.items_at(&["ownerReferences"]) {
-        errors.extend(one_owner_errors(reference, PATH));
+        errors.extend(validate_owner_reference(reference, PATH));
+
         if reference.get("controller").and_then(Value::as_bool) != Some(true) {
             continue;
         }
-        let Some(first) = controller else {
-            controller = Some(reference);
+        let Some(first) = first_controller else {
+            first_controller = Some(reference);
             continue;
         };
 
@@ -152,6 +154,7 @@ pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
             name(first),
             name(reference)
         );
+        // If the list has dropped this error, it has no room for those of further controllers.
         let errors_before = errors.len();
         errors.push(FieldError::invalid(PATH, &metadata["ownerReferences"], detail));
         if errors.len() == errors_before {
@@ -162,14 +165,16 @@ pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
 }
 
 /// Upstream: apimachinery/api.validateOwnerReference
-fn one_owner_errors(reference: &Value, path: &str) -> Vec<FieldError> {
+fn validate_owner_reference(reference: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
+
     let api_version = reference.text_at(&["apiVersion"]);
     let group_version = GroupVersion::parse(api_version).ok();
     if group_version.as_ref().is_none_or(|gv| gv.version.is_empty()) {
         let detail = "version must not be empty";
         errors.push(FieldError::invalid(format!("{path}.apiVersion"), &Value::from(api_version), detail));
     }
+
     for key in ["kind", "name", "uid"] {
         let text = reference.text_at(&[key]);
         if text.is_empty() {
@@ -177,8 +182,9 @@ fn one_owner_errors(reference: &Value, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::invalid(format!("{path}.{key}"), &shown, "must not be empty"));
         }
     }
-    let event = group_version.filter(|gv| gv.group.is_empty() && gv.version == "v1");
-    if event.is_some() && reference.text_at(&["kind"]) == "Event" {
+
+    let is_core_v1 = group_version.is_some_and(|gv| gv.group.is_empty() && gv.version == "v1");
+    if is_core_v1 && reference.text_at(&["kind"]) == "Event" {
         let detail = "/v1, Kind=Event is disallowed from being an owner";
         errors.push(FieldError::invalid(path, reference, detail));
     }
@@ -186,14 +192,14 @@ fn one_owner_errors(reference: &Value, path: &str) -> Vec<FieldError> {
 }
 
 /// Upstream: apimachinery/api.ValidateFinalizers, apimachinery/api.ValidateFinalizerName
-fn finalizers(metadata: &Value, errors: &mut ErrorList) {
+fn validate_finalizers(metadata: &Value, errors: &mut ErrorList) {
     const PATH: &str = "metadata.finalizers";
     let finalizers = metadata.texts_at(&["finalizers"]);
     for finalizer in finalizers.clone() {
         if errors.is_full() {
             return;
         }
-        report(&|| PATH.into(), finalizer, names::qualified_name(finalizer), errors);
+        push_invalid(&|| PATH.into(), finalizer, names::qualified_name(finalizer), errors);
     }
 
     let has = |name: &str| finalizers.clone().any(|finalizer| finalizer == name);
@@ -205,7 +211,7 @@ fn finalizers(metadata: &Value, errors: &mut ErrorList) {
 }
 
 /// Adds an error about `value` for each message of a name rule.
-fn report(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut ErrorList) {
+fn push_invalid(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut ErrorList) {
     for message in messages {
         errors.push(FieldError::new(FieldErrorKind::Invalid, path(), message).showing(&Value::from(value)));
     }

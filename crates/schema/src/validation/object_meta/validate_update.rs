@@ -31,8 +31,9 @@ pub(super) fn change_errors(object: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
 
     if !old_metadata.text_at(&["deletionTimestamp"]).is_empty() {
-        errors.extend(new_finalizers(object, old));
+        errors.extend(validate_no_new_finalizers(object, old));
     }
+
     if metadata.text_at(&["resourceVersion"]).is_empty() {
         let detail = "must be specified for an update";
         errors.push(FieldError::invalid("metadata.resourceVersion", &Value::from(""), detail));
@@ -56,13 +57,14 @@ pub(super) fn change_errors(object: &Value, old: &Value) -> Vec<FieldError> {
 /// An object that is being deleted accepts no new finalizers.
 ///
 /// Upstream: apimachinery/api.ValidateNoNewFinalizers
-fn new_finalizers(object: &Value, old: &Value) -> Option<FieldError> {
-    let had: HashSet<&str> = old.finalizers().collect();
-    let added: BTreeSet<&str> = object.finalizers().filter(|name| !had.contains(name)).collect();
+fn validate_no_new_finalizers(object: &Value, old: &Value) -> Option<FieldError> {
+    let old_finalizers: HashSet<&str> = old.finalizers().collect();
+    let added: BTreeSet<&str> = object.finalizers().filter(|name| !old_finalizers.contains(name)).collect();
     let added: Vec<String> = added.into_iter().map(go_quote).collect();
     if added.is_empty() {
         return None;
     }
+
     let detail = format!(
         "no new finalizers can be added if the object is being deleted, found new finalizers []string{{{}}}",
         added.join(", ")
