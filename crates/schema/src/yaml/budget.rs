@@ -27,10 +27,11 @@ impl Budget {
         if self.aliases.is_empty() {
             return Ok(());
         }
+
         self.alias_reads += 1;
         let ratio = self.alias_reads as f64 / self.reads as f64;
-        if self.alias_reads > 100 && self.reads > 1_000 && ratio > allowed_ratio(self.reads) {
-            return Err(excessive());
+        if self.alias_reads > 100 && self.reads > 1_000 && ratio > allowed_alias_ratio(self.reads) {
+            return Err(excessive_aliasing());
         }
         Ok(())
     }
@@ -40,28 +41,28 @@ impl Budget {
         if !self.aliases.is_empty() {
             self.repeated += bytes;
         }
-        if self.repeated > REPEATED_MAX { Err(excessive()) } else { Ok(()) }
+        if self.repeated > REPEATED_MAX { Err(excessive_aliasing()) } else { Ok(()) }
     }
 
-    /// From here on nodes are read through the alias `id`; false if they are already.
+    /// Starts to read nodes through the alias `id`. False if that alias is already being read.
     pub(super) fn open_alias(&mut self, id: NodeId) -> bool {
         self.aliases.insert(id)
     }
 
-    /// The node that the alias `id` names was read.
+    /// Ends the reading of nodes through the alias `id`.
     pub(super) fn close_alias(&mut self, id: NodeId) {
         self.aliases.remove(&id);
     }
 }
 
 /// Maximum share of `reads` that come from aliases: 99 % of a small document, 10 % of a huge one.
-fn allowed_ratio(reads: usize) -> f64 {
+fn allowed_alias_ratio(reads: usize) -> f64 {
     const LOW: f64 = 400_000.0;
     const HIGH: f64 = 4_000_000.0;
     let over = (reads as f64 - LOW) / (HIGH - LOW);
     0.99 - 0.89 * over.clamp(0.0, 1.0)
 }
 
-fn excessive() -> YamlError {
+fn excessive_aliasing() -> YamlError {
     YamlError::new("document contains excessive aliasing")
 }

@@ -25,6 +25,7 @@ pub(super) fn build(tree: &Tree<'_>) -> Result<Parsed, YamlError> {
         Some(root) => builder.run(root)?,
         None => Value::Null,
     };
+
     match builder.bad_key.or(builder.bad_number) {
         Some(text) => Err(YamlError::json(text)),
         None => Ok(Parsed { value, duplicates: builder.duplicates }),
@@ -61,7 +62,7 @@ enum Frame<'t> {
     Alias(NodeId),
 }
 
-/// Which half of a pair a map waits for.
+/// The half of a key-value pair that a map waits for.
 enum Half {
     None,
     /// The key; here is the node of the value.
@@ -71,12 +72,12 @@ enum Half {
 }
 
 /// A finished node; a scalar may yet become a key.
-enum Done {
+enum Finished {
     Scalar(Plain),
     Value(Value),
 }
 
-type Step = Result<Option<Done>, YamlError>;
+type Step = Result<Option<Finished>, YamlError>;
 
 impl<'t> Builder<'t> {
     fn run(&mut self, root: NodeId) -> Result<Value, YamlError> {
@@ -85,24 +86,25 @@ impl<'t> Builder<'t> {
         let mut step = self.enter(root)?;
         loop {
             step = match step {
-                Some(done) if self.frames.is_empty() => return Ok(self.value(done)),
-                Some(done) => self.accept(done)?,
+                Some(finished) if self.frames.is_empty() => return Ok(self.value(finished)),
+                Some(finished) => self.accept(finished)?,
                 None => self.advance()?,
             };
         }
     }
 
-    /// Starts on a node; one without parts is done at once.
+    /// Starts to build a node. A scalar is finished at once.
     fn enter(&mut self, mut id: NodeId) -> Step {
         loop {
             self.budget.count_node()?;
             if self.frames.len() > DEPTH_MAX {
                 return Err(YamlError::too_deep());
             }
+
             match &self.nodes[id].kind {
                 NodeKind::Scalar(scalar) => {
                     self.budget.count_text(scalar.text.len())?;
-                    return Ok(Some(Done::Scalar(resolve(scalar)?)));
+                    return Ok(Some(Finished::Scalar(resolve(scalar)?)));
                 }
                 NodeKind::Alias { target, .. } => {
                     self.open_alias(id)?;
@@ -123,24 +125,24 @@ impl<'t> Builder<'t> {
     }
 
     /// Gives a finished node to the frame that waits for it.
-    fn accept(&mut self, done: Done) -> Step {
+    fn accept(&mut self, finished: Finished) -> Step {
         match self.frames.pop() {
             Some(Frame::Alias(id)) => {
                 self.budget.close_alias(id);
-                Ok(Some(done))
+                Ok(Some(finished))
             }
             Some(Frame::List { children, mut items }) => {
-                items.push(self.value(done));
+                items.push(self.value(finished));
                 self.frames.push(Frame::List { children, items });
                 Ok(None)
             }
             Some(Frame::Map { children, merge, half: Half::Key(id) }) => {
-                let half = Half::Value(key(done)?, id);
+                let half = Half::Value(to_map_key(finished)?, id);
                 self.frames.push(Frame::Map { children, merge, half });
                 self.enter(id)
             }
             Some(Frame::Map { children, merge, half: Half::Value(key, id) }) => {
-                let value = self.value(done);
+                let value = self.value(finished);
                 self.set(key, value, self.nodes[id].line);
                 self.frames.push(Frame::Map { children, merge, half: Half::None });
                 Ok(None)
@@ -149,7 +151,7 @@ impl<'t> Builder<'t> {
         }
     }
 
-    /// Goes on with the innermost frame, which waits for nothing.
+    /// Continues with the innermost frame, which waits for nothing.
     fn advance(&mut self) -> Step {
         match self.frames.last_mut().expect("the loop ends with the outermost frame") {
             Frame::List { children, items } => {
@@ -158,7 +160,7 @@ impl<'t> Builder<'t> {
                 }
                 let list = std::mem::take(items);
                 self.frames.pop();
-                Ok(Some(Done::Value(Value::List(list))))
+                Ok(Some(Finished::Value(Value::List(list))))
             }
             Frame::Map { children, merge, half } => match children.next() {
                 Some([key, value]) if is_merge_key(&self.nodes[*key]) => self.merge(*value),
@@ -167,9 +169,13 @@ impl<'t> Builder<'t> {
                     self.enter(*key)
                 }
                 _ => {
-                    let merged = *merge;
+                    let was_merge = *merge;
                     self.frames.pop();
-                    Ok(if merged { self.end_merge() } else { Some(self.end_map()) })
+                    if was_merge {
+                        self.end_merge();
+                        return Ok(None);
+                    }
+                    Ok(Some(self.end_map()))
                 }
             },
             Frame::Merges(children) => match children.next() {
@@ -200,29 +206,30 @@ impl<'t> Builder<'t> {
         let NodeKind::Mapping(children) = &map.kind else {
             return Err(YamlError::new("map merge requires map or sequence of maps as the value"));
         };
+
         if let NodeKind::Alias { .. } = self.nodes[id].kind {
             self.budget.count_node()?;
             self.open_alias(id)?;
         }
+
         self.budget.count_node()?;
         self.push_map(children, true);
         Ok(None)
     }
 
-    fn end_merge(&mut self) -> Option<Done> {
+    fn end_merge(&mut self) {
         if let Some(Frame::Alias(id)) = self.frames.pop_if(|frame| matches!(frame, Frame::Alias(_))) {
             self.budget.close_alias(id);
         }
-        None
     }
 
-    fn end_map(&mut self) -> Done {
+    fn end_map(&mut self) -> Finished {
         let target = self.targets.pop().expect("each map that is no merge has a target");
         match target.finish() {
-            Ok(map) => Done::Value(Value::Map(map)),
+            Ok(map) => Finished::Value(Value::Map(map)),
             Err(text) => {
                 self.bad_key.get_or_insert(text);
-                Done::Value(Value::Null)
+                Finished::Value(Value::Null)
             }
         }
     }
@@ -240,10 +247,10 @@ impl<'t> Builder<'t> {
         }
     }
 
-    fn value(&mut self, done: Done) -> Value {
-        match done {
-            Done::Value(value) => value,
-            Done::Scalar(scalar) => scalar_value(scalar).unwrap_or_else(|text| {
+    fn value(&mut self, finished: Finished) -> Value {
+        match finished {
+            Finished::Value(value) => value,
+            Finished::Scalar(scalar) => scalar_value(scalar).unwrap_or_else(|text| {
                 self.bad_number.get_or_insert(text);
                 Value::Null
             }),
@@ -266,10 +273,10 @@ fn is_merge_key(node: &Node<'_>) -> bool {
     matches!(&node.kind, NodeKind::Scalar(scalar) if is_merge(scalar))
 }
 
-fn key(done: Done) -> Result<Plain, YamlError> {
-    match done {
-        Done::Scalar(scalar) => Ok(scalar),
-        Done::Value(value) => {
+fn to_map_key(finished: Finished) -> Result<Plain, YamlError> {
+    match finished {
+        Finished::Scalar(scalar) => Ok(scalar),
+        Finished::Value(value) => {
             let shown = go_syntax::value(&value);
             Err(YamlError::new(format_args!("invalid map key: {shown}")))
         }

@@ -33,8 +33,8 @@ pub struct FirstDocument {
     pub warning: Option<String>,
 }
 
-/// Parses all documents. Whatever follows the end of one starts the next, even without `---`: a second JSON object, or a
-/// key with less indentation than the first.
+/// Parses all documents. Whatever follows the end of one starts the next, even without `---`: a second JSON object,
+/// or a key with less indentation than the first.
 pub fn documents(bytes: &[u8]) -> Documents {
     let text = text::read(bytes);
     let mut grammar = Grammar::new(&text);
@@ -62,7 +62,8 @@ pub fn documents(bytes: &[u8]) -> Documents {
 /// Parses a file with one JSON object. Not all JSON is YAML 1.1, which lacks `\/` and escaped surrogate pairs.
 fn json_object(bytes: &[u8]) -> Option<Parsed> {
     // The parser would replace invalid bytes, which would change a setting silently.
-    if !std::str::from_utf8(bytes).ok()?.trim_ascii_start().starts_with('{') {
+    let text = std::str::from_utf8(bytes).ok()?;
+    if !text.trim_ascii_start().starts_with('{') {
         return None;
     }
 
@@ -119,6 +120,7 @@ mod tests {
             let first = first_document(&bytes).unwrap();
             assert_eq!((&first.parsed.value["a"], first.warning), (&Value::Int(1), None));
         }
+
         assert!(first_document(b"").unwrap().parsed.value.is_null());
         assert!(first_document(b"---\n---\na: [").is_err());
     }

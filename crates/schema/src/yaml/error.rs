@@ -18,17 +18,17 @@ impl YamlError {
         format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
     }
 
-    /// A fault that has no place.
+    /// Error without a line number.
     pub(super) fn new(problem: impl std::fmt::Display) -> YamlError {
         YamlError(format!("yaml: {problem}"))
     }
 
-    /// A fault of the step from YAML to JSON, which go-yaml has no part in.
+    /// Error of the conversion from YAML to JSON, which does not come from go-yaml and lacks its prefix.
     pub(super) fn json(text: String) -> YamlError {
         YamlError(text)
     }
 
-    /// A fault found while scanning, at `line` counted from 0. The first line is never named.
+    /// Error of the scanner at `line`, counted from 0. go-yaml omits the number of the first line.
     pub(super) fn scanner(line: usize, problem: impl std::fmt::Display) -> YamlError {
         if line == 0 {
             YamlError::new(problem)
@@ -37,12 +37,12 @@ impl YamlError {
         }
     }
 
-    /// A fault of the grammar. go-yaml names the line before the one it means.
+    /// Error of the grammar. go-yaml reports the line before the one it means.
     pub(super) fn grammar(line: usize, problem: &str) -> YamlError {
         if line == 0 { YamlError::new(problem) } else { YamlError(format!("yaml: line {line}: {problem}")) }
     }
 
-    /// More than an honest document needs.
+    /// Error of a document that is nested too deeply.
     pub(super) fn too_deep() -> YamlError {
         YamlError::new(format_args!("exceeded max depth of {}", pintle_meta::value::DEPTH_MAX))
     }

@@ -10,7 +10,7 @@ const KEY_MAX: usize = 1000;
 /// Digits of numbers that fit an integer.
 const DIGITS_MAX: usize = 18;
 
-/// Members of open maps for which a parser has room at its start.
+/// Initial capacity for the members of open maps.
 const USUAL_MEMBERS: usize = 32;
 
 /// Whether a byte stands for itself in a quoted string: printable ASCII but the quote and the backslash.
@@ -153,7 +153,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Reads an integer that is written alike in both.
+    /// Reads an integer that is written the same way in both.
     fn integer(&mut self) -> Option<i64> {
         let sign = usize::from(self.rest.starts_with('-'));
         let digits = self.rest[sign..].bytes().take_while(u8::is_ascii_digit).count();
@@ -192,7 +192,7 @@ impl<'a> Parser<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::yaml::by_stages;
+    use crate::yaml::parse_in_stages;
     use pintle_meta::value::to_json;
 
     #[test]
@@ -204,8 +204,9 @@ mod tests {
             r#"{"html":"\u003ca\u003e \u0026","others":"\u0000\u007F\u0085\u00fc\u2028\ufeff\uffff","\u006b":0}"#,
             r#"{"nested":{"nested":{"nested":[[[{}]],[]]}}}"#,
         ] {
-            let read = read(text.as_bytes()).unwrap_or_else(|| panic!("{text} was left to YAML"));
-            assert_eq!(to_json(&read), to_json(&by_stages(text.as_bytes()).unwrap().value), "{text}");
+            let value = read(text.as_bytes()).unwrap_or_else(|| panic!("{text} was left to YAML"));
+            let parsed = parse_in_stages(text.as_bytes()).unwrap();
+            assert_eq!(to_json(&value), to_json(&parsed.value), "{text}");
         }
     }
 
@@ -213,17 +214,18 @@ mod tests {
     fn agrees_with_yaml_parser_after_any_change_of_one_byte() {
         let body = br#"{"b":[10,-1,0,true,null,{}], "a":{"\u003c<a":"x\n\\","c":[]},"c":false}"#;
         let mut accepted = 0;
-        for at in 0..body.len() {
-            let with = |byte: &u8, skipped: usize| [&body[..at], &[*byte], &body[at + skipped..]].concat();
+        for index in 0..body.len() {
+            let with_byte =
+                |byte: &u8, skipped: usize| [&body[..index], &[*byte], &body[index + skipped..]].concat();
             let bytes = b"{}[],:\"\\ \n\t#&*!?-+.0aeud<";
-            let replaced = bytes.iter().map(|byte| with(byte, 1));
-            let inserted = bytes.iter().map(|byte| with(byte, 0));
-            let removed = [&body[..at], &body[at + 1..]].concat();
+            let replaced = bytes.iter().map(|byte| with_byte(byte, 1));
+            let inserted = bytes.iter().map(|byte| with_byte(byte, 0));
+            let removed = [&body[..index], &body[index + 1..]].concat();
 
             for changed in replaced.chain(inserted).chain([removed]) {
                 let Some(value) = read(&changed) else { continue };
                 let shown = String::from_utf8_lossy(&changed);
-                let parsed = by_stages(&changed).unwrap_or_else(|error| panic!("{shown}: {error}"));
+                let parsed = parse_in_stages(&changed).unwrap_or_else(|error| panic!("{shown}: {error}"));
                 assert_eq!(to_json(&value), to_json(&parsed.value), "{shown}");
                 assert!(parsed.duplicates.is_empty(), "{shown}");
                 accepted += 1;

@@ -1,11 +1,11 @@
-//! Values as Go's `%#v` writes them, which kube-apiserver's complaints about keys show.
+//! Values as Go's `%#v` writes them, for kube-apiserver's errors about keys.
 
 use super::number;
 use super::resolve::Plain;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 
-/// The most that a complaint shows of a value.
+/// Bytes of a value after which an error cuts it off.
 const SHOWN_MAX: usize = 4096;
 
 /// A scalar, as the value of an interface.
@@ -20,22 +20,25 @@ pub(super) fn plain(value: &Plain) -> String {
     }
 }
 
-/// A value with all that it holds, cut off where it gets long.
+/// A value with its content, cut off after [`SHOWN_MAX`] bytes.
 pub(super) fn value(value: &Value) -> String {
     if value.is_null() {
         return "<nil>".to_owned();
     }
+
     let mut out = String::new();
-    let mut todo = vec![Piece::Value(value)];
-    while let Some(piece) = todo.pop() {
+    let mut pending = vec![Piece::Value(value)];
+    while let Some(piece) = pending.pop() {
+        if out.len() > SHOWN_MAX {
+            break;
+        }
         match piece {
-            _ if out.len() > SHOWN_MAX => break,
             Piece::Text(text) => out.push_str(text),
             Piece::Key(key) => {
                 out.push_str(&go_quote(key));
                 out.push(':');
             }
-            Piece::Value(value) => write(value, &mut out, &mut todo),
+            Piece::Value(value) => write(value, &mut out, &mut pending),
         }
     }
     out
@@ -47,8 +50,8 @@ enum Piece<'a> {
     Value(&'a Value),
 }
 
-/// Writes the start of `value` and pushes its content to `todo` in reverse order.
-fn write<'a>(value: &'a Value, out: &mut String, todo: &mut Vec<Piece<'a>>) {
+/// Writes the start of `value` and pushes its content to `pending` in reverse order.
+fn write<'a>(value: &'a Value, out: &mut String, pending: &mut Vec<Piece<'a>>) {
     match value {
         Value::Null => out.push_str("interface {}(nil)"),
         Value::Bool(flag) => out.push_str(&flag.to_string()),
@@ -59,22 +62,22 @@ fn write<'a>(value: &'a Value, out: &mut String, todo: &mut Vec<Piece<'a>>) {
         Value::Lossy(lossy) => out.push_str(&go_quote(lossy.text())),
         Value::List(list) => {
             out.push_str("[]interface {}{");
-            todo.push(Piece::Text("}"));
-            for (at, item) in list.iter().enumerate().rev() {
-                todo.push(Piece::Value(item));
-                if at > 0 {
-                    todo.push(Piece::Text(", "));
+            pending.push(Piece::Text("}"));
+            for (index, item) in list.iter().enumerate().rev() {
+                pending.push(Piece::Value(item));
+                if index > 0 {
+                    pending.push(Piece::Text(", "));
                 }
             }
         }
         Value::Map(map) => {
             out.push_str("map[interface {}]interface {}{");
-            todo.push(Piece::Text("}"));
-            for (at, (key, value)) in map.iter().enumerate().rev() {
-                todo.push(Piece::Value(value));
-                todo.push(Piece::Key(key));
-                if at > 0 {
-                    todo.push(Piece::Text(", "));
+            pending.push(Piece::Text("}"));
+            for (index, (key, value)) in map.iter().enumerate().rev() {
+                pending.push(Piece::Value(value));
+                pending.push(Piece::Key(key));
+                if index > 0 {
+                    pending.push(Piece::Text(", "));
                 }
             }
         }

@@ -45,11 +45,11 @@ pub struct Parsed {
 pub fn parse(bytes: &[u8]) -> Result<Parsed, YamlError> {
     match flow_json::read(bytes) {
         Some(value) => Ok(Parsed { value, duplicates: Vec::new() }),
-        None => by_stages(bytes),
+        None => parse_in_stages(bytes),
     }
 }
 
-fn by_stages(bytes: &[u8]) -> Result<Parsed, YamlError> {
+fn parse_in_stages(bytes: &[u8]) -> Result<Parsed, YamlError> {
     let text = text::read(bytes);
     let tree = tree::compose(&mut grammar::Grammar::new(&text))?;
     build::build(&tree)

@@ -17,13 +17,17 @@ pub(super) fn integer(text: &str) -> Option<Integer> {
         b'+' => (false, &text[1..]),
         _ => (false, text),
     };
+
     let magnitude = magnitude(digits)?;
     if negative {
         return 0i64.checked_sub_unsigned(magnitude).map(Integer::Signed);
     }
+
+    let has_sign = digits.len() < text.len();
     match i64::try_from(magnitude) {
         Ok(number) => Some(Integer::Signed(number)),
-        Err(_) => (digits.len() == text.len()).then_some(Integer::Unsigned(magnitude)),
+        Err(_) if has_sign => None,
+        Err(_) => Some(Integer::Unsigned(magnitude)),
     }
 }
 
@@ -35,6 +39,7 @@ fn magnitude(digits: &str) -> Option<u64> {
         [b'0', _, ..] => (8, &digits[1..]),
         _ => (10, digits),
     };
+
     // Rust would take a second sign here.
     if !digits.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return None;
@@ -50,6 +55,7 @@ pub(super) fn decimal(text: &str) -> Option<f64> {
         None => (unsigned, None),
     };
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+
     let all_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let well_formed = all_digits(whole)
         && all_digits(fraction)
@@ -63,7 +69,7 @@ pub(super) fn decimal(text: &str) -> Option<f64> {
 
 /// A float as Go's `%g` prints it in its shortest form: with an exponent below 1e-4 and from 1e6 on.
 pub(crate) fn general(number: f64) -> String {
-    match named(number) {
+    match special_name(number) {
         Some(name) => name.to_owned(),
         None => go_float(number),
     }
@@ -73,17 +79,18 @@ pub(crate) fn general(number: f64) -> String {
 pub(super) fn general_single(number: f64) -> String {
     #[expect(clippy::cast_possible_truncation, reason = "rounding to single precision is the purpose")]
     let single = number as f32;
-    match named(f64::from(single)) {
+    match special_name(f64::from(single)) {
         Some(name) => name.to_owned(),
         None => go_float(single),
     }
 }
 
 /// YAML's name of an infinite number or NaN.
-fn named(number: f64) -> Option<&'static str> {
+fn special_name(number: f64) -> Option<&'static str> {
     match number {
         f64::INFINITY => Some(".inf"),
         f64::NEG_INFINITY => Some("-.inf"),
-        _ => number.is_nan().then_some(".nan"),
+        _ if number.is_nan() => Some(".nan"),
+        _ => None,
     }
 }

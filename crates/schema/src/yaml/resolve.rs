@@ -44,18 +44,19 @@ pub(super) fn resolve(scalar: &Scalar<'_>) -> Result<Plain, YamlError> {
     if scalar.tag.is_empty() && !scalar.implicit {
         return as_text();
     }
+
     match scalar.tag.strip_prefix(YAML_TAG) {
-        None if scalar.tag.is_empty() => Ok(guess(text, true).1),
+        None if scalar.tag.is_empty() => Ok(infer(text, true).1),
         Some("binary") => match base64::decode(text.as_bytes()) {
-            Ok(bytes) => Ok(Plain::Text(Str::from(valid(&bytes)))),
+            Ok(bytes) => Ok(Plain::Text(Str::from(replace_invalid_utf8(&bytes)))),
             Err(_) => Err(YamlError::new("!!binary value contains invalid base64 data")),
         },
         Some(name @ ("bool" | "int" | "float" | "null" | "timestamp")) => {
-            let (kind, value) = guess(text, name == "timestamp");
+            let (kind, value) = infer(text, name == "timestamp");
             match (name, value) {
                 ("float", Plain::Int(number)) => Ok(Plain::Float(number as f64)),
                 (_, value) if kind.name() == name => Ok(value),
-                _ => Err(misfit(kind, text, name)),
+                _ => Err(tag_mismatch(kind, text, name)),
             }
         }
         _ => as_text(),
@@ -64,7 +65,7 @@ pub(super) fn resolve(scalar: &Scalar<'_>) -> Result<Plain, YamlError> {
 
 /// Whether `text` without quotes would be read as text.
 pub(super) fn is_text(text: &str) -> bool {
-    guess(text, true).0 == Kind::Text
+    infer(text, true).0 == Kind::Text
 }
 
 /// Whether `scalar`, as a key, merges other maps into its map.
@@ -72,9 +73,11 @@ pub(super) fn is_merge(scalar: &Scalar<'_>) -> bool {
     scalar.text == "<<" && (scalar.implicit || scalar.tag.strip_prefix(YAML_TAG) == Some("merge"))
 }
 
-fn guess(text: &str, timestamps: bool) -> (Kind, Plain) {
-    let found = match text.as_bytes().first() {
-        None | Some(b'~' | b'y' | b'Y' | b'n' | b'N' | b't' | b'T' | b'f' | b'F' | b'o' | b'O') => word(text),
+fn infer(text: &str, timestamps: bool) -> (Kind, Plain) {
+    let resolved = match text.as_bytes().first() {
+        None | Some(b'~' | b'y' | b'Y' | b'n' | b'N' | b't' | b'T' | b'f' | b'F' | b'o' | b'O') => {
+            keyword(text)
+        }
         Some(b'.') => special_float(text).or_else(|| point_float(text)),
         Some(b'0'..=b'9') if timestamps && is_timestamp(text) => {
             Some((Kind::Timestamp, Plain::Text(Str::from(text))))
@@ -82,10 +85,10 @@ fn guess(text: &str, timestamps: bool) -> (Kind, Plain) {
         Some(b'+' | b'-' | b'0'..=b'9') => special_float(text).or_else(|| numeric(text)),
         Some(_) => None,
     };
-    found.unwrap_or_else(|| (Kind::Text, Plain::Text(Str::from(text))))
+    resolved.unwrap_or_else(|| (Kind::Text, Plain::Text(Str::from(text))))
 }
 
-fn word(text: &str) -> Option<(Kind, Plain)> {
+fn keyword(text: &str) -> Option<(Kind, Plain)> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => Some((Kind::Null, Plain::Null)),
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
@@ -111,11 +114,10 @@ fn special_float(text: &str) -> Option<(Kind, Plain)> {
 /// Number that starts with a point. Underscores are allowed only between digits.
 fn point_float(text: &str) -> Option<(Kind, Plain)> {
     let bytes = text.as_bytes();
-    let misplaced = (0..bytes.len()).any(|at| {
-        bytes[at] == b'_'
-            && !(bytes[at - 1].is_ascii_digit() && bytes.get(at + 1).is_some_and(u8::is_ascii_digit))
-    });
-    if misplaced {
+    let is_between_digits = |index: usize| {
+        bytes[index - 1].is_ascii_digit() && bytes.get(index + 1).is_some_and(u8::is_ascii_digit)
+    };
+    if (0..bytes.len()).any(|index| bytes[index] == b'_' && !is_between_digits(index)) {
         return None;
     }
     number::decimal(&without_underscores(text)).map(|number| (Kind::Float, Plain::Float(number)))
@@ -135,7 +137,7 @@ fn without_underscores(text: &str) -> Cow<'_, str> {
 }
 
 /// Bytes as text; like Go's JSON it puts one U+FFFD for each bad byte.
-fn valid(bytes: &[u8]) -> String {
+fn replace_invalid_utf8(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         text.push_str(chunk.valid());
@@ -144,7 +146,7 @@ fn valid(bytes: &[u8]) -> String {
     text
 }
 
-fn misfit(kind: Kind, text: &str, name: &str) -> YamlError {
+fn tag_mismatch(kind: Kind, text: &str, name: &str) -> YamlError {
     YamlError::new(format_args!("cannot decode !!{} `{text}` as a !!{name}", kind.name()))
 }
 

@@ -18,7 +18,7 @@ enum Identity {
     Text(Str),
 }
 
-/// From so many entries on, keys are found by their hash.
+/// Number of entries from which keys are found by their hash.
 const HASHED_MIN: usize = 16;
 
 /// The entries so far. Of equal keys the last wins.
@@ -26,35 +26,36 @@ const HASHED_MIN: usize = 16;
 pub(super) struct Target {
     entries: Vec<(Plain, Value)>,
     /// Index of each key; empty while there are few.
-    places: HashMap<Identity, usize>,
+    indexes: HashMap<Identity, usize>,
 }
 
 impl Target {
-    /// Sets `key`. Returns how Go writes the key when it was there already.
+    /// Sets `key`. If it is a duplicate, returns it as Go prints it.
     pub(super) fn set(&mut self, key: Plain, value: Value) -> Option<String> {
         // NaN is never equal to itself, so Go's map takes it each time.
         if let Some(identity) = identity(&key) {
-            if let Some(at) = self.find(&identity) {
-                self.entries[at].1 = value;
+            if let Some(index) = self.find(&identity) {
+                self.entries[index].1 = value;
                 return Some(go_syntax::plain(&key));
             }
             if self.entries.len() >= HASHED_MIN {
-                self.places.insert(identity, self.entries.len());
+                self.indexes.insert(identity, self.entries.len());
             }
         }
+
         self.entries.push((key, value));
         if self.entries.len() == HASHED_MIN {
-            let places = self.entries.iter().enumerate();
-            self.places = places.filter_map(|(at, (key, _))| Some((identity(key)?, at))).collect();
+            let entries = self.entries.iter().enumerate();
+            self.indexes = entries.filter_map(|(index, (key, _))| Some((identity(key)?, index))).collect();
         }
         None
     }
 
     fn find(&self, key: &Identity) -> Option<usize> {
         if self.entries.len() >= HASHED_MIN {
-            return self.places.get(key).copied();
+            return self.indexes.get(key).copied();
         }
-        self.entries.iter().position(|(have, _)| identity(have).as_ref() == Some(key))
+        self.entries.iter().position(|(existing, _)| identity(existing).as_ref() == Some(key))
     }
 
     /// The map with keys as text, sorted.
@@ -74,6 +75,7 @@ impl Target {
                 }
             }
         }
+
         let mut map = Map::from_entries(entries, |_| {});
         map.sort();
         Ok(map)
@@ -87,7 +89,7 @@ fn identity(key: &Plain) -> Option<Identity> {
         Plain::Int(number) => Identity::Int(*number),
         Plain::Uint(number) => Identity::Uint(*number),
         Plain::Float(number) if number.is_nan() => return None,
-        // Minus zero is zero.
+        // Adding 0.0 turns -0.0 into 0.0, which is the same key.
         Plain::Float(number) => Identity::Float((number + 0.0).to_bits()),
         Plain::Text(text) => Identity::Text(text.clone()),
     })

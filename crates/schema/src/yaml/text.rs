@@ -24,6 +24,7 @@ pub(super) fn read(bytes: &[u8]) -> Text<'_> {
     if let Some(rest) = bytes.strip_prefix(b"\xfe\xff") {
         return decode(bytes, bytes.len() - rest.len(), |bytes| utf16(bytes, u16::from_be_bytes));
     }
+
     let rest = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     match std::str::from_utf8(rest) {
         Ok(text) if text.chars().all(is_allowed) => Text { text: Cow::Borrowed(text), fault: None },
@@ -32,40 +33,41 @@ pub(super) fn read(bytes: &[u8]) -> Text<'_> {
 }
 
 /// Character and its width, or an error.
-type Step = Result<(char, usize), Wrong>;
+type Step = Result<(char, usize), DecodeError>;
 
-enum Wrong {
-    /// Cut off; the words are for when nothing follows.
+enum DecodeError {
+    /// The character is cut off. The message applies if no further window follows.
     Incomplete(&'static str),
-    Bad(&'static str),
+    Invalid(&'static str),
 }
 
 fn decode<'a>(bytes: &[u8], start: usize, next: impl Fn(&[u8]) -> Step) -> Text<'a> {
     let mut text = String::new();
-    let mut at = start;
-    let mut from = 0;
+    let mut position = start;
+    let mut window_start = 0;
     loop {
-        let end = bytes.len().min(from + WINDOW);
-        let kept = text.len();
-        while at < end {
-            let wrong = match next(&bytes[at..end]) {
+        let window_end = bytes.len().min(window_start + WINDOW);
+        let len_before_window = text.len();
+        while position < window_end {
+            let fault = match next(&bytes[position..window_end]) {
                 Ok((c, width)) if is_allowed(c) => {
                     text.push(c);
-                    at += width;
+                    position += width;
                     continue;
                 }
                 Ok(_) => "control characters are not allowed",
-                Err(Wrong::Bad(words)) => words,
-                Err(Wrong::Incomplete(_)) if end < bytes.len() => break,
-                Err(Wrong::Incomplete(words)) => words,
+                Err(DecodeError::Invalid(message)) => message,
+                Err(DecodeError::Incomplete(_)) if window_end < bytes.len() => break,
+                Err(DecodeError::Incomplete(message)) => message,
             };
-            text.truncate(kept);
-            return Text { text: Cow::Owned(text), fault: Some(wrong) };
+            text.truncate(len_before_window);
+            return Text { text: Cow::Owned(text), fault: Some(fault) };
         }
-        if at == bytes.len() {
+
+        if position == bytes.len() {
             return Text { text: Cow::Owned(text), fault: None };
         }
-        from = at;
+        window_start = position;
     }
 }
 
@@ -75,41 +77,45 @@ fn is_allowed(c: char) -> bool {
 
 fn utf8(bytes: &[u8]) -> Step {
     let lead = bytes[0];
-    let (width, bits, least) = match lead {
+    let (width, bits, min_code) = match lead {
         0x00..=0x7f => return Ok((char::from(lead), 1)),
         0xc0..=0xdf => (2, lead & 0x1f, 0x80),
         0xe0..=0xef => (3, lead & 0x0f, 0x800),
         0xf0..=0xf7 => (4, lead & 0x07, 0x10000),
-        _ => return Err(Wrong::Bad("invalid leading UTF-8 octet")),
+        _ => return Err(DecodeError::Invalid("invalid leading UTF-8 octet")),
     };
     let Some(rest) = bytes.get(1..width) else {
-        return Err(Wrong::Incomplete("incomplete UTF-8 octet sequence"));
+        return Err(DecodeError::Incomplete("incomplete UTF-8 octet sequence"));
     };
+
     let mut code = u32::from(bits);
     for octet in rest {
         if octet & 0xc0 != 0x80 {
-            return Err(Wrong::Bad("invalid trailing UTF-8 octet"));
+            return Err(DecodeError::Invalid("invalid trailing UTF-8 octet"));
         }
         code = code << 6 | u32::from(octet & 0x3f);
     }
-    if code < least {
-        return Err(Wrong::Bad("invalid length of a UTF-8 sequence"));
+
+    if code < min_code {
+        return Err(DecodeError::Invalid("invalid length of a UTF-8 sequence"));
     }
-    char::from_u32(code).map(|c| (c, width)).ok_or(Wrong::Bad("invalid Unicode character"))
+    char::from_u32(code).map(|c| (c, width)).ok_or(DecodeError::Invalid("invalid Unicode character"))
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Step {
-    let at = |index: usize| bytes.get(index..index + 2).map(|pair| unit([pair[0], pair[1]]));
-    let first = at(0).ok_or(Wrong::Incomplete("incomplete UTF-16 character"))?;
+    let unit_at = |index: usize| bytes.get(index..index + 2).map(|pair| unit([pair[0], pair[1]]));
+    let first = unit_at(0).ok_or(DecodeError::Incomplete("incomplete UTF-16 character"))?;
     match first {
-        0xdc00..=0xdfff => Err(Wrong::Bad("unexpected low surrogate area")),
+        0xdc00..=0xdfff => Err(DecodeError::Invalid("unexpected low surrogate area")),
         0xd800..=0xdbff => {
-            let second = at(2).ok_or(Wrong::Incomplete("incomplete UTF-16 surrogate pair"))?;
+            let second = unit_at(2).ok_or(DecodeError::Incomplete("incomplete UTF-16 surrogate pair"))?;
             match char::decode_utf16([first, second]).next() {
                 Some(Ok(c)) => Ok((c, 4)),
-                _ => Err(Wrong::Bad("expected low surrogate area")),
+                _ => Err(DecodeError::Invalid("expected low surrogate area")),
             }
         }
-        _ => char::from_u32(u32::from(first)).map(|c| (c, 2)).ok_or(Wrong::Bad("invalid Unicode character")),
+        _ => char::from_u32(u32::from(first))
+            .map(|c| (c, 2))
+            .ok_or(DecodeError::Invalid("invalid Unicode character")),
     }
 }

@@ -5,7 +5,7 @@ use super::grammar::{Event, EventKind, Grammar, Scalar};
 use pintle_meta::value::DEPTH_MAX;
 use std::collections::HashMap;
 
-/// A node's place in the table.
+/// Index of a node in the table.
 pub(super) type NodeId = usize;
 
 /// A node, and the line it starts in, from 0.
@@ -54,12 +54,13 @@ pub(super) fn compose<'a>(grammar: &mut Grammar<'a>) -> Result<Tree<'a>, YamlErr
 struct Composer<'a> {
     tree: Tree<'a>,
     anchors: HashMap<&'a str, NodeId>,
+    /// Collections that have not ended yet, innermost last.
     open: Vec<NodeId>,
 }
 
 impl<'a> Composer<'a> {
     fn add(&mut self, event: Event<'a>) -> Result<(), YamlError> {
-        let (kind, anchor, opens) = match event.kind {
+        let (kind, anchor, is_collection) = match event.kind {
             EventKind::Scalar(scalar) => {
                 let anchor = scalar.anchor;
                 (NodeKind::Scalar(scalar), anchor, false)
@@ -77,16 +78,20 @@ impl<'a> Composer<'a> {
             }
             EventKind::StreamEnd | EventKind::DocumentStart | EventKind::DocumentEnd => return Ok(()),
         };
+
         let id = self.tree.nodes.len();
         self.tree.nodes.push(Node { kind, line: event.line });
+        // The anchor is known before the children are read, so an alias can refer to a collection that contains it.
         if let Some(name) = anchor {
             self.anchors.insert(name, id);
         }
+
         match self.open.last().map(|parent| &mut self.tree.nodes[*parent].kind) {
             Some(NodeKind::Sequence(children) | NodeKind::Mapping(children)) => children.push(id),
             _ => self.tree.root = Some(id),
         }
-        if opens {
+
+        if is_collection {
             self.open.push(id);
             if self.open.len() > DEPTH_MAX {
                 return Err(YamlError::too_deep());

@@ -9,8 +9,8 @@ pub(super) struct Analysis {
     pub(super) literal_allowed: bool,
 }
 
-/// Looks at `text` once.
-pub(super) fn analyze(text: &str) -> Analysis {
+/// Analyzes `text` in one pass.
+pub(super) fn analyze_scalar(text: &str) -> Analysis {
     if text.is_empty() {
         return Analysis {
             multiline: false,
@@ -19,44 +19,49 @@ pub(super) fn analyze(text: &str) -> Analysis {
             literal_allowed: false,
         };
     }
+
     let mut indicators = text.starts_with("---") || text.starts_with("...");
-    let mut breaks = false;
-    let mut special = false;
+    let mut line_breaks = false;
+    let mut special_characters = false;
     let mut break_space = false;
     let mut space_break = false;
     let mut previous = None;
-    let mut after_gap = true;
+    let mut preceded_by_whitespace = true;
     let mut rest = text.chars();
+
     while let Some(c) = rest.next() {
-        let before_blank = rest.as_str().chars().next().is_none_or(|next| matches!(next, ' ' | '\t'));
+        let followed_by_whitespace =
+            rest.as_str().chars().next().is_none_or(|next| matches!(next, ' ' | '\t'));
         indicators |= match c {
-            '#' => after_gap,
-            ':' => before_blank,
-            '-' | '?' => previous.is_none() && before_blank,
+            '#' => preceded_by_whitespace,
+            ':' => followed_by_whitespace,
+            '-' | '?' => previous.is_none() && followed_by_whitespace,
             ',' | '[' | ']' | '{' | '}' | '&' | '*' | '!' | '|' | '>' | '\'' | '"' | '%' | '@' | '`' => {
                 previous.is_none()
             }
             _ => false,
         };
-        special |= !is_printable(c);
-        breaks |= is_break(c);
+
+        special_characters |= !is_printable(c);
+        line_breaks |= is_break(c);
         break_space |= c == ' ' && previous.is_some_and(is_break);
         space_break |= is_break(c) && previous == Some(' ');
-        after_gap = c == ' ' || c == '\t' || is_break(c) || c == '\0';
+        preceded_by_whitespace = c == ' ' || c == '\t' || is_break(c) || c == '\0';
         previous = Some(c);
     }
-    let edge = |c: char| c == ' ' || is_break(c);
-    let edges = text.starts_with(edge) || text.ends_with(edge);
-    let quoted_only = space_break || special;
+
+    let is_space_or_break = |c: char| c == ' ' || is_break(c);
+    let has_outer_whitespace = text.starts_with(is_space_or_break) || text.ends_with(is_space_or_break);
+    let quoted_only = space_break || special_characters;
     Analysis {
-        multiline: breaks,
-        plain_allowed: !(edges || break_space || breaks || indicators || quoted_only),
+        multiline: line_breaks,
+        plain_allowed: !(has_outer_whitespace || break_space || line_breaks || indicators || quoted_only),
         single_quoted_allowed: !(break_space || quoted_only),
         literal_allowed: !(text.ends_with(' ') || quoted_only),
     }
 }
 
-/// A character that YAML 1.1 takes for the end of a line.
+/// Whether YAML 1.1 treats `c` as a line break.
 pub(super) fn is_break(c: char) -> bool {
     matches!(c, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }

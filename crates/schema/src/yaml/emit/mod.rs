@@ -1,5 +1,5 @@
 //! A value as the YAML that go-yaml v2 prints: keys in natural order, lists no further right than their key,
-//! text without quotes where it reads as text, long lines folded behind column 80. Unlike there, very deep
+//! text without quotes where it reads as text, long lines folded after column 80. Unlike there, very deep
 //! values are in flow style.
 
 mod analysis;
@@ -18,6 +18,7 @@ use writer::Writer;
 pub fn emit(value: &Value) -> Vec<u8> {
     let mut emitter = Emitter { out: Writer::new(), open: Vec::new() };
     emitter.node(value, NodePosition::Root);
+
     while let Some(collection) = emitter.open.last_mut() {
         match collection {
             Collection::List { items, .. } => match items.next() {
@@ -89,11 +90,12 @@ impl<'v> Emitter<'v> {
             Value::List(_) | Value::Map(_) if self.open.len() >= INDENTED_LEVELS_MAX => self.flow(value),
             Value::List(list) => {
                 // A list that is the value of a key at the start of a line is not indented.
-                let outer = self.out.deepen(position == NodePosition::Value && !self.out.at_line_start());
+                let indentless = position == NodePosition::Value && !self.out.at_line_start();
+                let outer = self.out.increase_indent(indentless);
                 self.open.push(Collection::List { items: list.iter(), outer });
             }
             Value::Map(map) => {
-                let outer = self.out.deepen(false);
+                let outer = self.out.increase_indent(false);
                 self.open.push(Collection::Map { entries: sorted(map).into_iter(), outer });
             }
         }
@@ -133,7 +135,7 @@ impl<'v> Emitter<'v> {
 
     fn close(&mut self) {
         if let Some(Collection::List { outer, .. } | Collection::Map { outer, .. }) = self.open.pop() {
-            self.out.restore(outer);
+            self.out.restore_indent(outer);
         }
     }
 }
@@ -142,7 +144,7 @@ fn sorted(map: &Map) -> Vec<(&Str, &Value)> {
     order::sorted(map.iter().collect(), |a, b| natural_order(a.0, b.0))
 }
 
-/// A float as it is after a detour through JSON: without a fraction it is an integer as far as u64 reaches.
+/// A float as it prints after a round trip through JSON: without a fraction it is an integer, if it fits 64 bits.
 fn float(number: f64) -> String {
     let text = float_text(number);
     match number::integer(&text) {

@@ -8,23 +8,28 @@ use std::cmp::Ordering;
 pub(super) fn natural_order(a: &str, b: &str) -> Ordering {
     let left = a.as_bytes();
     let right = b.as_bytes();
-    let mut at = left.iter().zip(right).take_while(|(a, b)| a == b).count();
-    while !a.is_char_boundary(at) || !b.is_char_boundary(at) {
-        at -= 1;
+    let mut common = left.iter().zip(right).take_while(|(a, b)| a == b).count();
+    while !a.is_char_boundary(common) || !b.is_char_boundary(common) {
+        common -= 1;
     }
-    let (Some(x), Some(y)) = (a[at..].chars().next(), b[at..].chars().next()) else {
+
+    let (Some(left_char), Some(right_char)) = (a[common..].chars().next(), b[common..].chars().next()) else {
         return left.len().cmp(&right.len());
     };
-    match (x.is_alphabetic(), y.is_alphabetic()) {
-        (true, true) => x.cmp(&y),
+
+    match (left_char.is_alphabetic(), right_char.is_alphabetic()) {
+        (true, true) => left_char.cmp(&right_char),
         (true, false) => Ordering::Greater,
         (false, true) => Ordering::Less,
         (false, false) => {
             // A zero within a number counts, one that leads it does not.
-            let within = (x == '0' || y == '0') && follows_number(&left[..at]);
-            let (m, m_len) = number(&left[at..], within);
-            let (n, n_len) = number(&right[at..], within);
-            m.cmp(&n).then(m_len.cmp(&n_len)).then(x.cmp(&y))
+            let within = (left_char == '0' || right_char == '0') && follows_number(&left[..common]);
+            let (left_number, left_digits) = number(&left[common..], within);
+            let (right_number, right_digits) = number(&right[common..], within);
+            left_number
+                .cmp(&right_number)
+                .then(left_digits.cmp(&right_digits))
+                .then(left_char.cmp(&right_char))
         }
     }
 }
@@ -47,6 +52,7 @@ pub(super) fn sorted<T: Copy>(mut items: Vec<T>, compare: impl Fn(&T, &T) -> Ord
     if items.is_sorted_by(|a, b| compare(a, b) != Ordering::Greater) {
         return items;
     }
+
     let mut merged = Vec::with_capacity(items.len());
     let mut width = 1;
     while width < items.len() {
@@ -64,6 +70,7 @@ pub(super) fn sorted<T: Copy>(mut items: Vec<T>, compare: impl Fn(&T, &T) -> Ord
             merged.extend_from_slice(left);
             merged.extend_from_slice(right);
         }
+
         std::mem::swap(&mut items, &mut merged);
         merged.clear();
         width *= 2;

@@ -1,6 +1,6 @@
 //! Scalars in the plainest style that is parsed as the same text.
 
-use super::analysis::{Analysis, analyze, is_break, is_printable};
+use super::analysis::{Analysis, analyze_scalar, is_break, is_printable};
 use super::writer::Writer;
 use crate::yaml::resolve;
 
@@ -38,7 +38,7 @@ pub(super) fn word(out: &mut Writer, word: &str, position: NodePosition) {
 
 /// Writes text.
 pub(super) fn text(out: &mut Writer, text: &str, position: NodePosition) {
-    write(out, text, style(text, position), position);
+    write(out, text, select_scalar_style(text, position), position);
 }
 
 /// Writes text in double quotes, on one line.
@@ -46,15 +46,18 @@ pub(super) fn quoted(out: &mut Writer, text: &str) {
     write_double_quoted(out, text, false);
 }
 
-fn style(text: &str, position: NodePosition) -> Style {
-    let Analysis { multiline, plain_allowed, single_quoted_allowed, literal_allowed } = analyze(text);
+fn select_scalar_style(text: &str, position: NodePosition) -> Style {
+    let Analysis { multiline, plain_allowed, single_quoted_allowed, literal_allowed } = analyze_scalar(text);
     if text.contains('\n') {
         let literal = literal_allowed && position != NodePosition::SimpleKey;
         return if literal { Style::Literal } else { Style::DoubleQuoted };
     }
-    if !resolve::is_text(text) || is_base_60(text) || multiline && position == NodePosition::SimpleKey {
+
+    let is_multiline_key = multiline && position == NodePosition::SimpleKey;
+    if !resolve::is_text(text) || is_base_60(text) || is_multiline_key {
         return Style::DoubleQuoted;
     }
+
     match (plain_allowed, single_quoted_allowed) {
         (true, _) => Style::Plain,
         (false, true) => Style::SingleQuoted,
@@ -64,26 +67,27 @@ fn style(text: &str, position: NodePosition) -> Style {
 
 /// Whether YAML 1.1 would read `text` as a number in base 60, such as `1:30`. go-yaml does not, but others do.
 fn is_base_60(text: &str) -> bool {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    let mut parts = unsigned.split(':');
-    let first = parts.next().unwrap_or_default();
-    let is_first = first.starts_with(|c: char| c.is_ascii_digit())
-        && first.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_');
-    let rest: Vec<&str> = parts.collect();
-    let Some((last, middle)) = rest.split_last().filter(|_| is_first) else { return false };
+    let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_');
     let is_sixtieth = |part: &str| match part.as_bytes() {
         [b'0'..=b'9'] => true,
         [tens, ones] => matches!(tens, b'0'..=b'5') && ones.is_ascii_digit(),
         _ => false,
     };
+
+    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let mut parts = unsigned.split(':');
+    let first = parts.next().unwrap_or_default();
+    if !first.starts_with(|c: char| c.is_ascii_digit()) || !is_digits(first) {
+        return false;
+    }
+
+    let Some(last) = parts.next_back() else { return false };
     let (last, fraction) = last.split_once('.').unwrap_or((last, ""));
-    middle.iter().all(|part| is_sixtieth(part))
-        && is_sixtieth(last)
-        && fraction.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_')
+    parts.all(is_sixtieth) && is_sixtieth(last) && is_digits(fraction)
 }
 
 fn write(out: &mut Writer, text: &str, style: Style, position: NodePosition) {
-    let outer = out.deepen_for_scalar();
+    let outer = out.increase_indent_for_scalar();
     let fold = position != NodePosition::SimpleKey;
     match style {
         Style::Plain => write_plain(out, text, fold),
@@ -91,7 +95,7 @@ fn write(out: &mut Writer, text: &str, style: Style, position: NodePosition) {
         Style::DoubleQuoted => write_double_quoted(out, text, fold),
         Style::Literal => write_literal(out, text),
     }
-    out.restore(outer);
+    out.restore_indent(outer);
 }
 
 fn write_plain(out: &mut Writer, text: &str, fold: bool) {
@@ -114,20 +118,21 @@ fn write_single_quoted(out: &mut Writer, text: &str, fold: bool) {
     out.close("'");
 }
 
-/// Writes words, and a new line for a lone space behind the width. Calls `quote` before each single quote.
+/// Writes words, and a line break instead of a lone space beyond the width. Calls `quote` before each single quote.
 fn write_folded(out: &mut Writer, text: &str, quote: impl Fn(&mut Writer)) {
     let mut after_space = false;
     let mut after_break = false;
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
-        let first = rest.len() == text.len();
+        let is_first = rest.len() == text.len();
         rest = &rest[c.len_utf8()..];
+
         if c == ' ' {
-            let lone = !after_space && !first && !rest.is_empty() && !rest.starts_with(' ');
-            if lone && out.is_wide() {
-                out.indent()
+            let is_lone = !after_space && !is_first && !rest.is_empty() && !rest.starts_with(' ');
+            if is_lone && out.is_wide() {
+                out.indent();
             } else {
-                out.put(" ")
+                out.put(" ");
             }
             after_space = true;
         } else if is_break(c) {
@@ -144,7 +149,8 @@ fn write_folded(out: &mut Writer, text: &str, quote: impl Fn(&mut Writer)) {
                 quote(out);
             }
             out.put_text(c);
-            (after_space, after_break) = (false, false);
+            after_space = false;
+            after_break = false;
         }
     }
 }
@@ -154,16 +160,17 @@ fn write_double_quoted(out: &mut Writer, text: &str, fold: bool) {
     let mut after_space = false;
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
-        let first = rest.len() == text.len();
+        let is_first = rest.len() == text.len();
         rest = &rest[c.len_utf8()..];
+
         if c != ' ' {
             match escape(c) {
                 Some(escaped) => out.put(&escaped),
                 None => out.put_char(c),
             }
-        } else if fold && !after_space && !first && !rest.is_empty() && out.is_wide() {
+        } else if fold && !after_space && !is_first && !rest.is_empty() && out.is_wide() {
             out.indent();
-            // The next line may not seem to be indented by the text's own blanks.
+            // Spaces at the start of the next line would be read as indentation.
             if rest.starts_with(' ') {
                 out.put("\\");
             }
@@ -209,12 +216,15 @@ fn write_literal(out: &mut Writer, text: &str) {
     if text.starts_with(|c: char| c == ' ' || is_break(c)) {
         out.close("2");
     }
-    let mut ends = text.chars().rev();
-    match (ends.next().is_some_and(is_break), ends.next().is_none_or(is_break)) {
-        (false, _) => out.close("-"),
-        (true, true) => out.close("+"),
-        (true, false) => {}
+
+    // Chomping indicator: `-` without a final line break, `+` if there are several or the text is only one.
+    let mut from_end = text.chars().rev();
+    if !from_end.next().is_some_and(is_break) {
+        out.close("-");
+    } else if from_end.next().is_none_or(is_break) {
+        out.close("+");
     }
+
     out.start_lines();
     let mut at_start = true;
     for c in text.chars() {
@@ -223,8 +233,9 @@ fn write_literal(out: &mut Writer, text: &str) {
             at_start = true;
             continue;
         }
-        if std::mem::take(&mut at_start) {
+        if at_start {
             out.indent();
+            at_start = false;
         }
         out.put_text(c);
     }

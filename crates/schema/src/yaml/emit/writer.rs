@@ -1,7 +1,7 @@
-//! The bytes written so far, and where on the line we are.
+//! Output of the emitter, and the position in its last line.
 
-const STEP: usize = 2;
-/// Behind this column a line of words is folded.
+const INDENT_STEP: usize = 2;
+/// Column after which a line of words is folded.
 const WIDTH: usize = 80;
 
 #[derive(Debug)]
@@ -43,34 +43,35 @@ impl Writer {
         self.column > WIDTH
     }
 
-    /// Indents for a collection and returns the previous indentation; `flat` keeps it.
-    pub(super) fn deepen(&mut self, flat: bool) -> Option<usize> {
+    /// Indents for a collection, unless it is `indentless`, and returns the previous indentation.
+    pub(super) fn increase_indent(&mut self, indentless: bool) -> Option<usize> {
         let outer = self.indent;
         self.indent = match outer {
             None => Some(0),
-            Some(indent) if flat => Some(indent),
-            Some(indent) => Some(indent + STEP),
+            Some(indent) if indentless => Some(indent),
+            Some(indent) => Some(indent + INDENT_STEP),
         };
         outer
     }
 
     /// Indents for the further lines of a scalar.
-    pub(super) fn deepen_for_scalar(&mut self) -> Option<usize> {
+    pub(super) fn increase_indent_for_scalar(&mut self) -> Option<usize> {
         let outer = self.indent;
-        self.indent = Some(outer.unwrap_or(0) + STEP);
+        self.indent = Some(outer.unwrap_or(0) + INDENT_STEP);
         outer
     }
 
-    pub(super) fn restore(&mut self, outer: Option<usize>) {
+    pub(super) fn restore_indent(&mut self, outer: Option<usize>) {
         self.indent = outer;
     }
 
     /// Writes the indentation, on a new line unless the current one has nothing else.
     pub(super) fn indent(&mut self) {
         let indent = self.indent.unwrap_or(0);
-        if !self.line_start || self.column > indent || self.column == indent && !self.after_blank {
+        if !self.line_start || self.column > indent || (self.column == indent && !self.after_blank) {
             self.line_break();
         }
+
         let blanks = indent.saturating_sub(self.column);
         self.bytes.extend(std::iter::repeat_n(b' ', blanks));
         self.column += blanks;
@@ -80,9 +81,7 @@ impl Writer {
 
     /// Writes `-`, `?` or `:` at the start of a line, or the mark that a scalar starts with.
     pub(super) fn indicator(&mut self, mark: &str, keeps_line_start: bool) {
-        if !self.after_blank {
-            self.put(" ");
-        }
+        self.separate();
         self.put(mark);
         self.after_blank = false;
         self.line_start &= keeps_line_start;
@@ -101,8 +100,7 @@ impl Writer {
     /// Writes an indicator without a space before it.
     pub(super) fn close(&mut self, mark: &str) {
         self.put(mark);
-        self.after_blank = false;
-        self.line_start = false;
+        self.end_scalar();
     }
 
     /// Writes a space before a word unless there is one.
@@ -112,7 +110,7 @@ impl Writer {
         }
     }
 
-    /// A word or a quoted scalar ends here.
+    /// Ends a word or a quoted scalar.
     pub(super) fn end_scalar(&mut self) {
         self.after_blank = false;
         self.line_start = false;
@@ -134,7 +132,7 @@ impl Writer {
         self.line_start = false;
     }
 
-    /// Writes a line break of a scalar, which stays the character that it is.
+    /// Writes a line break of a scalar without normalizing it.
     pub(super) fn put_break(&mut self, c: char) {
         self.put_char(c);
         self.column = 0;

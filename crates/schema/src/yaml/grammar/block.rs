@@ -1,12 +1,13 @@
-//! Block collections: one entry or pair for a line, by indentation.
+//! Block collections: one entry or pair per line, nested by indentation.
 
 use super::{EventKind, Grammar, Next, State, TokenKind, empty_at};
 
 impl<'a> Grammar<'a> {
-    pub(super) fn block_entry(&mut self, first: bool) -> Next<'a> {
+    pub(super) fn parse_block_sequence_entry(&mut self, first: bool) -> Next<'a> {
         if first {
             self.scanner.take()?;
         }
+
         match self.peek()? {
             TokenKind::BlockEntry => {
                 let line = self.scanner.take()?.line;
@@ -15,7 +16,7 @@ impl<'a> Grammar<'a> {
                     return Ok(empty_at(line));
                 }
                 self.states.push(self.state);
-                self.node(true, false)
+                self.parse_node(true, false)
             }
             TokenKind::BlockEnd => self.close(EventKind::SequenceEnd),
             _ => self.fail("did not find expected '-' indicator"),
@@ -23,51 +24,54 @@ impl<'a> Grammar<'a> {
     }
 
     /// An entry of a sequence that is a mapping's value and no further right than its key.
-    pub(super) fn indentless_entry(&mut self) -> Next<'a> {
+    pub(super) fn parse_indentless_sequence_entry(&mut self) -> Next<'a> {
         if *self.peek()? != TokenKind::BlockEntry {
             self.pop();
             return self.event(EventKind::SequenceEnd);
         }
+
         let line = self.scanner.take()?.line;
         let kind = self.peek()?;
         if *kind == TokenKind::BlockEntry || ends_pair(kind) {
             return Ok(empty_at(line));
         }
         self.states.push(State::IndentlessEntry);
-        self.node(true, false)
+        self.parse_node(true, false)
     }
 
-    pub(super) fn block_key(&mut self, first: bool) -> Next<'a> {
+    pub(super) fn parse_block_mapping_key(&mut self, first: bool) -> Next<'a> {
         if first {
             self.scanner.take()?;
         }
+
         match self.peek()? {
             TokenKind::Key => {
                 let line = self.scanner.take()?.line;
-                self.block_half(line, State::BlockValue)
+                self.parse_block_key_or_value(line, State::BlockValue)
             }
             TokenKind::BlockEnd => self.close(EventKind::MappingEnd),
             _ => self.fail("did not find expected key"),
         }
     }
 
-    pub(super) fn block_value(&mut self) -> Next<'a> {
+    pub(super) fn parse_block_mapping_value(&mut self) -> Next<'a> {
         if *self.peek()? != TokenKind::Value {
             self.state = State::BlockKey { first: false };
-            return self.empty();
+            return self.empty_scalar();
         }
+
         let line = self.scanner.take()?.line;
-        self.block_half(line, State::BlockKey { first: false })
+        self.parse_block_key_or_value(line, State::BlockKey { first: false })
     }
 
-    /// Node after a `?` or `:` in `line`; `after` is the next state.
-    fn block_half(&mut self, line: usize, after: State) -> Next<'a> {
-        self.state = after;
+    /// Key or value after a `?` or `:` in `line`.
+    fn parse_block_key_or_value(&mut self, line: usize, next_state: State) -> Next<'a> {
+        self.state = next_state;
         if ends_pair(self.peek()?) {
             return Ok(empty_at(line));
         }
-        self.states.push(after);
-        self.node(true, true)
+        self.states.push(next_state);
+        self.parse_node(true, true)
     }
 }
 

@@ -25,15 +25,15 @@ impl Directives {
 
 impl Grammar<'_> {
     /// Reads the directives before a document.
-    pub(super) fn read_directives(&mut self) -> Result<(), YamlError> {
-        let mut versioned = false;
+    pub(super) fn process_directives(&mut self) -> Result<(), YamlError> {
+        let mut has_version = false;
         loop {
             let line = self.line()?;
             match self.peek()? {
-                TokenKind::VersionDirective { .. } if versioned => {
+                TokenKind::VersionDirective { .. } if has_version => {
                     return Err(YamlError::grammar(line, "found duplicate %YAML directive"));
                 }
-                TokenKind::VersionDirective { major: 1, minor: 1 } => versioned = true,
+                TokenKind::VersionDirective { major: 1, minor: 1 } => has_version = true,
                 TokenKind::VersionDirective { .. } => {
                     return Err(YamlError::grammar(line, "found incompatible YAML document"));
                 }

@@ -11,7 +11,7 @@ use super::text::Text;
 use directive::Directives;
 use std::borrow::Cow;
 
-/// One step through the documents, and the line it starts in, from 0.
+/// Parser event, and the line it starts in, from 0.
 #[derive(Debug)]
 pub(super) struct Event<'a> {
     pub(super) kind: EventKind<'a>,
@@ -62,7 +62,7 @@ enum State {
     End,
 }
 
-/// Makes events of tokens.
+/// Turns tokens into events.
 #[derive(Debug)]
 pub(super) struct Grammar<'a> {
     scanner: Scanner<'a>,
@@ -91,26 +91,26 @@ impl<'a> Grammar<'a> {
     /// The first syntax error.
     pub(super) fn next(&mut self) -> Next<'a> {
         match self.state {
-            State::DocumentStart => self.document_start(),
-            State::DocumentContent => self.document_content(),
-            State::BlockNode => self.node(true, false),
-            State::DocumentEnd => self.document_end(),
-            State::BlockEntry { first } => self.block_entry(first),
-            State::IndentlessEntry => self.indentless_entry(),
-            State::BlockKey { first } => self.block_key(first),
-            State::BlockValue => self.block_value(),
-            State::FlowEntry { first } => self.flow_entry(first),
-            State::FlowPairKey => self.flow_pair_key(),
-            State::FlowPairValue => self.flow_pair_value(),
-            State::FlowPairEnd => self.flow_pair_end(),
-            State::FlowKey { first } => self.flow_key(first),
-            State::FlowValue { empty } => self.flow_value(empty),
+            State::DocumentStart => self.parse_document_start(),
+            State::DocumentContent => self.parse_document_content(),
+            State::BlockNode => self.parse_node(true, false),
+            State::DocumentEnd => self.parse_document_end(),
+            State::BlockEntry { first } => self.parse_block_sequence_entry(first),
+            State::IndentlessEntry => self.parse_indentless_sequence_entry(),
+            State::BlockKey { first } => self.parse_block_mapping_key(first),
+            State::BlockValue => self.parse_block_mapping_value(),
+            State::FlowEntry { first } => self.parse_flow_sequence_entry(first),
+            State::FlowPairKey => self.parse_flow_sequence_entry_mapping_key(),
+            State::FlowPairValue => self.parse_flow_sequence_entry_mapping_value(),
+            State::FlowPairEnd => self.parse_flow_sequence_entry_mapping_end(),
+            State::FlowKey { first } => self.parse_flow_mapping_key(first),
+            State::FlowValue { empty } => self.parse_flow_mapping_value(empty),
             State::End => Ok(Event { kind: EventKind::StreamEnd, line: 0 }),
         }
     }
 
-    /// Goes to the next document, before the first or after the end of one. Returns its line, counted from 0; `None` at the
-    /// end of the text.
+    /// Goes to the next document, before the first or after the end of one. Returns its line, counted from 0; `None`
+    /// at the end of the text.
     ///
     /// # Errors
     /// A syntax error before the document.
@@ -127,18 +127,20 @@ impl<'a> Grammar<'a> {
         self.line().map(Some)
     }
 
-    fn document_start(&mut self) -> Next<'a> {
+    fn parse_document_start(&mut self) -> Next<'a> {
         let kind = self.peek()?;
         if *kind == TokenKind::StreamEnd {
             self.state = State::End;
             return self.event(EventKind::StreamEnd);
         }
+
         let explicit = is_document_start(kind);
         let line = self.line()?;
         self.states.push(State::DocumentEnd);
         self.state = if explicit { State::DocumentContent } else { State::BlockNode };
+
         if explicit {
-            self.read_directives()?;
+            self.process_directives()?;
             if *self.peek()? != TokenKind::DocumentStart {
                 return self.fail("did not find expected <document start>");
             }
@@ -147,17 +149,17 @@ impl<'a> Grammar<'a> {
         Ok(Event { kind: EventKind::DocumentStart, line })
     }
 
-    fn document_content(&mut self) -> Next<'a> {
+    fn parse_document_content(&mut self) -> Next<'a> {
         let kind = self.peek()?;
         if is_document_start(kind) || matches!(kind, TokenKind::DocumentEnd | TokenKind::StreamEnd) {
             self.pop();
-            return self.empty();
+            return self.empty_scalar();
         }
-        self.node(true, false)
+        self.parse_node(true, false)
     }
 
     /// Ends the document before the next token, which is not read unless [`Grammar::next_document`] is called.
-    fn document_end(&mut self) -> Next<'a> {
+    fn parse_document_end(&mut self) -> Next<'a> {
         self.state = State::End;
         self.event(EventKind::DocumentEnd)
     }
@@ -176,7 +178,7 @@ impl<'a> Grammar<'a> {
         Ok(Event { kind, line: self.line()? })
     }
 
-    /// The innermost collection is done.
+    /// Returns to the state that follows the current node.
     fn pop(&mut self) {
         self.state = self.states.pop().expect("each node was entered with the state that follows it");
     }
@@ -188,7 +190,7 @@ impl<'a> Grammar<'a> {
     }
 
     /// Missing scalar at the position of the next token.
-    fn empty(&mut self) -> Next<'a> {
+    fn empty_scalar(&mut self) -> Next<'a> {
         let line = self.line()?;
         Ok(empty_at(line))
     }

@@ -12,16 +12,17 @@ struct Properties<'a> {
 
 impl<'a> Grammar<'a> {
     /// Reads a node; `block` if it may be a block collection, `indentless` if entries may start at once.
-    pub(super) fn node(&mut self, block: bool, indentless: bool) -> Next<'a> {
+    pub(super) fn parse_node(&mut self, block: bool, indentless: bool) -> Next<'a> {
         let line = self.line()?;
         if let TokenKind::Alias(name) = *self.peek()? {
             self.scanner.take()?;
             self.pop();
             return Ok(Event { kind: EventKind::Alias(name), line });
         }
-        let Properties { anchor, tag } = self.properties()?;
+
+        let Properties { anchor, tag } = self.parse_properties()?;
         let kind = match self.peek()? {
-            TokenKind::Scalar { .. } => return self.scalar(anchor, tag, line),
+            TokenKind::Scalar { .. } => return self.parse_scalar(anchor, tag, line),
             TokenKind::BlockEntry if indentless => {
                 self.state = State::IndentlessEntry;
                 EventKind::SequenceStart { anchor }
@@ -52,17 +53,17 @@ impl<'a> Grammar<'a> {
         Ok(Event { kind, line })
     }
 
-    fn scalar(&mut self, anchor: Option<&'a str>, tag: Box<str>, line: usize) -> Next<'a> {
+    fn parse_scalar(&mut self, anchor: Option<&'a str>, tag: Box<str>, line: usize) -> Next<'a> {
         self.pop();
         let TokenKind::Scalar { text, plain } = self.scanner.take()?.kind else {
             unreachable!("the token was seen to be a scalar")
         };
-        let implicit = tag.is_empty() && plain || *tag == *"!";
+        let implicit = (tag.is_empty() && plain) || *tag == *"!";
         Ok(Event { kind: EventKind::Scalar(Scalar { anchor, text, tag, implicit }), line })
     }
 
     /// Reads an anchor and a tag, in either order.
-    fn properties(&mut self) -> Result<Properties<'a>, YamlError> {
+    fn parse_properties(&mut self) -> Result<Properties<'a>, YamlError> {
         let mut anchor = None;
         let mut tag = None;
         loop {
@@ -75,6 +76,7 @@ impl<'a> Grammar<'a> {
             }
             self.scanner.take()?;
         }
+
         let tag = match tag {
             None => Box::default(),
             Some((handle, suffix, line)) => {

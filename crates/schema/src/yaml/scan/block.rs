@@ -18,30 +18,34 @@ impl<'a> Scanner<'a> {
     pub(super) fn scan_block_scalar(&mut self) -> Result<Cow<'a, str>, YamlError> {
         let literal = self.cursor.byte(0) == b'|';
         self.cursor.skip();
+
         let (chomp, increment) = self.scan_block_header()?;
         let mut indent = match increment {
             0 => 0,
             increment => increment + self.indent.max(0).cast_unsigned(),
         };
-        let mut run = Run::new(self.cursor.text, self.cursor.mark.at);
-        self.scan_block_breaks(&mut indent, &mut run)?;
-        let mut led_by_blank = false;
+
+        let mut run = Run::new(self.cursor.text, self.cursor.mark.offset);
+        self.scan_block_scalar_breaks(&mut indent, &mut run)?;
+        let mut leading_blank = false;
         while self.cursor.mark.column == indent && !self.cursor.is_end() {
-            let blank = self.cursor.is_blank();
-            if literal || led_by_blank || blank {
-                keep(&mut run)
+            let trailing_blank = self.cursor.is_blank();
+            if literal || leading_blank || trailing_blank {
+                run.keep_breaks();
             } else {
-                run.fold()
+                run.fold();
             }
-            led_by_blank = blank;
-            let start = self.cursor.mark.at;
+            leading_blank = trailing_blank;
+
+            let start = self.cursor.mark.offset;
             while !self.cursor.is_line_end() {
                 self.cursor.skip();
             }
-            run.take(start, self.cursor.mark.at);
-            run.wait(self.cursor.take_break(), false);
-            self.scan_block_breaks(&mut indent, &mut run)?;
+            run.take(start, self.cursor.mark.offset);
+            run.note_break(self.cursor.take_break(), false);
+            self.scan_block_scalar_breaks(&mut indent, &mut run)?;
         }
+
         if chomp != Chomp::Strip {
             run.keep_first_break();
         }
@@ -51,7 +55,7 @@ impl<'a> Scanner<'a> {
         Ok(run.finish())
     }
 
-    /// Reads the indicators after `|` or `>`: how to end, and by how much the text is indented (0: see there).
+    /// Reads the indicators after `|` or `>`: the chomping, and the indentation of the text, or 0 to detect it.
     fn scan_block_header(&mut self) -> Result<(Chomp, usize), YamlError> {
         let mut chomp = self.scan_chomp();
         let increment = match self.cursor.byte(0) {
@@ -65,12 +69,8 @@ impl<'a> Scanner<'a> {
         if chomp.is_none() && increment > 0 {
             chomp = self.scan_chomp();
         }
-        self.cursor.skip_blanks();
-        self.cursor.skip_comment();
-        if !self.cursor.is_line_end() {
-            return Err(self.error("did not find expected comment or line break"));
-        }
-        self.cursor.take_break();
+
+        self.finish_line()?;
         Ok((chomp.unwrap_or(Chomp::Clip), increment))
     }
 
@@ -84,31 +84,27 @@ impl<'a> Scanner<'a> {
         Some(chomp)
     }
 
-    /// Goes over empty lines and indentation. An `indent` of 0 is set to that of the first line with text.
-    fn scan_block_breaks(&mut self, indent: &mut usize, run: &mut Run<'a>) -> Result<(), YamlError> {
-        let mut deepest = 0;
+    /// Skips empty lines and indentation. An `indent` of 0 is set to that of the first line with text.
+    fn scan_block_scalar_breaks(&mut self, indent: &mut usize, run: &mut Run<'a>) -> Result<(), YamlError> {
+        let mut max_indent = 0;
         loop {
-            let is_left = |column: usize| *indent == 0 || column < *indent;
-            while is_left(self.cursor.mark.column) && self.cursor.byte(0) == b' ' {
+            let is_indentation = |column: usize| *indent == 0 || column < *indent;
+            while is_indentation(self.cursor.mark.column) && self.cursor.byte(0) == b' ' {
                 self.cursor.skip();
             }
-            deepest = deepest.max(self.cursor.mark.column);
-            if is_left(self.cursor.mark.column) && self.cursor.byte(0) == b'\t' {
+            max_indent = max_indent.max(self.cursor.mark.column);
+            if is_indentation(self.cursor.mark.column) && self.cursor.byte(0) == b'\t' {
                 return Err(self.error("found a tab character where an indentation space is expected"));
             }
             if !self.cursor.is_break() {
                 break;
             }
-            run.wait(self.cursor.take_break(), true);
+            run.note_break(self.cursor.take_break(), true);
         }
+
         if *indent == 0 {
-            *indent = deepest.max((self.indent + 1).max(1).cast_unsigned());
+            *indent = max_indent.max((self.indent + 1).max(1).cast_unsigned());
         }
         Ok(())
     }
-}
-
-fn keep(run: &mut Run<'_>) {
-    run.keep_first_break();
-    run.keep_more_breaks();
 }

@@ -2,10 +2,10 @@
 
 use std::cell::Cell;
 
-/// A place: in bytes, in characters, and as line and column, all from 0.
+/// Position: in bytes, in characters, and as line and column, all from 0.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Mark {
-    pub(super) at: usize,
+    pub(super) offset: usize,
     pub(super) index: usize,
     pub(super) line: usize,
     pub(super) column: usize,
@@ -17,20 +17,20 @@ pub(super) struct Cursor<'a> {
     pub(super) text: &'a str,
     pub(super) mark: Mark,
     /// Whether the scanner has looked beyond the end, where a decoding error can be.
-    pub(super) looked_behind: Cell<bool>,
+    pub(super) looked_past_end: Cell<bool>,
 }
 
 impl<'a> Cursor<'a> {
     pub(super) fn new(text: &'a str) -> Cursor<'a> {
-        Cursor { text, mark: Mark::default(), looked_behind: Cell::new(false) }
+        Cursor { text, mark: Mark::default(), looked_past_end: Cell::new(false) }
     }
 
-    /// The byte `ahead` of here.
+    /// The byte `ahead` bytes after the position.
     pub(super) fn byte(&self, ahead: usize) -> u8 {
-        match self.text.as_bytes().get(self.mark.at + ahead) {
+        match self.text.as_bytes().get(self.mark.offset + ahead) {
             Some(byte) => *byte,
             None => {
-                self.looked_behind.set(true);
+                self.looked_past_end.set(true);
                 0
             }
         }
@@ -79,6 +79,11 @@ impl<'a> Cursor<'a> {
             && self.is_gap(3)
     }
 
+    /// Whether a byte order mark is at the start of a line here.
+    pub(super) fn is_byte_order_mark(&self) -> bool {
+        self.mark.column == 0 && self.text[self.mark.offset..].starts_with('\u{feff}')
+    }
+
     /// Skips a character that is not a line break.
     pub(super) fn skip(&mut self) {
         let width = match self.byte(0) {
@@ -88,17 +93,19 @@ impl<'a> Cursor<'a> {
             0xc0.. => 2,
             _ => 1,
         };
-        self.mark.at += width;
+        self.mark.offset += width;
         self.mark.index += 1;
         self.mark.column += 1;
     }
 
     /// Skips `count` characters.
     pub(super) fn skip_many(&mut self, count: usize) {
-        (0..count).for_each(|_| self.skip());
+        for _ in 0..count {
+            self.skip();
+        }
     }
 
-    /// Skips spaces.
+    /// Skips spaces and tabs.
     pub(super) fn skip_blanks(&mut self) {
         while self.is_blank() {
             self.skip();
@@ -117,26 +124,27 @@ impl<'a> Cursor<'a> {
     /// Skips a line break and returns its normalized form.
     pub(super) fn take_break(&mut self) -> &'static str {
         let width = self.break_width(0);
-        let meaning = match (width, self.byte(2)) {
+        let normalized = match (width, self.byte(2)) {
             (0, _) => return "",
             (3, 0xa8) => "\u{2028}",
             (3, _) => "\u{2029}",
             _ => "\n",
         };
+
         self.mark.index += if self.byte(0) == b'\r' { width } else { 1 };
-        self.mark.at += width;
+        self.mark.offset += width;
         self.mark.line += 1;
         self.mark.column = 0;
-        meaning
+        normalized
     }
 
     /// Skips letters, digits, `-` and `_`, and returns them.
     pub(super) fn take_word(&mut self) -> &'a str {
-        let start = self.mark.at;
+        let start = self.mark.offset;
         while is_word(self.byte(0)) {
             self.skip();
         }
-        &self.text[start..self.mark.at]
+        &self.text[start..self.mark.offset]
     }
 }
 

@@ -7,6 +7,7 @@ use super::cursor::Mark;
 use crate::yaml::YamlError;
 use std::collections::VecDeque;
 
+/// Characters of the longest simple key.
 const KEY_MAX: usize = 1024;
 
 /// A possible key.
@@ -38,27 +39,31 @@ impl SimpleKeys {
     }
 
     /// Whether the token numbered `token` may be the start of a key.
-    pub(super) fn may_start(&mut self, token: usize, here: Mark) -> Result<bool, YamlError> {
-        match self.by_token.binary_search_by_key(&token, |entry| entry.0) {
-            Ok(at) => self.levels.get_mut(self.by_token[at].1).map_or(Ok(false), |key| key.is_valid(here)),
-            Err(_) => Ok(false),
+    pub(super) fn may_start(&mut self, token: usize, position: Mark) -> Result<bool, YamlError> {
+        let Some(index) = self.index_of(token) else { return Ok(false) };
+        let (_, level) = self.by_token[index];
+        match self.levels.get_mut(level) {
+            Some(key) => key.is_valid(position),
+            None => Ok(false),
         }
     }
 
-    /// Notes that a key may start here, with the token numbered `token`.
+    /// Records that a key may start at `position`, with the token numbered `token`.
     pub(super) fn save(
         &mut self,
         token: usize,
         taken: usize,
         required: bool,
-        here: Mark,
+        position: Mark,
     ) -> Result<(), YamlError> {
-        self.remove(here)?;
+        self.remove(position)?;
+
         while self.by_token.front().is_some_and(|entry| entry.0 < taken) {
             self.by_token.pop_front();
         }
+
         let level = self.flow_level();
-        self.levels[level] = SimpleKey { possible: true, required, token, mark: here };
+        self.levels[level] = SimpleKey { possible: true, required, token, mark: position };
         if self.by_token.back().is_some_and(|entry| entry.0 == token) {
             self.by_token.pop_back();
         }
@@ -66,37 +71,40 @@ impl SimpleKeys {
         Ok(())
     }
 
-    /// No key can start where one was noted on this level.
-    pub(super) fn remove(&mut self, here: Mark) -> Result<(), YamlError> {
+    /// Removes the possible key of this level. That is an error if the key is required.
+    pub(super) fn remove(&mut self, position: Mark) -> Result<(), YamlError> {
         let level = self.flow_level();
         let key = &mut self.levels[level];
-        if key.possible {
-            if key.required {
-                return Err(missing_colon(here));
-            }
-            key.possible = false;
-            let token = key.token;
-            self.forget(token);
+        if !key.possible {
+            return Ok(());
         }
+        if key.required {
+            return Err(missing_colon(position));
+        }
+
+        key.possible = false;
+        let token = key.token;
+        self.forget(token);
         Ok(())
     }
 
-    /// The key that a `:` standing here belongs to; it is used up.
-    pub(super) fn take(&mut self, here: Mark) -> Result<Option<SimpleKey>, YamlError> {
+    /// Consumes the key that a `:` at `position` belongs to.
+    pub(super) fn take(&mut self, position: Mark) -> Result<Option<SimpleKey>, YamlError> {
         let level = self.flow_level();
         let key = &mut self.levels[level];
-        if !key.is_valid(here)? {
+        if !key.is_valid(position)? {
             return Ok(None);
         }
+
         key.possible = false;
         let key = *key;
         self.forget(key.token);
         Ok(Some(key))
     }
 
-    /// A flow collection opens with the token numbered `token`.
-    pub(super) fn open(&mut self, token: usize, here: Mark) {
-        self.levels.push(SimpleKey { token, mark: here, ..SimpleKey::default() });
+    /// Opens a flow collection at the token numbered `token`.
+    pub(super) fn open(&mut self, token: usize, position: Mark) {
+        self.levels.push(SimpleKey { token, mark: position, ..SimpleKey::default() });
     }
 
     /// Closes a flow collection. As in go-yaml, an empty one cannot be a key.
@@ -109,17 +117,21 @@ impl SimpleKeys {
     }
 
     fn forget(&mut self, token: usize) {
-        if let Ok(at) = self.by_token.binary_search_by_key(&token, |entry| entry.0) {
-            self.by_token.remove(at);
+        if let Some(index) = self.index_of(token) {
+            self.by_token.remove(index);
         }
+    }
+
+    fn index_of(&self, token: usize) -> Option<usize> {
+        self.by_token.binary_search_by_key(&token, |entry| entry.0).ok()
     }
 }
 
 impl SimpleKey {
-    fn is_valid(&mut self, here: Mark) -> Result<bool, YamlError> {
-        if self.possible && (self.mark.line < here.line || self.mark.index + KEY_MAX < here.index) {
+    fn is_valid(&mut self, position: Mark) -> Result<bool, YamlError> {
+        if self.possible && (self.mark.line < position.line || self.mark.index + KEY_MAX < position.index) {
             if self.required {
-                return Err(missing_colon(here));
+                return Err(missing_colon(position));
             }
             self.possible = false;
         }
@@ -127,6 +139,6 @@ impl SimpleKey {
     }
 }
 
-fn missing_colon(here: Mark) -> YamlError {
-    YamlError::scanner(here.line, "could not find expected ':'")
+fn missing_colon(position: Mark) -> YamlError {
+    YamlError::scanner(position.line, "could not find expected ':'")
 }

@@ -32,7 +32,7 @@ pub(super) struct Scanner<'a> {
     taken: usize,
     keys: SimpleKeys,
     /// Whether a simple key may start here.
-    key_allowed: bool,
+    simple_key_allowed: bool,
     /// Column of the innermost block collection; -1 if there is none.
     indent: isize,
     indents: Vec<isize>,
@@ -46,7 +46,7 @@ impl<'a> Scanner<'a> {
             queue: VecDeque::new(),
             taken: 0,
             keys: SimpleKeys::new(),
-            key_allowed: true,
+            simple_key_allowed: true,
             indent: -1,
             indents: Vec::new(),
         }
@@ -58,16 +58,19 @@ impl<'a> Scanner<'a> {
     /// The first syntax error.
     pub(super) fn peek(&mut self) -> Result<&Token<'a>, YamlError> {
         while self.needs_more()? {
-            let fetched = self.fetch();
-            match self.fault {
-                Some(fault) if self.cursor.looked_behind.get() => return Err(YamlError::new(fault)),
-                _ => fetched?,
+            // A decoding error takes precedence as soon as the scanner has looked at the bytes that have it.
+            let fetched = self.fetch_next_token();
+            if let Some(fault) = self.fault
+                && self.cursor.looked_past_end.get()
+            {
+                return Err(YamlError::new(fault));
             }
+            fetched?;
         }
         Ok(&self.queue[0])
     }
 
-    /// The next token, which is used up.
+    /// Consumes the next token.
     ///
     /// # Errors
     /// As for [`Scanner::peek`].
@@ -76,6 +79,7 @@ impl<'a> Scanner<'a> {
         if self.queue[0].kind == TokenKind::StreamEnd {
             return Ok(self.queue[0].clone());
         }
+
         self.taken += 1;
         Ok(self.queue.pop_front().expect("a token was just seen"))
     }
@@ -97,13 +101,14 @@ impl<'a> Scanner<'a> {
         self.queue.push_back(Token { kind, line: start.line });
     }
 
-    /// Puts a token before the one numbered `number`, or last when that one is gone.
+    /// Inserts a token before the one numbered `number`, or at the end if that one has left the queue.
     fn push_before(&mut self, number: usize, kind: TokenKind<'a>, start: Mark) {
-        let at = number.checked_sub(self.taken).unwrap_or(self.queue.len()).min(self.queue.len());
-        self.queue.insert(at, Token { kind, line: start.line });
+        let end = self.queue.len();
+        let index = number.checked_sub(self.taken).unwrap_or(end).min(end);
+        self.queue.insert(index, Token { kind, line: start.line });
     }
 
-    /// A block collection starts at `start`, if it is further right than the one around it.
+    /// Starts a block collection at `start`, if that is indented further than the enclosing one.
     fn roll_indent(
         &mut self,
         kind: TokenKind<'a>,
@@ -114,11 +119,13 @@ impl<'a> Scanner<'a> {
         if !self.in_block() || self.indent >= column {
             return Ok(());
         }
+
         self.indents.push(self.indent);
         self.indent = column;
         if self.indents.len() > DEPTH_MAX {
             return Err(self.error(format_args!("exceeded max depth of {DEPTH_MAX}")));
         }
+
         match before {
             Some(number) => self.push_before(number, kind, start),
             None => self.push(kind, start),
@@ -134,17 +141,17 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// A key may start here, if one may at all.
-    fn save_key(&mut self) -> Result<(), YamlError> {
-        if !self.key_allowed {
+    /// Records that a simple key may start here, if one is allowed.
+    fn save_simple_key(&mut self) -> Result<(), YamlError> {
+        if !self.simple_key_allowed {
             return Ok(());
         }
-        let here = self.cursor.mark;
-        let required = self.in_block() && self.indent == here.column.cast_signed();
-        self.keys.save(self.next_number(), self.taken, required, here)
+        let mark = self.cursor.mark;
+        let required = self.in_block() && self.indent == mark.column.cast_signed();
+        self.keys.save(self.next_number(), self.taken, required, mark)
     }
 
-    fn remove_key(&mut self) -> Result<(), YamlError> {
+    fn remove_simple_key(&mut self) -> Result<(), YamlError> {
         self.keys.remove(self.cursor.mark)
     }
 

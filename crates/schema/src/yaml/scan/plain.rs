@@ -6,32 +6,38 @@ use crate::yaml::YamlError;
 use std::borrow::Cow;
 
 impl<'a> Scanner<'a> {
-    pub(super) fn scan_plain(&mut self) -> Result<Cow<'a, str>, YamlError> {
+    pub(super) fn scan_plain_scalar(&mut self) -> Result<Cow<'a, str>, YamlError> {
         let indent = self.indent + 1;
-        let mut run = Run::new(self.cursor.text, self.cursor.mark.at);
-        let mut end = self.cursor.mark.at;
-        let mut broken = false;
+        let mut run = Run::new(self.cursor.text, self.cursor.mark.offset);
+        let mut end = self.cursor.mark.offset;
+        let mut after_break = false;
+
         while !self.cursor.is_document_indicator() && self.cursor.byte(0) != b'#' {
-            let start = self.cursor.mark.at;
+            let start = self.cursor.mark.offset;
             self.skip_plain_word();
-            if self.cursor.mark.at > start {
-                match std::mem::take(&mut broken) {
-                    true => run.fold(),
-                    false => run.take(end, start),
+            if self.cursor.mark.offset > start {
+                // The gap before this word is folded if it has a line break, and else kept as it is.
+                if after_break {
+                    run.fold();
+                } else {
+                    run.take(end, start);
                 }
-                end = self.cursor.mark.at;
+                after_break = false;
+                end = self.cursor.mark.offset;
                 run.take(start, end);
             }
+
             if !self.cursor.is_blank() && !self.cursor.is_break() {
                 break;
             }
-            broken |= self.skip_plain_gap(indent, &mut run)?;
+            after_break |= self.skip_plain_gap(indent, &mut run)?;
             if self.in_block() && self.cursor.mark.column.cast_signed() < indent {
                 break;
             }
         }
-        if broken {
-            self.key_allowed = true;
+
+        if after_break {
+            self.simple_key_allowed = true;
         }
         Ok(run.finish())
     }
@@ -51,14 +57,16 @@ impl<'a> Scanner<'a> {
     /// Skips spaces and line breaks, which belong to the scalar only if more text follows. Returns whether there was a
     /// line break.
     fn skip_plain_gap(&mut self, indent: isize, run: &mut Run<'a>) -> Result<bool, YamlError> {
-        let mut broken = false;
+        let mut after_break = false;
         loop {
             if self.cursor.is_break() {
-                run.wait(self.cursor.take_break(), broken);
-                broken = true;
+                run.note_break(self.cursor.take_break(), after_break);
+                after_break = true;
             } else if !self.cursor.is_blank() {
-                return Ok(broken);
-            } else if broken && self.cursor.byte(0) == b'\t' && self.cursor.mark.column.cast_signed() < indent
+                return Ok(after_break);
+            } else if after_break
+                && self.cursor.byte(0) == b'\t'
+                && self.cursor.mark.column.cast_signed() < indent
             {
                 return Err(self.error("found a tab character that violates indentation"));
             } else {

@@ -6,19 +6,21 @@ use crate::yaml::YamlError;
 use std::borrow::Cow;
 
 impl<'a> Scanner<'a> {
-    pub(super) fn scan_quoted(&mut self) -> Result<Cow<'a, str>, YamlError> {
+    pub(super) fn scan_flow_scalar(&mut self) -> Result<Cow<'a, str>, YamlError> {
         let quote = self.cursor.byte(0);
         self.cursor.skip();
-        let mut run = Run::new(self.cursor.text, self.cursor.mark.at);
+
+        let mut run = Run::new(self.cursor.text, self.cursor.mark.offset);
         loop {
             if self.cursor.is_document_indicator() {
                 return Err(self.error("found unexpected document indicator"));
             }
-            // As for tokens, kube-apiserver wants four characters here.
+            // As before a token, go-yaml buffers four characters here, which can reveal a decoding error.
             self.cursor.byte(3);
             if self.cursor.is_end() {
                 return Err(self.error("found unexpected end of stream"));
             }
+
             let escaped_break = self.scan_quoted_word(quote, &mut run)?;
             if self.cursor.byte(0) == quote {
                 self.cursor.skip();
@@ -47,30 +49,31 @@ impl<'a> Scanner<'a> {
                 let c = self.scan_escape()?;
                 run.push_char(c);
             } else {
-                let start = self.cursor.mark.at;
+                let start = self.cursor.mark.offset;
                 self.cursor.skip();
-                run.take(start, self.cursor.mark.at);
+                run.take(start, self.cursor.mark.offset);
             }
         }
         Ok(false)
     }
 
     /// Reads blanks and line breaks: blanks stay unless a line ends there.
-    fn scan_quoted_gap(&mut self, mut broken: bool, run: &mut Run<'a>) {
-        let start = self.cursor.mark.at;
+    fn scan_quoted_gap(&mut self, mut after_break: bool, run: &mut Run<'a>) {
+        let start = self.cursor.mark.offset;
         let mut end = start;
         loop {
             if self.cursor.is_break() {
-                run.wait(self.cursor.take_break(), broken);
-                broken = true;
+                run.note_break(self.cursor.take_break(), after_break);
+                after_break = true;
             } else if self.cursor.is_blank() {
                 self.cursor.skip();
-                end = self.cursor.mark.at;
+                end = self.cursor.mark.offset;
             } else {
                 break;
             }
         }
-        if broken {
+
+        if after_break {
             run.fold();
         } else {
             run.take(start, end);
@@ -85,18 +88,20 @@ impl<'a> Scanner<'a> {
             b'u' => 4,
             b'U' => 8,
             _ => {
-                let c = named(letter).ok_or_else(|| self.error("found unknown escape character"))?;
+                let c = simple_escape(letter).ok_or_else(|| self.error("found unknown escape character"))?;
                 self.cursor.skip_many(2);
                 return Ok(c);
             }
         };
+
         self.cursor.skip_many(2);
         let mut code = 0u32;
-        for at in 0..digits {
-            let digit = char::from(self.cursor.byte(at)).to_digit(16);
+        for ahead in 0..digits {
+            let digit = char::from(self.cursor.byte(ahead)).to_digit(16);
             let digit = digit.ok_or_else(|| self.error("did not find expected hexdecimal number"))?;
             code = code << 4 | digit;
         }
+
         let c =
             char::from_u32(code).ok_or_else(|| self.error("found invalid Unicode character escape code"))?;
         self.cursor.skip_many(digits);
@@ -105,7 +110,7 @@ impl<'a> Scanner<'a> {
 }
 
 /// Character of an escape with one letter. `\/` is not supported, because it is new in YAML 1.2.
-fn named(letter: u8) -> Option<char> {
+fn simple_escape(letter: u8) -> Option<char> {
     Some(match letter {
         b'0' => '\0',
         b'a' => '\u{7}',

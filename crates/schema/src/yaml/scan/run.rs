@@ -1,4 +1,4 @@
-//! The text of a scalar while it is scanned: a slice of the input for as long as it reads there as it is.
+//! Text of a scalar while it is scanned. It borrows from the input until it differs from it.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,7 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Nothing yet; text is expected from `start` on.
+    /// Empty text that is expected to begin at `start`.
     pub(super) fn new(source: &'a str, start: usize) -> Run<'a> {
         Run { source, start, end: start, owned: None, first_break: "", more_breaks: String::new() }
     }
@@ -29,7 +29,10 @@ impl<'a> Run<'a> {
         match &mut self.owned {
             Some(text) => text.push_str(&self.source[start..end]),
             None if start == self.end => self.end = end,
-            None if self.start == self.end => (self.start, self.end) = (start, end),
+            None if self.start == self.end => {
+                self.start = start;
+                self.end = end;
+            }
             None => {
                 let part = &self.source[start..end];
                 self.push(part);
@@ -51,9 +54,9 @@ impl<'a> Run<'a> {
         self.push(c.encode_utf8(&mut [0; 4]));
     }
 
-    /// Notes a line break, which may be the first since the last text or one of more.
-    pub(super) fn wait(&mut self, line_break: &'static str, more: bool) {
-        if more {
+    /// Notes a line break: the first since the last text, or a further one.
+    pub(super) fn note_break(&mut self, line_break: &'static str, is_further: bool) {
+        if is_further {
             self.more_breaks.push_str(line_break);
         } else {
             self.first_break = line_break;
@@ -65,6 +68,11 @@ impl<'a> Run<'a> {
         if self.first_break == "\n" {
             self.first_break = if self.more_breaks.is_empty() { " " } else { "" };
         }
+        self.keep_breaks();
+    }
+
+    /// Appends all noted line breaks as they are.
+    pub(super) fn keep_breaks(&mut self) {
         self.keep_first_break();
         self.keep_more_breaks();
     }
@@ -81,7 +89,7 @@ impl<'a> Run<'a> {
         self.push(&breaks);
     }
 
-    /// The whole.
+    /// The finished text.
     pub(super) fn finish(self) -> Cow<'a, str> {
         self.owned.map_or(Cow::Borrowed(&self.source[self.start..self.end]), Cow::Owned)
     }

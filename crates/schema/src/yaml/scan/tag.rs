@@ -8,22 +8,23 @@ use std::borrow::Cow;
 impl<'a> Scanner<'a> {
     /// Reads `&name` or `*name`.
     pub(super) fn scan_anchor(&mut self) -> Result<TokenKind<'a>, YamlError> {
-        let alias = self.cursor.byte(0) == b'*';
+        let is_alias = self.cursor.byte(0) == b'*';
         self.cursor.skip();
         let name = self.cursor.take_word();
+
         let ended = self.cursor.is_gap(0)
             || matches!(self.cursor.byte(0), b'?' | b':' | b',' | b']' | b'}' | b'%' | b'@' | b'`');
         if name.is_empty() || !ended {
             return Err(self.error("did not find expected alphabetic or numeric character"));
         }
-        Ok(if alias { TokenKind::Alias(name) } else { TokenKind::Anchor(name) })
+        Ok(if is_alias { TokenKind::Alias(name) } else { TokenKind::Anchor(name) })
     }
 
     /// Reads `!<uri>`, `!suffix`, `!handle!suffix` or `!`.
     pub(super) fn scan_tag(&mut self) -> Result<TokenKind<'a>, YamlError> {
         let (handle, suffix) = if self.cursor.byte(1) == b'<' {
             self.cursor.skip_many(2);
-            let suffix = self.scan_uri("")?;
+            let suffix = self.scan_tag_uri("")?;
             if self.cursor.byte(0) != b'>' {
                 return Err(self.error("did not find the expected '>'"));
             }
@@ -32,25 +33,27 @@ impl<'a> Scanner<'a> {
         } else {
             let handle = self.scan_tag_handle(false)?;
             if handle.len() > 1 && handle.ends_with('!') {
-                (handle, self.scan_uri("")?)
+                (handle, self.scan_tag_uri("")?)
             } else {
                 // This is not a handle but the start of the suffix. A single `!` is a valid tag.
-                let suffix = self.scan_uri(handle)?;
+                let suffix = self.scan_tag_uri(handle)?;
                 if suffix.is_empty() { ("", Cow::Borrowed("!")) } else { ("!", suffix) }
             }
         };
+
         if !self.cursor.is_gap(0) {
             return Err(self.error("did not find expected whitespace or line break"));
         }
         Ok(TokenKind::Tag { handle: Cow::Borrowed(handle), suffix })
     }
 
-    /// Reads `!`, `!word` or `!word!`. A directive takes no `!word`.
+    /// Reads `!`, `!word` or `!word!`. In a directive, `!word` is an error.
     pub(super) fn scan_tag_handle(&mut self, directive: bool) -> Result<&'a str, YamlError> {
-        let start = self.cursor.mark.at;
+        let start = self.cursor.mark.offset;
         if self.cursor.byte(0) != b'!' {
             return Err(self.error("did not find expected '!'"));
         }
+
         self.cursor.skip();
         let word = self.cursor.take_word();
         if self.cursor.byte(0) == b'!' {
@@ -58,37 +61,39 @@ impl<'a> Scanner<'a> {
         } else if directive && !word.is_empty() {
             return Err(self.error("did not find expected '!'"));
         }
-        Ok(&self.cursor.text[start..self.cursor.mark.at])
+        Ok(&self.cursor.text[start..self.cursor.mark.offset])
     }
 
-    /// Reads the characters of a URI, after those of `head` less its `!`.
-    pub(super) fn scan_uri(&mut self, head: &str) -> Result<Cow<'a, str>, YamlError> {
+    /// Reads the characters of a URI, and prepends `head` without its `!`.
+    pub(super) fn scan_tag_uri(&mut self, head: &str) -> Result<Cow<'a, str>, YamlError> {
         let mut uri = head.get(1..).unwrap_or_default().as_bytes().to_vec();
-        let start = self.cursor.mark.at;
+        let start = self.cursor.mark.offset;
         while is_uri(self.cursor.byte(0)) {
             if self.cursor.byte(0) == b'%' {
-                self.scan_uri_escape(&mut uri)?;
+                self.scan_uri_escapes(&mut uri)?;
             } else {
                 uri.push(self.cursor.byte(0));
                 self.cursor.skip();
             }
         }
-        if head.is_empty() && self.cursor.mark.at == start {
+
+        if head.is_empty() && self.cursor.mark.offset == start {
             return Err(self.error("did not find expected tag URI"));
         }
         Ok(Cow::Owned(String::from_utf8_lossy(&uri).into_owned()))
     }
 
     /// Reads the `%xx` of one character.
-    fn scan_uri_escape(&mut self, uri: &mut Vec<u8>) -> Result<(), YamlError> {
-        let mut missing = None;
-        while missing != Some(0) {
+    fn scan_uri_escapes(&mut self, uri: &mut Vec<u8>) -> Result<(), YamlError> {
+        let mut octets_left = None;
+        while octets_left != Some(0) {
             let digit = |ahead: usize| char::from(self.cursor.byte(ahead)).to_digit(16);
             let octet = match (self.cursor.byte(0), digit(1), digit(2)) {
                 (b'%', Some(high), Some(low)) => u8::try_from(high << 4 | low).unwrap_or(u8::MAX),
                 _ => return Err(self.error("did not find URI escaped octet")),
             };
-            missing = Some(match (missing, octet) {
+
+            octets_left = Some(match (octets_left, octet) {
                 (None, 0x00..=0x7f) => 0,
                 (None, 0xc0..=0xdf) => 1,
                 (None, 0xe0..=0xef) => 2,

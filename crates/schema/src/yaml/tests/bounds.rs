@@ -12,6 +12,7 @@ fn bounded(work: impl FnOnce() + Send + 'static) {
         done.send(()).unwrap();
     });
     let thread = thread.unwrap();
+
     let outcome = wait.recv_timeout(Duration::from_secs(60));
     if outcome.is_err() && thread.is_finished() {
         std::panic::resume_unwind(thread.join().unwrap_err());
@@ -26,11 +27,13 @@ fn limits_depth() {
         let printed = emit(&parse(deepest.as_bytes()).unwrap().value);
         // Comparing values would recurse.
         assert!(emit(&parse(&printed).unwrap().value) == printed);
+
         let too_deep = "yaml: exceeded max depth of 10000";
         assert_eq!(json("[".repeat(DEPTH_MAX + 1)), too_deep);
         assert_eq!(json("{a: ".repeat(DEPTH_MAX + 1)), too_deep);
         assert_eq!(json("- ".repeat(DEPTH_MAX + 1)), too_deep);
         assert_eq!(json("- ".repeat(6_000) + &"[".repeat(6_000)), too_deep);
+
         let nested = "- &a ".to_owned() + &"[".repeat(9_000) + "1" + &"]".repeat(9_000);
         assert_eq!(json(nested + "\n- " + &"[".repeat(2_000) + "*a" + &"]".repeat(2_000)), too_deep);
     });
@@ -45,16 +48,18 @@ fn limits_aliases() {
             laughs += &format!("a{n}: &a{n} [{aliases}]\n");
         }
         assert_eq!(json(&laughs), "yaml: document contains excessive aliasing");
+
         let long = format!("a: &a {}\nb: [{}]", "x".repeat(100_000), "*a, ".repeat(500));
         assert_eq!(json(&long), "yaml: document contains excessive aliasing");
-        let fair = format!("a: &a {{b: 1}}\nc: [{}]", "*a, ".repeat(500));
-        assert!(parse(fair.as_bytes()).is_ok());
+
+        let moderate = format!("a: &a {{b: 1}}\nc: [{}]", "*a, ".repeat(500));
+        assert!(parse(moderate.as_bytes()).is_ok());
     });
 }
 
 #[test]
 fn takes_linear_time() {
-    // Work that grows with its square would still take minutes.
+    // A quadratic algorithm would take minutes at this size.
     const SIZE: usize = 256 << 10;
     bounded(|| {
         let full = |part: &str| part.repeat(SIZE / part.len());
@@ -87,6 +92,7 @@ fn takes_linear_time() {
         ] {
             let _ = parse(text.as_bytes());
         }
+
         let keys: String = (0..200_000).map(|n| format!("k{n}: 1\n")).collect();
         let value = parse(keys.as_bytes()).unwrap().value;
         assert_eq!(value.as_map().unwrap().len(), 200_000);
@@ -146,6 +152,7 @@ fn round_trips_random_input() {
         "@",
         "1.5",
     ];
+
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
     let mut next = |below: usize| {
         seed ^= seed << 13;
@@ -153,7 +160,8 @@ fn round_trips_random_input() {
         seed ^= seed << 17;
         (seed.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33) as usize % below
     };
-    let mut read = 0;
+
+    let mut accepted = 0;
     for _ in 0..60_000 {
         let mut text: String = (0..next(14)).map(|_| PARTS[next(PARTS.len())]).collect();
         if next(3) == 0 {
@@ -161,16 +169,18 @@ fn round_trips_random_input() {
         }
         let mut bytes = text.into_bytes();
         if next(10) == 0 && !bytes.is_empty() {
-            let at = next(bytes.len());
-            bytes[at] = next(256) as u8;
+            let index = next(bytes.len());
+            bytes[index] = next(256) as u8;
         }
+
         let Ok(parsed) = parse(&bytes) else { continue };
-        read += 1;
+        accepted += 1;
         let printed = emit(&parsed.value);
         // As in kube-apiserver a key that is the text `<<` is printed as if it were a merge.
         if printed.windows(2).any(|pair| pair == b"<<") {
             continue;
         }
+
         let again = parse(&printed).map(|parsed| parsed.value);
         let shown = String::from_utf8_lossy(&bytes);
         assert_eq!(
@@ -180,5 +190,6 @@ fn round_trips_random_input() {
             String::from_utf8_lossy(&printed)
         );
     }
-    assert!(read > 5_000, "only {read} were read");
+
+    assert!(accepted > 5_000, "only {accepted} were read");
 }

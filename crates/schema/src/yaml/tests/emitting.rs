@@ -8,7 +8,7 @@ fn yaml(json: &str) -> String {
     String::from_utf8(emit(&parse_json(json.as_bytes()).unwrap())).unwrap()
 }
 
-fn of_text(text: &str) -> String {
+fn emitted_text(text: &str) -> String {
     let yaml = String::from_utf8(emit(&Value::from(text))).unwrap();
     yaml.strip_suffix('\n').unwrap_or(&yaml).to_owned()
 }
@@ -30,6 +30,7 @@ fn emits_block_collections() {
     ] {
         assert_eq!(yaml(json), text, "{json}");
     }
+
     let long = "k".repeat(129);
     assert_eq!(yaml(&format!(r#"{{"{long}":[1]}}"#)), format!("? {long}\n: - 1\n"));
 }
@@ -59,6 +60,7 @@ fn sorts_keys_in_natural_order() {
             yaml(json).lines().map(|line| line.split(':').next().unwrap().to_owned()).collect();
         keys.join(" ")
     };
+
     assert_eq!(keys(r#"{"a10":0,"a2":0,"a1":0,"A":0,"b":0,"a":0}"#), "A a a1 a2 a10 b");
     assert_eq!(keys(r#"{"a.b":0,"a-b":0,"a/b":0,"ab":0,"a1":0}"#), "a-b a.b a/b a1 ab");
     assert_eq!(keys(r#"{"v1.10":0,"v1.9":0,"v1.09":0,"v100":0,"v1":0}"#), "v1 v1.9 v1.09 v1.10 v100");
@@ -138,7 +140,7 @@ fn quotes_ambiguous_text() {
         ("a\n", "|\n  a"),
         ("\n", "|2+\n"),
     ] {
-        assert_eq!(of_text(text), printed, "{text:?}");
+        assert_eq!(emitted_text(text), printed, "{text:?}");
     }
 }
 
@@ -150,12 +152,14 @@ fn folds_lines_after_column_80() {
     assert_eq!(lines.len(), 3, "{printed}");
     assert!(lines[0].starts_with("a: word") && lines[0].len() == 82, "{}", lines[0].len());
     assert!(lines[1].starts_with("  word"));
+
     for text in [format!("'{words}"), format!("\u{1}{words}  {words}"), format!("{words}: {words}")] {
         let value = Value::from([("k", Value::from(text.as_str()))]);
         let printed = emit(&value);
         assert!(printed.split(|byte| *byte == b'\n').all(|line| line.len() <= 90));
         assert_eq!(super::parse(&printed).unwrap().value, value);
     }
+
     // Keys are never folded.
     let key = "k ".repeat(60).trim_end().to_owned();
     assert_eq!(yaml(&format!(r#"{{"{key}":1}}"#)), format!("{key}: 1\n"));

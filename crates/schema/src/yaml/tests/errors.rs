@@ -79,10 +79,13 @@ fn rejects_window_with_invalid_characters() {
     ] {
         assert_eq!(json(bytes), format!("yaml: {error}"), "{bytes:?}");
     }
+
     let late = format!("a: b: c\n{}\x01", "#".repeat(600));
     assert_eq!(json(&late), "yaml: mapping values are not allowed in this context");
+
     let unread = format!("a: 1\n---\n{}\x01", "#".repeat(600));
     assert_eq!(json(&unread), r#"{"a":1}"#);
+
     let split = format!("a: {}é\nb: c: d\n", "x".repeat(508));
     assert_eq!(json(&split), "yaml: line 2: mapping values are not allowed in this context");
 }

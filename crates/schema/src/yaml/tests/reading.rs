@@ -116,6 +116,7 @@ fn detects_encoding_by_byte_order_mark() {
 #[test]
 fn reports_line_of_duplicate_keys() {
     let duplicates = |text: &str| parse(text.as_bytes()).unwrap().duplicates;
+
     assert_eq!(json("a: 1\na: 2"), r#"{"a":2}"#);
     assert_eq!(duplicates("a: 1\na: 2"), [r#"line 2: key "a" already set in map"#]);
     assert_eq!(duplicates("a:\n  b: 1\n  c: 2\n  b:\n    x: 1\na: 0").len(), 2);
@@ -126,6 +127,7 @@ fn reports_line_of_duplicate_keys() {
     assert!(duplicates("1: a\n\"1\": b\n1.0: c").is_empty());
     assert_eq!(duplicates("a: 1\na:\n- 2"), [r#"line 3: key "a" already set in map"#]);
     assert_eq!(duplicates("x: &x {c: 1}\ny:\n  <<: *x\n  c: 2"), [r#"line 4: key "c" already set in map"#]);
+
     let many: String = (0..40).map(|n| format!("k{n}: 1\n")).collect();
     assert_eq!(duplicates(&format!("{many}k39: 2\n")), [r#"line 41: key "k39" already set in map"#]);
 }

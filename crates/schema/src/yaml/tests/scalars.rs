@@ -121,7 +121,10 @@ fn converts_keys_to_text() {
         ("~: 1", "unsupported map key of type: %!s(<nil>), key: <nil>, value: 1"),
         (
             "~: {b: [x, null]}",
-            r#"unsupported map key of type: %!s(<nil>), key: <nil>, value: map[interface {}]interface {}{"b":[]interface {}{"x", interface {}(nil)}}"#,
+            concat!(
+                "unsupported map key of type: %!s(<nil>), key: <nil>, ",
+                r#"value: map[interface {}]interface {}{"b":[]interface {}{"x", interface {}(nil)}}"#,
+            ),
         ),
         (
             "18446744073709551615: null",
