@@ -109,7 +109,10 @@ impl Call {
         if !matches!(self.function.as_str(), "matches" | "find" | "findAll") {
             return None;
         }
-        self.arguments.get(usize::from(self.target.is_none())).copied()
+
+        // The pattern follows the text: `text.matches(pattern)` or `matches(text, pattern)`.
+        let index = if self.target.is_some() { 0 } else { 1 };
+        self.arguments.get(index).copied()
     }
 }
 
@@ -200,6 +203,7 @@ impl Ast {
                 _ => return None,
             }
         }
+
         parts.reverse();
         Some(parts.join("."))
     }

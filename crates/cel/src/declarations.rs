@@ -38,21 +38,28 @@ impl Overload {
     pub(crate) fn parse((id, signature, run): Declaration) -> (Str, Overload) {
         let mut parser = Signature(signature);
         let start = signature.split('(').next().unwrap_or_default();
-        // Names of functions can contain dots, but then the part before is no type.
+
+        // Names of functions can contain dots, but then the part before the dot is not a type.
         let receiver = parser.receiver();
         let name = parser.0.split('(').next().unwrap_or(start);
         parser.0 = &parser.0[name.len() + 1..];
+
         let mut arguments: Vec<Type> = receiver.into_iter().collect();
         let is_member = !arguments.is_empty();
         while !parser.skip(')') {
             arguments.push(parser.ty());
             parser.skip(',');
         }
+
         assert!(parser.skip(':'), "signature without a result: {signature}");
         let result = parser.ty();
+
         let mut variables = BTreeSet::new();
-        arguments.iter().chain([&result]).for_each(|ty| collect_variables(ty, &mut variables));
+        for ty in arguments.iter().chain([&result]) {
+            collect_variables(ty, &mut variables);
+        }
         let variables = variables.into_iter().collect();
+
         (name.into(), Overload { id, is_member, arguments, result, variables, run })
     }
 }
@@ -65,7 +72,9 @@ impl fmt::Debug for Overload {
 
 fn collect_variables(ty: &Type, found: &mut BTreeSet<Str>) {
     match ty {
-        Type::Variable(name) => _ = found.insert(name.clone()),
+        Type::Variable(name) => {
+            found.insert(name.clone());
+        }
         Type::List(item) => collect_variables(item, found),
         Type::Map(key, value) => {
             collect_variables(key, found);
@@ -92,10 +101,12 @@ impl Signature<'_> {
     fn receiver(&mut self) -> Option<Type> {
         let mut attempt = Signature(self.0);
         let ty = attempt.try_ty()?;
-        attempt.skip('.').then(|| {
-            self.0 = attempt.0;
-            ty
-        })
+        if !attempt.skip('.') {
+            return None;
+        }
+
+        self.0 = attempt.0;
+        Some(ty)
     }
 
     fn ty(&mut self) -> Type {
@@ -108,8 +119,12 @@ impl Signature<'_> {
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
         let (word, rest) = rest.split_at(end);
         self.0 = rest;
+
         let parameters = |signature: &mut Self, count: usize| {
-            signature.skip('(').then_some(())?;
+            if !signature.skip('(') {
+                return None;
+            }
+
             let mut types = Vec::with_capacity(count);
             while !signature.skip(')') {
                 types.push(signature.try_ty()?);
@@ -117,6 +132,7 @@ impl Signature<'_> {
             }
             (types.len() == count).then_some(types)
         };
+
         Some(match word {
             "dyn" => Type::Dyn,
             "null" => Type::Null,

@@ -6,12 +6,13 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Stack of a thread. Release builds need less than Rust's default; without optimization, frames are several times as large.
+/// Stack of a thread. Release builds need less than Rust's default; without optimization, frames are several times
+/// as large.
 const STACK_SIZE: usize = if cfg!(debug_assertions) { 16 << 20 } else { 2 << 20 };
 
 /// Address in the current stack frame.
 #[inline(never)]
-fn here() -> usize {
+fn stack_address() -> usize {
     let local = 0u8;
     std::ptr::from_ref(std::hint::black_box(&local)).addr()
 }
@@ -25,11 +26,11 @@ struct Gauge {
 
 impl Gauge {
     fn begin() -> Gauge {
-        Gauge { begin: Cell::new(here()), most: Cell::new(0) }
+        Gauge { begin: Cell::new(stack_address()), most: Cell::new(0) }
     }
 
     fn note(&self) {
-        self.most.set(self.most.get().max(self.begin.get() - here()));
+        self.most.set(self.most.get().max(self.begin.get() - stack_address()));
     }
 }
 
@@ -53,29 +54,30 @@ struct Lowest(AtomicUsize);
 
 impl Fields for Lowest {
     fn field(&self, _name: &str) -> Option<Type> {
-        self.0.store(here(), Ordering::Relaxed);
+        self.0.store(stack_address(), Ordering::Relaxed);
         Some(Type::Int)
     }
 }
 
 /// Expressions around `deep`, one level after the other, up to the limit of the parser.
 fn deepest() -> Vec<(&'static str, String)> {
-    let around = |count: usize, open: &str, close: &str| {
+    let nest = |count: usize, open: &str, close: &str| {
         format!("{}(deep + object.deep){}", open.repeat(count), close.repeat(count))
     };
+
     vec![
-        ("parentheses", around(240, "(", ")")),
-        ("lists", around(120, "[", "]")),
-        ("maps", around(240, "{'a': ", "}")),
-        ("conditions", around(240, "true ? 1 : ", "")),
-        ("conditions in parentheses", around(240, "true ? (", ") : 1")),
-        ("functions", around(240, "int(", ")")),
-        ("sums", around(120, "1 + (", ")")),
-        ("loops", around(240, "[1].map(x, ", ")")),
-        ("tests", around(120, "[1].all(x, dyn(1) == ", ")")),
-        ("optional values", around(240, "optional.of(1).optMap(x, ", ")")),
-        ("sorted lists", around(120, "[1].sortBy(x, ", ").size()")),
-        ("entries", around(240, "{'a': 1}.transformMap(k, v, ", ")")),
+        ("parentheses", nest(240, "(", ")")),
+        ("lists", nest(120, "[", "]")),
+        ("maps", nest(240, "{'a': ", "}")),
+        ("conditions", nest(240, "true ? 1 : ", "")),
+        ("conditions in parentheses", nest(240, "true ? (", ") : 1")),
+        ("functions", nest(240, "int(", ")")),
+        ("sums", nest(120, "1 + (", ")")),
+        ("loops", nest(240, "[1].map(x, ", ")")),
+        ("tests", nest(120, "[1].all(x, dyn(1) == ", ")")),
+        ("optional values", nest(240, "optional.of(1).optMap(x, ", ")")),
+        ("sorted lists", nest(120, "[1].sortBy(x, ", ").size()")),
+        ("entries", nest(240, "{'a': 1}.transformMap(k, v, ", ")")),
         ("chain of loops", format!("[deep]{}", ".map(x, x + object.deep)".repeat(248))),
         ("chain in lists", format!("{}object.deep{}", "[".repeat(120), "].map(x, x)".repeat(120))),
     ]
@@ -87,7 +89,8 @@ fn measure(text: &str) -> [usize; 3] {
     let environment = Environment::kubernetes()
         .with_variable("deep", Type::Int)
         .with_variable("object", Type::Object(ObjectType { name: "object".into(), fields }));
-    let begin = here();
+
+    let begin = stack_address();
     let program = match environment.compile(text) {
         Ok(program) => program,
         // These have no valid type, but they were parsed and checked.
@@ -97,10 +100,13 @@ fn measure(text: &str) -> [usize; 3] {
         }
     };
     let check = begin.saturating_sub(lowest.0.load(Ordering::Relaxed));
+
     let estimate = Gauge::begin();
     program.estimate_cost(&estimate);
+
     let evaluation = Gauge::begin();
     let _ = program.evaluate(&evaluation, &mut 1_000_000);
+
     [check, estimate.most.get(), evaluation.most.get()]
 }
 

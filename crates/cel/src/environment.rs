@@ -62,8 +62,9 @@ impl Environment {
     pub(crate) fn new(libraries: &[Library], options: Options) -> Environment {
         let mut functions: HashMap<Str, Function> = HashMap::new();
         for declaration in libraries.iter().flat_map(|library| library()) {
-            add(&mut functions, declaration);
+            add_overload(&mut functions, declaration);
         }
+
         let variable = || Type::variable("T");
         let types = [
             ("bool", Type::Bool),
@@ -83,6 +84,7 @@ impl Environment {
             ("net.CIDR", Type::Abstract("net.CIDR".into(), [].into())),
         ];
         let types = types.into_iter().map(|(name, ty)| (name.into(), ty)).collect();
+
         Environment {
             functions: Arc::new(functions),
             variables: HashMap::new(),
@@ -117,7 +119,7 @@ impl Environment {
     pub fn with_includes(mut self) -> Environment {
         let functions = Arc::make_mut(&mut self.functions);
         for declaration in library::devices::declarations() {
-            add(functions, declaration);
+            add_overload(functions, declaration);
         }
         self
     }
@@ -126,14 +128,19 @@ impl Environment {
     #[must_use]
     pub fn with_patch_types(mut self) -> Environment {
         let functions = Arc::make_mut(&mut self.functions);
-        library::json_patch::declarations().into_iter().for_each(|declaration| add(functions, declaration));
+        for declaration in library::json_patch::declarations() {
+            add_overload(functions, declaration);
+        }
         Environment { has_patch_types: true, ..self }
     }
 
-    /// Type that expressions name so.
+    /// Type that a name in an expression stands for.
     pub(crate) fn named_type(&self, name: &str) -> Option<Type> {
-        let for_patches = || self.has_patch_types.then(|| library::json_patch::patch_type(name)).flatten();
-        self.types.get(name).cloned().or_else(for_patches)
+        match self.types.get(name) {
+            Some(ty) => Some(ty.clone()),
+            None if self.has_patch_types => library::json_patch::patch_type(name),
+            None => None,
+        }
     }
 
     /// Compiles an expression.
@@ -155,15 +162,15 @@ impl Environment {
             Some(rooted) => (rooted, ""),
             None => (name, self.container.as_str()),
         };
+
+        let innermost = if container.is_empty() { None } else { Some(container) };
         let prefixes =
-            std::iter::successors(Some(container).filter(|container| !container.is_empty()), |prefix| {
-                prefix.rsplit_once('.').map(|(outer, _)| outer)
-            });
+            std::iter::successors(innermost, |prefix| prefix.rsplit_once('.').map(|(outer, _)| outer));
         prefixes.map(move |prefix| Str::from(format!("{prefix}.{name}"))).chain([Str::from(name)])
     }
 }
 
-fn add(functions: &mut HashMap<Str, Function>, declaration: Declaration) {
+fn add_overload(functions: &mut HashMap<Str, Function>, declaration: Declaration) {
     let (name, overload) = Overload::parse(declaration);
     let function = || Function { name: name.clone(), overloads: Vec::new() };
     functions.entry(name.clone()).or_insert_with(function).overloads.push(Arc::new(overload));

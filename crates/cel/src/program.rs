@@ -59,6 +59,7 @@ impl Program {
     pub fn selects(&self, variable: &str, field: &str) -> bool {
         let ast = &self.checked.ast;
         let is_variable = |id| matches!(ast.kind(id), ExprKind::Ident(name) if name == variable);
+
         ast.ids().any(|id| match ast.kind(id) {
             ExprKind::Select { operand, field: name, .. } => name == field && is_variable(*operand),
             ExprKind::Call(Call { function, target: None, arguments })

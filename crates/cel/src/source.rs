@@ -1,4 +1,4 @@
-//! Text of an expression, and errors that point at a place in it.
+//! Text of an expression, and errors that point at a position in it.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ pub(crate) const ERRORS_MAX: usize = 100;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position(pub(crate) u32);
 
-/// Error at a place in an expression. Errors that concern the whole expression have no place.
+/// Error at a position in an expression. Errors that concern the whole expression have none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// Position, if there is one.
@@ -21,7 +21,7 @@ pub struct Problem {
     pub message: String,
 }
 
-/// Errors of an expression that cannot be compiled, sorted by place. The text has the form of cel-go's errors.
+/// Errors of an expression that cannot be compiled, sorted by position. The text has the form of cel-go's errors.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct CompileError {
     text: Arc<str>,
@@ -42,7 +42,7 @@ impl CompileError {
         &self.problems
     }
 
-    /// Line from 1 and column from 0 of a place.
+    /// Line from 1 and column from 0 of a position.
     pub fn line_and_column(&self, position: Position) -> (usize, usize) {
         let before = self.text.chars().take(position.0 as usize);
         before.fold((1, 0), |(line, column), c| if c == '\n' { (line + 1, 0) } else { (line, column + 1) })
@@ -52,15 +52,19 @@ impl CompileError {
         let Some(position) = problem.position else {
             return write!(f, "ERROR: <input>:-1:0: {}", problem.message);
         };
+
         let (line, column) = self.line_and_column(position);
         // cel-go finds no column in an empty text.
-        let shown_column = if self.text.is_empty() { 0 } else { column + 1 };
-        write!(f, "ERROR: <input>:{line}:{shown_column}: {}", problem.message)?;
+        let display_column = if self.text.is_empty() { 0 } else { column + 1 };
+        write!(f, "ERROR: <input>:{line}:{display_column}: {}", problem.message)?;
+
         let Some(snippet) = self.text.split('\n').nth(line - 1) else { return Ok(()) };
         if self.text.is_empty() || snippet.len() > SNIPPET_MAX {
             return Ok(());
         }
+
         write!(f, "\n | {}\n | ", snippet.replace('\t', " "))?;
+        // Like cel-go, this puts a full-width dot or caret below each character that is not ASCII.
         let mut chars = snippet.chars();
         for c in chars.by_ref().take(column) {
             f.write_char(if c.is_ascii() { '.' } else { '\u{ff0e}' })?;
@@ -71,12 +75,13 @@ impl CompileError {
 
 impl fmt::Display for CompileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, problem) in self.problems.iter().enumerate() {
-            if at > 0 {
+        for (index, problem) in self.problems.iter().enumerate() {
+            if index > 0 {
                 f.write_char('\n')?;
             }
             self.write(problem, f)?;
         }
+
         if self.truncated > 0 {
             write!(f, "\n{} more errors were truncated", self.truncated)?;
         }
@@ -90,7 +95,7 @@ mod tests {
 
     #[test]
     fn errors_show_their_line_with_a_caret() {
-        let problem = |at, message: &str| Problem { position: at, message: message.to_owned() };
+        let problem = |position, message: &str| Problem { position, message: message.to_owned() };
         let error = CompileError::new(
             "1 +\n\t'é' == y",
             vec![
@@ -99,6 +104,7 @@ mod tests {
                 problem(Some(Position(6)), "first"),
             ],
         );
+
         assert_eq!(
             error.to_string(),
             "ERROR: <input>:-1:0: whole\nERROR: <input>:2:3: first\n |  'é' == y\n | ..\u{ff3e}\n\

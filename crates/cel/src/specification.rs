@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, LazyLock};
 
-/// Tests whose results are others in Kubernetes.
+/// Tests that have another result in Kubernetes.
 const DIFFERENT: [&str; 8] = [
     // A value without fields has no such field, instead of being an error.
     "{'null_key': dyn(null)}.?null_key.invalid.hasValue()",
@@ -79,6 +79,7 @@ fn read_type(ty: &Value) -> Option<Type> {
         "STRING" => Type::String,
         _ => Type::Bytes,
     };
+
     Some(match kind.as_str() {
         "primitive" => primitive(value.as_str()?),
         "wrapper" => Type::Nullable(Arc::new(primitive(value.as_str()?))),
@@ -120,8 +121,10 @@ fn read_value(value: &Value) -> Option<Val<'static>> {
             Val::list(items(&value["values"]).iter().map(read_value).collect::<Option<_>>()?)
         }
         ("map_value", value) => {
-            let entry =
-                |entry: &Value| Some((Key::of(&read_value(&entry["key"])?)?, read_value(&entry["value"])?));
+            let entry = |entry: &Value| {
+                let key = Key::of(&read_value(&entry["key"])?)?;
+                Some((key, read_value(&entry["value"])?))
+            };
             let entries: BTreeMap<_, _> =
                 items(&value["entries"]).iter().map(entry).collect::<Option<_>>()?;
             Val::Map(Map::new(entries))
@@ -148,6 +151,7 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
     if messages.iter().any(|name| text.contains(name)) && (!is_type || text.contains('{')) {
         return None;
     }
+
     let macros = Macros { optionals: true, two_variables: true, lists: true, bindings: true };
     let parse =
         ParseOptions { optional_syntax: true, escaped_identifiers: true, macros, limits: Limits::default() };
@@ -155,12 +159,14 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
     environment.options = options(parse);
     environment.container = test.text_at(&["container"]).into();
     environment.options.unchecked = test["disable_check"].as_bool() == Some(true);
+
     for declaration in items(&test["type_env"]) {
         let name = declaration.text_at(&["name"]);
         if let Some(ident) = declaration.get("ident") {
             environment.variables.insert(name.into(), read_type(&ident["type"])?);
             continue;
         }
+
         let overloads = items(&declaration["function"]["overloads"]).iter().map(|overload| {
             let arguments: Vec<Type> =
                 items(&overload["params"]).iter().map(read_type).collect::<Option<_>>()?;
@@ -173,12 +179,14 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
         let function = Function { name: name.into(), overloads: overloads.collect::<Option<_>>()? };
         Arc::make_mut(&mut environment.functions).insert(name.into(), function);
     }
+
     let mut bindings = Bindings(Vec::new());
     if let Some(map) = test["bindings"].as_map() {
         for (name, value) in map.iter() {
             bindings.0.push((name.clone(), read_value(&value["value"])?));
         }
     }
+
     let expected = match test.get("value").or_else(|| test["typed_result"].get("result")) {
         Some(value) => Some(read_value(value)?),
         None => None,
@@ -188,20 +196,25 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
         None => None,
     };
     let wants_error = test.get("eval_error").is_some();
+
     let program = match environment.compile(text) {
         Ok(program) => program,
         Err(_) if wants_error => return Some(Ok(())),
         Err(error) => return Some(Err(format!("{file}: {text}\n  {error}"))),
     };
-    if let Some(deduced) = deduced.filter(|deduced| deduced != program.ty()) {
+    if let Some(deduced) = deduced
+        && deduced != *program.ty()
+    {
         return Some(Err(format!("{file}: {text}\n  want type {deduced}, got {}", program.ty())));
     }
+
     if test["check_only"].as_bool() == Some(true) {
         return Some(Ok(()));
     }
+
     // These bindings live as long as the program.
     let result = program.evaluate(&bindings, &mut 1_000_000);
-    let same = match (&expected, &result) {
+    let is_expected = match (&expected, &result) {
         (_, Err(_)) if wants_error => true,
         (Some(Val::Double(number)), Ok(Val::Double(other))) if number.is_nan() => other.is_nan(),
         (Some(expected), Ok(result)) => {
@@ -214,8 +227,9 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
         (None, Ok(result)) => !wants_error && result.as_bool() == Some(true),
         _ => false,
     };
+
     let want = if wants_error { "an error".to_owned() } else { format!("{expected:?}") };
-    Some(if same { Ok(()) } else { Err(format!("{file}: {text}\n  want {want}, got {result:?}")) })
+    Some(if is_expected { Ok(()) } else { Err(format!("{file}: {text}\n  want {want}, got {result:?}")) })
 }
 
 struct Bindings(Vec<(Str, Val<'static>)>);
@@ -232,6 +246,7 @@ fn expressions_have_the_specified_values() {
     let mut files: Vec<PathBuf> =
         std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
+
     let mut passed = 0;
     let mut failed = Vec::new();
     for path in files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
@@ -243,7 +258,8 @@ fn expressions_have_the_specified_values() {
             println!("{name}: skipped");
             continue;
         }
-        let mut run_here = 0;
+
+        let mut passed_in_file = 0;
         let mut skipped = 0;
         for test in items(&read(path)["section"]).iter().flat_map(|section| items(&section["test"])) {
             let text = test.text_at(&["expr"]);
@@ -253,13 +269,15 @@ fn expressions_have_the_specified_values() {
             }
             match run(name, test) {
                 None => skipped += 1,
-                Some(Ok(())) => run_here += 1,
+                Some(Ok(())) => passed_in_file += 1,
                 Some(Err(error)) => failed.push(error),
             }
         }
-        println!("{name}: {run_here} pass, {skipped} need protobuf messages");
-        passed += run_here;
+
+        println!("{name}: {passed_in_file} pass, {skipped} need protobuf messages");
+        passed += passed_in_file;
     }
+
     println!("{passed} tests pass");
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n"));
     assert!(passed >= 1_300, "only {passed} tests ran");
@@ -267,32 +285,43 @@ fn expressions_have_the_specified_values() {
 
 /// Lines, columns and messages in an error text.
 fn errors(text: &str) -> Vec<(String, String)> {
-    let place = |text: &str| {
-        let rest = text.strip_prefix("ERROR: <input>:")?;
+    let parse_line = |line: &str| {
+        let rest = line.strip_prefix("ERROR: <input>:")?;
         let mut parts = rest.splitn(3, ':');
-        let place = format!("{}:{}", parts.next()?, parts.next()?);
-        Some((place, parts.next()?.trim().trim_end_matches("\\n").to_owned()))
+        let location = format!("{}:{}", parts.next()?, parts.next()?);
+        Some((location, parts.next()?.trim().trim_end_matches("\\n").to_owned()))
     };
-    text.lines().filter_map(|line| place(line.trim())).collect()
+    text.lines().filter_map(|line| parse_line(line.trim())).collect()
+}
+
+fn locations(errors: &[(String, String)]) -> Vec<&str> {
+    errors.iter().map(|(location, _)| location.as_str()).collect()
+}
+
+/// The cases of a file, each with whether cel-go accepts it.
+fn cases_with_validity(cases: &Value) -> impl Iterator<Item = (&Value, bool)> {
+    let invalid = items(&cases["neg"]).iter().map(|case| (case, false));
+    let valid = items(&cases["pos"]).iter().map(|case| (case, true));
+    invalid.chain(valid)
 }
 
 #[test]
 fn the_parser_rejects_what_cel_go_rejects() {
     let Some(directory) = directory() else { return };
     let cases = read(&directory.join("parser-cases.json"));
-    let mut wrong = Vec::new();
-    let mut other_words = 0;
-    for (case, is_valid) in items(&cases["neg"])
-        .iter()
-        .map(|case| (case, false))
-        .chain(items(&cases["pos"]).iter().map(|case| (case, true)))
-    {
+
+    let mut failures = Vec::new();
+    let mut other_messages = 0;
+    for (case, is_valid) in cases_with_validity(&cases) {
         let enabled = |option: &str| case.text_at(&["opts"]).contains(&format!("{option}(true)"));
         let mut limits = Limits { depth: 32, recoveries: 4, skipped_tokens: 4, ..Limits::default() };
         match case.text_at(&["opts"]) {
             "Opts: []Option{ErrorReportingLimit(2)}," => limits.errors = 2,
             // The data does not contain the options, which raise limits.
-            "Opts: []Option{" => (limits.recoveries, limits.skipped_tokens) = (10, 10),
+            "Opts: []Option{" => {
+                limits.recoveries = 10;
+                limits.skipped_tokens = 10;
+            }
             _ => {}
         }
         let options = ParseOptions {
@@ -301,11 +330,12 @@ fn the_parser_rejects_what_cel_go_rejects() {
             macros: Macros::default(),
             limits,
         };
+
         let text = case.text_at(&["in"]);
         match (parse::parse(text, &options), is_valid) {
             (Ok(_), true) => {}
-            (Ok(_), false) => wrong.push(format!("{text:?} is accepted")),
-            (Err(error), true) => wrong.push(format!("{text:?} is rejected:\n{error}")),
+            (Ok(_), false) => failures.push(format!("{text:?} is accepted")),
+            (Err(error), true) => failures.push(format!("{text:?} is rejected:\n{error}")),
             (Err(error), false) => {
                 let want = errors(case.text_at(&["err"]));
                 let mut got = errors(&error.to_string());
@@ -313,20 +343,18 @@ fn the_parser_rejects_what_cel_go_rejects() {
                     // Only the first error is in the data.
                     got.truncate(1);
                 }
-                let places = |errors: &[(String, String)]| {
-                    errors.iter().map(|(place, _)| place.clone()).collect::<Vec<_>>()
-                };
-                if places(&want) != places(&got) {
-                    wrong.push(format!("{text:?}\n  want {want:?}\n  got  {got:?}"));
+                if locations(&want) != locations(&got) {
+                    failures.push(format!("{text:?}\n  want {want:?}\n  got  {got:?}"));
                 } else if want != got {
-                    other_words += 1;
+                    other_messages += 1;
                     println!("{text:?}\n  want {want:?}\n  got  {got:?}");
                 }
             }
         }
     }
-    println!("{other_words} errors have other words");
-    assert!(wrong.is_empty(), "{}:\n{}", wrong.len(), wrong.join("\n"));
+
+    println!("{other_messages} errors have other words");
+    assert!(failures.is_empty(), "{}:\n{}", failures.len(), failures.join("\n"));
 }
 
 /// Type as Go code: `types.NewListType(types.IntType)`. `None` if it is a protobuf message.
@@ -345,13 +373,16 @@ fn read_go_type(text: &str) -> Option<Type> {
             _ => return None,
         });
     };
+
     let arguments = arguments.strip_suffix(')')?;
     let mut depth = 0;
     let comma = arguments.char_indices().find(|(_, c)| {
         depth += i32::from(*c == '(') - i32::from(*c == ')');
         *c == ',' && depth == 0
     });
-    let (first, second) = comma.map_or((arguments, ""), |(at, _)| (&arguments[..at], &arguments[at + 1..]));
+    let (first, second) =
+        comma.map_or((arguments, ""), |(index, _)| (&arguments[..index], &arguments[index + 1..]));
+
     Some(match name {
         "types.NewListType" => Type::list(read_go_type(first)?),
         "types.NewMapType" => Type::map(read_go_type(first)?, read_go_type(second)?),
@@ -366,19 +397,17 @@ fn read_go_type(text: &str) -> Option<Type> {
 fn the_checker_rejects_what_cel_go_rejects() {
     let Some(directory) = directory() else { return };
     let cases = read(&directory.join("checker-cases.json"));
+
     let mut run = 0;
-    let mut wrong = Vec::new();
-    'cases: for (case, is_valid) in items(&cases["neg"])
-        .iter()
-        .map(|case| (case, false))
-        .chain(items(&cases["pos"]).iter().map(|case| (case, true)))
-    {
+    let mut failures = Vec::new();
+    'cases: for (case, is_valid) in cases_with_validity(&cases) {
         let text = case.text_at(&["in"]);
         let needs_messages =
             text.contains("TestAllTypes") || text.contains("google.protobuf") || text.contains("pb2");
         if needs_messages || case["hasfn"].as_bool() == Some(true) {
             continue;
         }
+
         let macros = Macros { optionals: true, ..Macros::default() };
         let parse = ParseOptions {
             optional_syntax: true,
@@ -390,6 +419,7 @@ fn the_checker_rejects_what_cel_go_rejects() {
         environment.options = options(parse);
         environment.options.mixed_comparisons = is_valid;
         environment.container = case.text_at(&["container"]).into();
+
         let names = [("is", Type::String), ("ii", Type::Int), ("iu", Type::Uint), ("iz", Type::Bool)];
         let more = [("id", Type::Double), ("ix", Type::Null), ("ib", Type::Bytes)];
         for (name, ty) in names.into_iter().chain(more) {
@@ -400,38 +430,38 @@ fn the_checker_rejects_what_cel_go_rejects() {
             let Some(ty) = read_go_type(ty.as_str().unwrap()) else { continue 'cases };
             environment.variables.insert(name.as_str().unwrap().into(), ty);
         }
-        let known = ["x[2]", "x[\"a\"]", "fg_s", "fi_s_s"];
-        if known.iter().any(|name| text.contains(name)) {
+
+        let undeclared = ["x[2]", "x[\"a\"]", "fg_s", "fi_s_s"];
+        if undeclared.iter().any(|name| text.contains(name)) {
             // Its variables and functions are not in the data.
             continue;
         }
+
         run += 1;
         match (environment.check(text), is_valid) {
             (Ok(checked), true) => {
                 let want = case.get("outType").and_then(Value::as_str).and_then(read_go_type);
                 let got = checked.ty(checked.ast.root);
                 if want.as_ref().is_some_and(|want| want != got) {
-                    wrong.push(format!("{text:?}: want type {want:?}, got {got}"));
+                    failures.push(format!("{text:?}: want type {want:?}, got {got}"));
                 }
             }
-            (Ok(_), false) => wrong.push(format!("{text:?} is accepted")),
-            (Err(error), true) => wrong.push(format!("{text:?} is rejected:\n{error}")),
+            (Ok(_), false) => failures.push(format!("{text:?} is accepted")),
+            (Err(error), true) => failures.push(format!("{text:?} is rejected:\n{error}")),
             (Err(error), false) => {
                 let want = errors(case.text_at(&["err"]));
                 let got = errors(&error.to_string());
-                let places = |errors: &[(String, String)]| {
-                    errors.iter().map(|(place, _)| place.clone()).collect::<Vec<_>>()
-                };
-                if places(&want) != places(&got) {
-                    wrong.push(format!("{text:?}\n  want {want:?}\n  got  {got:?}"));
+                if locations(&want) != locations(&got) {
+                    failures.push(format!("{text:?}\n  want {want:?}\n  got  {got:?}"));
                 } else if want != got {
                     println!("{text:?}\n  want {want:?}\n  got  {got:?}");
                 }
             }
         }
     }
+
     println!("{run} expressions");
-    assert!(wrong.is_empty(), "{}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{}:\n{}", failures.len(), failures.join("\n"));
 }
 
 #[test]
@@ -439,7 +469,8 @@ fn programs_can_be_shared_by_threads() {
     fn check<T: Send + Sync>(_: &T) {}
     let program: Program = Environment::kubernetes().compile("1 + 1 == 2").unwrap();
     check(&program);
-    let none: [(&str, Val<'_>); 0] = [];
-    assert_eq!(program.evaluate(&none, &mut 1_000).unwrap().as_bool(), Some(true));
+
+    let no_variables: [(&str, Val<'_>); 0] = [];
+    assert_eq!(program.evaluate(&no_variables, &mut 1_000).unwrap().as_bool(), Some(true));
     assert!(matches!(program.checked.reference(program.checked.ast.root), Some(Reference::Function { .. })));
 }

@@ -154,8 +154,11 @@ impl fmt::Display for Type {
             Type::Nullable(inner) => write!(f, "wrapper({inner})"),
             Type::Abstract(name, parameters) if !parameters.is_empty() => {
                 write!(f, "{name}(")?;
-                for (at, parameter) in parameters.iter().enumerate() {
-                    write!(f, "{}{parameter}", if at == 0 { "" } else { ", " })?;
+                for (index, parameter) in parameters.iter().enumerate() {
+                    if index > 0 {
+                        f.write_str(", ")?;
+                    }
+                    write!(f, "{parameter}")?;
                 }
                 f.write_char(')')
             }

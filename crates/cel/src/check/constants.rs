@@ -24,11 +24,11 @@ pub(crate) struct Constants {
     pub(crate) error: Option<EvalError>,
 }
 
-/// Items of a list of numbers, texts or flags.
+/// Items of a list of numbers, strings or booleans.
 #[derive(Debug, Default)]
 pub(crate) struct Set {
     keys: BTreeSet<Key>,
-    /// Bits of the numbers that are no keys.
+    /// Bit patterns of the doubles that cannot be a [`Key`].
     fractions: BTreeSet<u64>,
 }
 
@@ -37,18 +37,18 @@ impl Constants {
         let mut constants = Constants::default();
         let context = Context::new(&checked.patterns, CALL_COST_MAX);
 
-        // The parts of an expression come before it.
+        // Ids are in parse order, so the operands of an expression are folded before it.
         for id in checked.ast.ids() {
             let value = match (checked.ast.kind(id), checked.reference(id)) {
                 (ExprKind::Ident(_) | ExprKind::Select { .. }, Some(Reference::Type(ty))) => {
                     Some(Val::Type(ty.clone()))
                 }
-                (ExprKind::List(elements), _) => constants.list(checked, elements),
-                (ExprKind::Map(entries), _) => constants.map(checked, entries),
+                (ExprKind::List(elements), _) => constants.fold_list(checked, elements),
+                (ExprKind::Map(entries), _) => constants.fold_map(checked, entries),
                 (ExprKind::Call(call), Some(Reference::Function { name, overloads, .. })) => {
                     match (&call.arguments[..], &overloads[..]) {
                         ([_, list], [only]) if only.id == "in_list" => {
-                            constants.membership(checked, id, *list)
+                            constants.optimize_set_membership(checked, id, *list)
                         }
                         ([argument], _) if CONVERSIONS.contains(&name.as_str()) => {
                             let argument = constants.converted_part(checked, *argument);
@@ -63,6 +63,7 @@ impl Constants {
             };
             constants.values.push(value);
         }
+
         constants
     }
 
@@ -104,7 +105,7 @@ impl Constants {
         }
     }
 
-    fn list(&self, checked: &Checked, elements: &[Element]) -> Option<Val<'static>> {
+    fn fold_list(&self, checked: &Checked, elements: &[Element]) -> Option<Val<'static>> {
         let mut items = Vec::new();
         for element in elements {
             if element.optional {
@@ -116,21 +117,29 @@ impl Constants {
     }
 
     /// Maps with a wrong key are not constant: their evaluation reports the error.
-    fn map(&self, checked: &Checked, entries: &[Entry]) -> Option<Val<'static>> {
-        let mut made = BTreeMap::new();
+    fn fold_map(&self, checked: &Checked, entries: &[Entry]) -> Option<Val<'static>> {
+        let mut constant_entries = BTreeMap::new();
         for entry in entries {
             if entry.optional {
                 return None;
             }
-            made.insert(Key::of(&self.part(checked, entry.key)?)?, self.part(checked, entry.value)?);
+
+            let key = Key::of(&self.part(checked, entry.key)?)?;
+            let value = self.part(checked, entry.value)?;
+            constant_entries.insert(key, value);
         }
-        Some(Val::Map(Map::new(made)))
+        Some(Val::Map(Map::new(constant_entries)))
     }
 
     /// Prepares the search in a constant list. In an empty one, the result is constant.
     ///
     /// Upstream: interpreter.maybeOptimizeSetMembership
-    fn membership(&mut self, checked: &Checked, id: ExprId, list: ExprId) -> Option<Val<'static>> {
+    fn optimize_set_membership(
+        &mut self,
+        checked: &Checked,
+        id: ExprId,
+        list: ExprId,
+    ) -> Option<Val<'static>> {
         let Val::List(list) = self.part(checked, list)? else { return None };
         if list.is_empty() {
             return Some(Val::Bool(false));
@@ -144,6 +153,7 @@ impl Constants {
                 (None, _) => return None,
             };
         }
+
         self.sets.insert(id, set);
         None
     }

@@ -43,9 +43,11 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
     let mut report = |id: ExprId, message: String| {
         problems.push(Problem { position: Some(ast.position(id)), message });
     };
+
     for id in ast.ids() {
         let ExprKind::Call(call) = ast.kind(id) else { continue };
         let Some(argument) = call.arguments.first() else { continue };
+
         if call.function == "format"
             && let (Some(ExprKind::Literal(Literal::String(text))), ExprKind::List(values)) =
                 (call.target.map(|target| ast.kind(target)), ast.kind(*argument))
@@ -53,9 +55,10 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
         {
             let types: Vec<&Type> = values.iter().map(|value| checked.ty(value.value)).collect();
             if let Some((culprit, message)) = crate::library::format::check(text, &types) {
-                report(culprit.map_or(id, |at| values[at].value), message);
+                report(culprit.map_or(id, |index| values[index].value), message);
             }
         }
+
         let is_valid = match (call.function.as_str(), ast.kind(*argument)) {
             ("duration" | "timestamp", ExprKind::Literal(_)) => checked.constants.get(id).is_some(),
             // In `matches(text, pattern)`, cel-go checks the text.
@@ -68,18 +71,22 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
             report(*argument, format!("invalid {} argument", call.function));
         }
     }
-    mixed_literals(checked, ast.root, &mut report);
+
+    check_homogeneous_aggregates(checked, ast.root, &mut report);
     problems
 }
 
 /// Reports lists and maps whose elements differ in their types. Arguments of `format` may.
-fn mixed_literals(checked: &Checked, root: ExprId, report: &mut impl FnMut(ExprId, String)) {
+fn check_homogeneous_aggregates(checked: &Checked, root: ExprId, report: &mut impl FnMut(ExprId, String)) {
+    // Macros use some expressions twice. Each is reported once.
     let mut seen = vec![false; checked.ast.len()];
     let mut pending = vec![root];
     while let Some(id) = pending.pop() {
-        if std::mem::replace(&mut seen[id.index()], true) {
+        if seen[id.index()] {
             continue;
         }
+        seen[id.index()] = true;
+
         match checked.ast.kind(id) {
             ExprKind::Missing | ExprKind::Literal(_) | ExprKind::Ident(_) => {}
             ExprKind::Select { operand, .. } => pending.push(*operand),
@@ -89,12 +96,15 @@ fn mixed_literals(checked: &Checked, root: ExprId, report: &mut impl FnMut(ExprI
                 }
             }
             ExprKind::List(elements) => {
-                same(checked, elements.iter().map(|element| (element.value, element.optional)), true, report);
+                let items = elements.iter().map(|element| (element.value, element.optional));
+                check_same_type(checked, items, true, report);
                 pending.extend(elements.iter().map(|element| element.value));
             }
             ExprKind::Map(entries) => {
-                same(checked, entries.iter().map(|entry| (entry.key, false)), false, report);
-                same(checked, entries.iter().map(|entry| (entry.value, entry.optional)), false, report);
+                let keys = entries.iter().map(|entry| (entry.key, false));
+                let values = entries.iter().map(|entry| (entry.value, entry.optional));
+                check_same_type(checked, keys, false, report);
+                check_same_type(checked, values, false, report);
                 pending.extend(entries.iter().flat_map(|entry| [entry.key, entry.value]));
             }
             ExprKind::Object { fields, .. } => pending.extend(fields.iter().map(|field| field.value)),
@@ -112,7 +122,8 @@ fn mixed_literals(checked: &Checked, root: ExprId, report: &mut impl FnMut(ExprI
     }
 }
 
-fn same(
+/// Reports the elements whose type is not that of the first one. Each element comes with whether it is optional.
+fn check_same_type(
     checked: &Checked,
     elements: impl Iterator<Item = (ExprId, bool)>,
     only_first: bool,

@@ -62,7 +62,7 @@ impl Checked {
         })
     }
 
-    /// Ids of the overloads of a call.
+    /// Overloads that a call can resolve to.
     pub(crate) fn overloads(&self, id: ExprId) -> impl Iterator<Item = &Arc<Overload>> {
         let overloads = match self.reference(id) {
             Some(Reference::Function { overloads, .. }) => overloads.as_slice(),
@@ -88,18 +88,21 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
         ast: &ast,
     };
     let root = ast.root;
-    checker.expression(root);
+    checker.check_expr(root);
+
     let Checker { types, references, substitutions, problems, .. } = checker;
     let types =
-        types.into_iter().map(|ty| ty.map_or(Type::Dyn, |ty| substitutions.apply(&ty, true))).collect();
+        types.into_iter().map(|ty| ty.map_or(Type::Dyn, |ty| substitutions.substitute(&ty, true))).collect();
     if substitutions.is_exhausted() {
         let message = TOO_LARGE.to_owned();
         return Err(CompileError::new(text, vec![Problem { position: None, message }]));
     }
+
     let options = environment.options;
     if !problems.is_empty() && !options.unchecked {
         return Err(CompileError::new(text, problems));
     }
+
     let patterns = Patterns::new(&ast);
     let mut checked = Checked { ast, types, references, patterns, constants: Constants::default() };
     checked.constants = Constants::new(&checked);
@@ -124,7 +127,7 @@ struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     /// Type of an expression. Macros use some expressions twice, which have the same type then.
-    fn expression(&mut self, id: ExprId) -> Type {
+    fn check_expr(&mut self, id: ExprId) -> Type {
         if let Some(known) = &self.types[id.index()] {
             return known.clone();
         }
@@ -133,45 +136,44 @@ impl<'a> Checker<'a> {
         }
 
         let ast = self.ast;
-        let ty = match ast.kind(id) {
+        let mut ty = match ast.kind(id) {
             ExprKind::Missing => Type::Error,
             ExprKind::Literal(literal) => literal_type(literal),
-            ExprKind::Ident(name) => self.ident(id, name),
-            ExprKind::Select { operand, field, test } => self.select(id, *operand, field, *test),
+            ExprKind::Ident(name) => self.check_ident(id, name),
+            ExprKind::Select { operand, field, test } => self.check_select(id, *operand, field, *test),
             ExprKind::Call(call) if call.function == operator::OPTIONAL_SELECT => {
-                self.optional_select(id, call)
+                self.check_opt_select(id, call)
             }
-            ExprKind::Call(call) => self.call(id, call),
-            ExprKind::List(elements) => self.list(elements),
-            ExprKind::Map(entries) => self.map(entries),
-            ExprKind::Object { type_name, fields } => self.object(id, type_name, fields),
-            ExprKind::Comprehension(comprehension) => self.comprehension(comprehension),
+            ExprKind::Call(call) => self.check_call(id, call),
+            ExprKind::List(elements) => self.check_create_list(elements),
+            ExprKind::Map(entries) => self.check_create_map(entries),
+            ExprKind::Object { type_name, fields } => self.check_create_struct(id, type_name, fields),
+            ExprKind::Comprehension(comprehension) => self.check_comprehension(comprehension),
         };
-        let ty = if self.substitutions.is_small(&ty) {
-            ty
-        } else {
-            self.problem(id, TOO_LARGE.to_owned());
-            Type::Error
-        };
+        if !self.substitutions.is_small(&ty) {
+            self.report(id, TOO_LARGE.to_owned());
+            ty = Type::Error;
+        }
+
         self.types[id.index()] = Some(ty.clone());
         ty
     }
 
-    fn problem(&mut self, id: ExprId, message: String) {
+    fn report(&mut self, id: ExprId, message: String) {
         self.problems.push(Problem { position: Some(self.ast.position(id)), message });
     }
 
-    fn undeclared(&mut self, id: ExprId, name: &str) -> Type {
+    fn undeclared_reference(&mut self, id: ExprId, name: &str) -> Type {
         let container = &self.environment.container;
-        self.problem(id, format!("undeclared reference to '{name}' (in container '{container}')"));
+        self.report(id, format!("undeclared reference to '{name}' (in container '{container}')"));
         Type::Error
     }
 
-    fn mismatch(&mut self, id: ExprId, expected: &Type, found: &Type) {
-        self.problem(id, format!("expected type '{expected}' but found '{found}'"));
+    fn type_mismatch(&mut self, id: ExprId, expected: &Type, found: &Type) {
+        self.report(id, format!("expected type '{expected}' but found '{found}'"));
     }
 
-    fn new_variable(&mut self) -> Type {
+    fn new_type_var(&mut self) -> Type {
         self.variables += 1;
         Type::Variable(format!("_var{}", self.variables - 1).into())
     }
@@ -183,6 +185,7 @@ impl<'a> Checker<'a> {
         {
             return Some((Reference::Local(name.clone()), ty.clone()));
         }
+
         self.environment.candidates(name).find_map(|name| {
             if let Some(ty) = self.environment.variables.get(&name) {
                 return Some((Reference::Variable(name), ty.clone()));
@@ -193,18 +196,18 @@ impl<'a> Checker<'a> {
         })
     }
 
-    fn ident(&mut self, id: ExprId, name: &str) -> Type {
+    fn check_ident(&mut self, id: ExprId, name: &str) -> Type {
         match self.lookup(name) {
             Some((reference, ty)) => {
                 self.references[id.index()] = Some(reference);
                 ty
             }
-            None => self.undeclared(id, name),
+            None => self.undeclared_reference(id, name),
         }
     }
 
-    fn select(&mut self, id: ExprId, operand: ExprId, field: &str, test: bool) -> Type {
-        // `a.b` can be the name of a variable. The first part decides if it is a variable of a loop.
+    fn check_select(&mut self, id: ExprId, operand: ExprId, field: &str, test: bool) -> Type {
+        // `a.b` can be the name of a variable, unless `a` is a variable of a loop.
         if !test
             && let Some(name) = self.ast.qualified_name(id)
             && !self.locals.iter().any(|(local, _)| name.split('.').next() == Some(local.as_str()))
@@ -213,82 +216,89 @@ impl<'a> Checker<'a> {
             self.references[id.index()] = Some(reference);
             return ty;
         }
-        let ty = self.field(id, operand, field, false);
-        if test { Type::Bool } else { self.substitutions.apply(&ty, false) }
+
+        let ty = self.check_select_field(id, operand, field, false);
+        if test { Type::Bool } else { self.substitutions.substitute(&ty, false) }
     }
 
-    fn optional_select(&mut self, id: ExprId, call: &Call) -> Type {
+    fn check_opt_select(&mut self, id: ExprId, call: &Call) -> Type {
         let [operand, field] = call.arguments[..] else { return Type::Error };
         let ExprKind::Literal(Literal::String(name)) = self.ast.kind(field) else { return Type::Error };
-        if let Some(Function { name, overloads }) = self.function(operator::OPTIONAL_SELECT).cloned() {
+        if let Some(Function { name, overloads }) = self.lookup_function(operator::OPTIONAL_SELECT).cloned() {
             self.references[id.index()] = Some(Reference::Function { name, overloads, is_qualified: false });
         }
-        let ty = self.field(id, operand, name, true);
-        self.substitutions.apply(&ty, false)
+
+        let ty = self.check_select_field(id, operand, name, true);
+        self.substitutions.substitute(&ty, false)
     }
 
-    fn field(&mut self, id: ExprId, operand: ExprId, field: &str, optional: bool) -> Type {
-        let operand = self.expression(operand);
-        let operand = self.substitutions.apply(&operand, false);
+    fn check_select_field(&mut self, id: ExprId, operand: ExprId, field: &str, optional: bool) -> Type {
+        let operand = self.check_expr(operand);
+        let operand = self.substitutions.substitute(&operand, false);
         let target = operand.as_optional().unwrap_or(&operand);
+
         let ty = match target {
             Type::Map(_, value) => Type::clone(value),
-            Type::Object(object) => self.object_field(id, object, field).unwrap_or(Type::Error),
+            Type::Object(object) => self.lookup_field_type(id, object, field).unwrap_or(Type::Error),
             Type::Variable(_) => {
-                self.substitutions.assign(&Type::Dyn, target);
+                // Binds the variable to `dyn`, so that it cannot get a more specific type later.
+                self.substitutions.is_assignable(&Type::Dyn, target);
                 Type::Dyn
             }
             _ => {
                 if !target.is_dyn_or_error() {
-                    self.problem(id, format!("type '{target}' does not support field selection"));
+                    self.report(id, format!("type '{target}' does not support field selection"));
                 }
                 Type::Dyn
             }
         };
+
         if optional || operand.as_optional().is_some() { Type::optional(ty) } else { ty }
     }
 
-    fn object_field(&mut self, id: ExprId, object: &ObjectType, field: &str) -> Option<Type> {
+    fn lookup_field_type(&mut self, id: ExprId, object: &ObjectType, field: &str) -> Option<Type> {
         let ty = object.fields.field(field);
         if ty.is_none() {
-            self.problem(id, format!("undefined field '{field}'"));
+            self.report(id, format!("undefined field '{field}'"));
         }
         ty
     }
 
-    fn function(&self, name: &str) -> Option<&'a Function> {
+    fn lookup_function(&self, name: &str) -> Option<&'a Function> {
         let environment = self.environment;
         environment.candidates(name).find_map(|name| environment.functions.get(&name))
     }
 
-    fn call(&mut self, id: ExprId, call: &Call) -> Type {
-        let mut arguments: Vec<Type> = call.arguments.iter().map(|id| self.expression(*id)).collect();
+    fn check_call(&mut self, id: ExprId, call: &Call) -> Type {
+        let mut arguments: Vec<Type> = call.arguments.iter().map(|id| self.check_expr(*id)).collect();
         let Some(target) = call.target else {
-            let Some(function) = self.function(&call.function) else {
-                return self.undeclared(id, &call.function);
+            let Some(function) = self.lookup_function(&call.function) else {
+                return self.undeclared_reference(id, &call.function);
             };
-            return self.resolve(id, function, &call.arguments, arguments, false, false);
+            return self.resolve_overload(id, function, &call.arguments, arguments, false, false);
         };
+
         // `a.b(c)` calls the function `a.b`, or `b` with `a` as its first argument.
         if let Some(prefix) = self.ast.qualified_name(target)
-            && let Some(function) = self.function(&format!("{prefix}.{}", call.function))
+            && let Some(function) = self.lookup_function(&format!("{prefix}.{}", call.function))
         {
-            return self.resolve(id, function, &call.arguments, arguments, false, true);
+            return self.resolve_overload(id, function, &call.arguments, arguments, false, true);
         }
-        let receiver = self.expression(target);
-        let Some(function) = self.function(&call.function) else {
-            return self.undeclared(id, &call.function);
+
+        let receiver = self.check_expr(target);
+        let Some(function) = self.lookup_function(&call.function) else {
+            return self.undeclared_reference(id, &call.function);
         };
         arguments.insert(0, receiver);
-        self.resolve(id, function, &call.arguments, arguments, true, false)
+        self.resolve_overload(id, function, &call.arguments, arguments, true, false)
     }
 
     /// Finds the overloads for arguments of these types.
-    fn resolve(
+    fn resolve_overload(
         &mut self,
         id: ExprId,
         function: &Function,
-        ids: &[ExprId],
+        argument_ids: &[ExprId],
         arguments: Vec<Type>,
         is_member: bool,
         is_qualified: bool,
@@ -297,83 +307,93 @@ impl<'a> Checker<'a> {
             |overloads| Reference::Function { name: function.name.clone(), overloads, is_qualified };
         if matches!(function.name.as_str(), operator::AND | operator::OR) {
             let mut result = Type::Bool;
-            for (id, ty) in ids.iter().zip(&arguments) {
-                if !self.substitutions.assign(ty, &Type::Bool) {
-                    self.mismatch(*id, &Type::Bool, ty);
+            for (id, ty) in argument_ids.iter().zip(&arguments) {
+                if !self.substitutions.is_assignable(ty, &Type::Bool) {
+                    self.type_mismatch(*id, &Type::Bool, ty);
                     result = Type::Error;
                 }
             }
             self.references[id.index()] = Some(reference(function.overloads.clone()));
             return result;
         }
+
         let mut result: Option<Type> = None;
-        let mut fitting = Vec::new();
-        let mixed = self.environment.options.mixed_comparisons;
+        let mut matching = Vec::new();
+        let allows_mixed_comparisons = self.environment.options.mixed_comparisons;
         for overload in function.overloads.iter().filter(|overload| overload.is_member == is_member) {
-            if !mixed && is_mixed_comparison(&function.name, overload) {
+            if !allows_mixed_comparisons && is_mixed_comparison(&function.name, overload) {
                 continue;
             }
+
+            // New type variables keep one call of a generic function from constraining another.
             let mut fresh = Substitutions::new(overload.arguments.len());
             for variable in &overload.variables {
-                fresh.set(variable, self.new_variable());
+                fresh.set(variable, self.new_type_var());
             }
-            let wanted: Vec<Type> = overload.arguments.iter().map(|ty| fresh.apply(ty, false)).collect();
-            if !self.substitutions.assign_all(&arguments, &wanted) {
+            let candidate_arg_types: Vec<Type> =
+                overload.arguments.iter().map(|ty| fresh.substitute(ty, false)).collect();
+            if !self.substitutions.is_assignable_list(&arguments, &candidate_arg_types) {
                 continue;
             }
-            let ty = self.substitutions.apply(&fresh.apply(&overload.result, false), false);
+
+            let ty = self.substitutions.substitute(&fresh.substitute(&overload.result, false), false);
             result = Some(match result {
                 Some(Type::Dyn) => Type::Dyn,
                 Some(other) if other != ty => Type::Dyn,
                 _ => ty,
             });
-            fitting.push(Arc::clone(overload));
+            matching.push(Arc::clone(overload));
         }
+
         if let Some(result) = result {
-            self.references[id.index()] = Some(reference(fitting));
+            self.references[id.index()] = Some(reference(matching));
             return result;
         }
+
         if self.environment.options.unchecked {
-            // The values decide.
-            let same = |overload: &&Arc<Overload>| overload.is_member == is_member;
-            let overloads = function.overloads.iter().filter(same).cloned().collect();
+            // The overload is chosen at runtime, by the values of the arguments.
+            let has_call_style = |overload: &&Arc<Overload>| overload.is_member == is_member;
+            let overloads = function.overloads.iter().filter(has_call_style).cloned().collect();
             self.references[id.index()] = Some(reference(overloads));
             return Type::Dyn;
         }
+
         let mut types: Vec<String> =
-            arguments.iter().map(|ty| self.substitutions.apply(ty, true).to_string()).collect();
+            arguments.iter().map(|ty| self.substitutions.substitute(ty, true).to_string()).collect();
         let receiver = if is_member { format!("{}.", types.remove(0)) } else { String::new() };
         let signature = format!("{receiver}({})", types.join(", "));
-        self.problem(
+        self.report(
             id,
             format!("found no matching overload for '{}' applied to '{signature}'", function.name),
         );
         Type::Error
     }
 
-    fn list(&mut self, elements: &[Element]) -> Type {
-        let mut common = None;
+    fn check_create_list(&mut self, elements: &[Element]) -> Type {
+        let mut element_type = None;
         for element in elements {
-            let ty = self.expression(element.value);
+            let ty = self.check_expr(element.value);
             let ty = if element.optional { self.optional_value(element.value, ty) } else { ty };
-            common = Some(self.join(common, ty));
+            element_type = Some(self.join_types(element_type, ty));
         }
-        let item = common.unwrap_or_else(|| self.new_variable());
+
+        let item = element_type.unwrap_or_else(|| self.new_type_var());
         Type::list(item)
     }
 
-    fn map(&mut self, entries: &[Entry]) -> Type {
-        let mut keys = None;
-        let mut values = None;
+    fn check_create_map(&mut self, entries: &[Entry]) -> Type {
+        let mut key_type = None;
+        let mut value_type = None;
         for entry in entries {
-            let key = self.expression(entry.key);
-            keys = Some(self.join(keys, key));
-            let value = self.expression(entry.value);
+            let key = self.check_expr(entry.key);
+            key_type = Some(self.join_types(key_type, key));
+            let value = self.check_expr(entry.value);
             let value = if entry.optional { self.optional_value(entry.value, value) } else { value };
-            values = Some(self.join(values, value));
+            value_type = Some(self.join_types(value_type, value));
         }
-        let key = keys.unwrap_or_else(|| self.new_variable());
-        let value = values.unwrap_or_else(|| self.new_variable());
+
+        let key = key_type.unwrap_or_else(|| self.new_type_var());
+        let value = value_type.unwrap_or_else(|| self.new_type_var());
         Type::map(key, value)
     }
 
@@ -383,92 +403,100 @@ impl<'a> Checker<'a> {
             return value.clone();
         }
         if !ty.is_dyn() {
-            self.mismatch(id, &Type::optional(ty.clone()), &ty);
+            self.type_mismatch(id, &Type::optional(ty.clone()), &ty);
         }
         ty
     }
 
     /// Common type of the elements so far and the next one.
-    fn join(&mut self, previous: Option<Type>, current: Type) -> Type {
+    fn join_types(&mut self, previous: Option<Type>, current: Type) -> Type {
         let Some(previous) = previous else { return current };
-        if self.substitutions.assign(&previous, &current) {
+        if self.substitutions.is_assignable(&previous, &current) {
             return most_general(&previous, &current).clone();
         }
         Type::Dyn
     }
 
-    fn object(&mut self, id: ExprId, type_name: &str, fields: &[Field]) -> Type {
+    fn check_create_struct(&mut self, id: ExprId, type_name: &str, fields: &[Field]) -> Type {
         let ty = match self.lookup(type_name) {
-            None => return self.undeclared(id, type_name),
+            None => return self.undeclared_reference(id, type_name),
             Some((Reference::Type(ty), _)) => ty,
             Some((_, ty)) => {
-                self.problem(id, format!("'{ty}' is not a type"));
+                self.report(id, format!("'{ty}' is not a type"));
                 return Type::Error;
             }
         };
         let Type::Object(object) = &ty else {
-            self.problem(id, format!("'{}' is not a message type", ty.name()));
+            self.report(id, format!("'{}' is not a message type", ty.name()));
             return Type::Error;
         };
+
         self.references[id.index()] = Some(Reference::Type(ty.clone()));
         for field in fields {
-            let value = self.expression(field.value);
+            let value = self.check_expr(field.value);
             let value = if field.optional { self.optional_value(field.value, value) } else { value };
-            let Some(wanted) = object.fields.field(&field.name) else {
+            let Some(field_type) = object.fields.field(&field.name) else {
                 let message = format!("undefined field '{}'", field.name);
                 self.problems.push(Problem { position: Some(field.position), message });
                 continue;
             };
-            if !self.substitutions.assign(&wanted, &value) {
+
+            if !self.substitutions.is_assignable(&field_type, &value) {
                 let message = format!(
-                    "expected type of field '{}' is '{wanted}' but provided type is '{value}'",
+                    "expected type of field '{}' is '{field_type}' but provided type is '{value}'",
                     field.name
                 );
                 self.problems.push(Problem { position: Some(field.position), message });
             }
         }
+
         ty
     }
 
-    fn comprehension(&mut self, comprehension: &Comprehension) -> Type {
-        let range = self.expression(comprehension.range);
-        let accumulator = self.expression(comprehension.initial);
-        let range = self.substitutions.apply(&range, false);
-        let has_two = comprehension.second_variable.is_some();
+    fn check_comprehension(&mut self, comprehension: &Comprehension) -> Type {
+        let range = self.check_expr(comprehension.range);
+        let accumulator = self.check_expr(comprehension.initial);
+        let range = self.substitutions.substitute(&range, false);
+
+        let has_second_variable = comprehension.second_variable.is_some();
         let (first, second) = match &range {
-            Type::List(item) if has_two => (Type::Int, Type::clone(item)),
+            Type::List(item) if has_second_variable => (Type::Int, Type::clone(item)),
             Type::List(item) => (Type::clone(item), Type::Dyn),
             Type::Map(key, value) => (Type::clone(key), Type::clone(value)),
             Type::Dyn | Type::Error | Type::Variable(_) => {
-                self.substitutions.assign(&Type::Dyn, &range);
+                // Binds a type variable to `dyn`, so that it cannot get a more specific type later.
+                self.substitutions.is_assignable(&Type::Dyn, &range);
                 (Type::Dyn, Type::Dyn)
             }
             _ => {
                 let message = format!(
                     "expression of type '{range}' cannot be range of a comprehension (must be list, map, or dynamic)"
                 );
-                self.problem(comprehension.range, message);
+                self.report(comprehension.range, message);
                 (Type::Error, Type::Error)
             }
         };
+
         let outer = self.locals.len();
         self.locals.push((comprehension.accumulator.clone(), accumulator.clone()));
         self.locals.push((comprehension.variable.clone(), first));
         if let Some(name) = &comprehension.second_variable {
             self.locals.push((name.clone(), second));
         }
-        self.expect(comprehension.condition, &Type::Bool);
-        self.expect(comprehension.step, &accumulator);
+        self.assert_type(comprehension.condition, &Type::Bool);
+        self.assert_type(comprehension.step, &accumulator);
+
+        // The result sees the accumulator, but not the iteration variables.
         self.locals.truncate(outer + 1);
-        let result = self.expression(comprehension.result);
+        let result = self.check_expr(comprehension.result);
         self.locals.truncate(outer);
-        self.substitutions.apply(&result, false)
+        self.substitutions.substitute(&result, false)
     }
 
-    fn expect(&mut self, id: ExprId, wanted: &Type) {
-        let found = self.expression(id);
-        if !self.substitutions.assign(wanted, &found) {
-            self.mismatch(id, wanted, &found);
+    fn assert_type(&mut self, id: ExprId, expected: &Type) {
+        let found = self.check_expr(id);
+        if !self.substitutions.is_assignable(expected, &found) {
+            self.type_mismatch(id, expected, &found);
         }
     }
 }

@@ -58,42 +58,48 @@ impl Substitutions {
 
     /// Whether a type, with known variables replaced, does not have too many parts.
     pub(super) fn is_small(&self, ty: &Type) -> bool {
-        self.count(ty, &mut PARTS_MAX.clone())
+        let mut parts_left = PARTS_MAX;
+        self.count(ty, &mut parts_left)
     }
 
     fn count(&self, ty: &Type, left: &mut usize) -> bool {
         *left = left.saturating_sub(1);
-        *left > 0
-            && self.step()
-            && match ty {
-                Type::Variable(_) => self.get(ty).is_none_or(|known| self.count(known, left)),
-                Type::List(item) | Type::Nullable(item) | Type::Type(Some(item)) => self.count(item, left),
-                Type::Map(key, value) => self.count(key, left) && self.count(value, left),
-                Type::Abstract(_, parameters) => parameters.iter().all(|ty| self.count(ty, left)),
-                _ => true,
-            }
-    }
-
-    /// Whether a value of type `from` can be used where `to` is expected. Without it, nothing changes.
-    pub(super) fn assign(&mut self, from: &Type, to: &Type) -> bool {
-        self.assign_all(std::slice::from_ref(from), std::slice::from_ref(to))
-    }
-
-    /// [`Substitutions::assign`] for arguments.
-    pub(super) fn assign_all(&mut self, from: &[Type], to: &[Type]) -> bool {
-        self.undo.clear();
-        let fits = self.fits_all(from, to);
-        while !fits && let Some((variable, previous)) = self.undo.pop() {
-            match previous {
-                Some(previous) => _ = self.known.insert(variable, previous),
-                None => _ = self.known.remove(&variable),
-            }
+        if *left == 0 || !self.step() {
+            return false;
         }
-        fits
+
+        match ty {
+            Type::Variable(_) => self.get(ty).is_none_or(|known| self.count(known, left)),
+            Type::List(item) | Type::Nullable(item) | Type::Type(Some(item)) => self.count(item, left),
+            Type::Map(key, value) => self.count(key, left) && self.count(value, left),
+            Type::Abstract(_, parameters) => parameters.iter().all(|ty| self.count(ty, left)),
+            _ => true,
+        }
+    }
+
+    /// Whether a value of type `from` can be used where `to` is expected. Binds type variables only if it can.
+    pub(super) fn is_assignable(&mut self, from: &Type, to: &Type) -> bool {
+        self.is_assignable_list(std::slice::from_ref(from), std::slice::from_ref(to))
+    }
+
+    /// [`Substitutions::is_assignable`] for arguments.
+    pub(super) fn is_assignable_list(&mut self, from: &[Type], to: &[Type]) -> bool {
+        self.undo.clear();
+        if self.internal_is_assignable_list(from, to) {
+            return true;
+        }
+
+        while let Some((variable, previous)) = self.undo.pop() {
+            match previous {
+                Some(previous) => self.known.insert(variable, previous),
+                None => self.known.remove(&variable),
+            };
+        }
+        false
     }
 
     /// The type with known variables replaced. Unknown ones become `dyn` at the end of the check.
-    pub(super) fn apply(&self, ty: &Type, is_final: bool) -> Type {
+    pub(super) fn substitute(&self, ty: &Type, is_final: bool) -> Type {
         self.replaced(ty, is_final).unwrap_or_else(|| ty.clone())
     }
 
@@ -102,6 +108,7 @@ impl Substitutions {
         if !self.step() {
             return Some(Type::Dyn);
         }
+
         let replaced = self.with_replaced_parts(ty, is_final)?;
         if !matches!(ty, Type::Variable(_)) {
             self.steps.set(self.steps.get().saturating_sub(COPY));
@@ -112,7 +119,7 @@ impl Substitutions {
     fn with_replaced_parts(&self, ty: &Type, is_final: bool) -> Option<Type> {
         match ty {
             Type::Variable(_) => match self.get(ty) {
-                Some(known) => Some(self.apply(known, is_final)),
+                Some(known) => Some(self.substitute(known, is_final)),
                 None => is_final.then_some(Type::Dyn),
             },
             Type::List(item) => self.replaced(item, is_final).map(Type::list),
@@ -122,6 +129,7 @@ impl Substitutions {
                 if new_key.is_none() && new_value.is_none() {
                     return None;
                 }
+
                 let part = |new: Option<Type>, old: &Arc<Type>| new.map_or_else(|| Arc::clone(old), Arc::new);
                 Some(Type::Map(part(new_key, key), part(new_value, value)))
             }
@@ -133,34 +141,38 @@ impl Substitutions {
                 if replaced.iter().all(Option::is_none) {
                     return None;
                 }
-                let all = replaced.into_iter().zip(parameters.iter());
-                Some(Type::Abstract(
-                    name.clone(),
-                    all.map(|(new, old)| new.unwrap_or_else(|| old.clone())).collect(),
-                ))
+
+                let pairs = replaced.into_iter().zip(parameters.iter());
+                let parameters = pairs.map(|(new, old)| new.unwrap_or_else(|| old.clone())).collect();
+                Some(Type::Abstract(name.clone(), parameters))
             }
             _ => None,
         }
     }
 
-    fn fits_all(&mut self, from: &[Type], to: &[Type]) -> bool {
-        from.len() == to.len() && from.iter().zip(to).all(|(from, to)| self.fits(from, to))
+    fn internal_is_assignable_list(&mut self, from: &[Type], to: &[Type]) -> bool {
+        from.len() == to.len() && from.iter().zip(to).all(|(from, to)| self.internal_is_assignable(from, to))
     }
 
-    fn fits(&mut self, from: &Type, to: &Type) -> bool {
+    fn internal_is_assignable(&mut self, from: &Type, to: &Type) -> bool {
         if !self.step() {
             return false;
         }
+
         if matches!(to, Type::Variable(_)) {
-            match self.substitute(from, to) {
-                (true, _) => return true,
-                (false, true) => return false,
-                (false, false) => {}
+            let (is_valid, has_substitution) = self.is_valid_type_substitution(from, to);
+            if is_valid {
+                return true;
+            }
+            if has_substitution {
+                return false;
             }
         }
         if matches!(from, Type::Variable(_)) {
-            return self.substitute(to, from).0;
+            let (is_valid, _) = self.is_valid_type_substitution(to, from);
+            return is_valid;
         }
+
         if from.is_dyn_or_error() || to.is_dyn_or_error() {
             return true;
         }
@@ -174,57 +186,63 @@ impl Substitutions {
                     | Type::Timestamp
                     | Type::Nullable(_)
             ),
-            (Type::Nullable(from), to) => self.fits(from, to),
-            (from, Type::Nullable(to)) => self.fits(from, to),
-            (Type::List(from), Type::List(to)) => self.fits(from, to),
+            (Type::Nullable(from), to) => self.internal_is_assignable(from, to),
+            (from, Type::Nullable(to)) => self.internal_is_assignable(from, to),
+            (Type::List(from), Type::List(to)) => self.internal_is_assignable(from, to),
             (Type::Map(from_key, from), Type::Map(to_key, to)) => {
-                self.fits(from_key, to_key) && self.fits(from, to)
+                self.internal_is_assignable(from_key, to_key) && self.internal_is_assignable(from, to)
             }
             (Type::Type(_), Type::Type(_)) => true,
             (Type::Abstract(from_name, from), Type::Abstract(to_name, to)) => {
-                from_name == to_name && self.fits_all(from, to)
+                from_name == to_name && self.internal_is_assignable_list(from, to)
             }
             _ => from == to,
         }
     }
 
     /// Whether `variable` can be `ty`, and whether it has a type already. It then gets the more general one.
-    fn substitute(&mut self, ty: &Type, variable: &Type) -> (bool, bool) {
+    fn is_valid_type_substitution(&mut self, ty: &Type, variable: &Type) -> (bool, bool) {
         if ty == variable {
             return (true, true);
         }
         let Type::Variable(name) = variable else { return (false, false) };
+
         if let Some(known) = self.known.get(name).cloned() {
             if *ty == known {
                 return (true, true);
             }
-            if !self.fits(ty, &known) {
+            if !self.internal_is_assignable(ty, &known) {
                 return (false, true);
             }
+
             let general = most_general(ty, &known).clone();
-            if self.is_free(variable, &general) {
+            if self.not_referenced_in(variable, &general) {
                 self.set(name, general);
             }
             return (true, true);
         }
-        let is_free = self.is_free(variable, ty);
-        if is_free {
+
+        if self.not_referenced_in(variable, ty) {
             self.set(name, ty.clone());
+            return (true, false);
         }
-        (is_free, false)
+        (false, false)
     }
 
     /// Whether `variable` does not occur in `ty`: otherwise the type would contain itself.
-    fn is_free(&self, variable: &Type, ty: &Type) -> bool {
+    fn not_referenced_in(&self, variable: &Type, ty: &Type) -> bool {
         if variable == ty || !self.step() {
             return false;
         }
+
         match ty {
-            Type::Variable(_) => self.get(ty).is_none_or(|known| self.is_free(variable, known)),
-            Type::List(item) => self.is_free(variable, item),
-            Type::Map(key, value) => self.is_free(variable, key) && self.is_free(variable, value),
-            Type::Type(Some(inner)) => self.is_free(variable, inner),
-            Type::Abstract(_, parameters) => parameters.iter().all(|ty| self.is_free(variable, ty)),
+            Type::Variable(_) => self.get(ty).is_none_or(|known| self.not_referenced_in(variable, known)),
+            Type::List(item) => self.not_referenced_in(variable, item),
+            Type::Map(key, value) => {
+                self.not_referenced_in(variable, key) && self.not_referenced_in(variable, value)
+            }
+            Type::Type(Some(inner)) => self.not_referenced_in(variable, inner),
+            Type::Abstract(_, parameters) => parameters.iter().all(|ty| self.not_referenced_in(variable, ty)),
             _ => true,
         }
     }
@@ -232,25 +250,27 @@ impl Substitutions {
 
 /// The more general one of two types that fit each other.
 pub(super) fn most_general<'a>(first: &'a Type, second: &'a Type) -> &'a Type {
-    if *second == Type::Null || is_more_general(first, second) { first } else { second }
+    if *second == Type::Null || is_equal_or_less_specific(first, second) { first } else { second }
 }
 
-fn is_more_general(first: &Type, second: &Type) -> bool {
-    let is_open = |ty: &Type| ty.is_dyn() || matches!(ty, Type::Variable(_));
-    if is_open(first) {
+fn is_equal_or_less_specific(first: &Type, second: &Type) -> bool {
+    let is_dyn_or_variable = |ty: &Type| ty.is_dyn() || matches!(ty, Type::Variable(_));
+    if is_dyn_or_variable(first) {
         return true;
     }
+
     match (first, second) {
-        (_, second) if is_open(second) => false,
-        (Type::List(first), Type::List(second)) => is_more_general(first, second),
+        (_, second) if is_dyn_or_variable(second) => false,
+        (Type::List(first), Type::List(second)) => is_equal_or_less_specific(first, second),
         (Type::Map(first_key, first), Type::Map(second_key, second)) => {
-            is_more_general(first_key, second_key) && is_more_general(first, second)
+            is_equal_or_less_specific(first_key, second_key) && is_equal_or_less_specific(first, second)
         }
         (Type::Type(_), Type::Type(_)) => true,
         (Type::Abstract(first_name, first), Type::Abstract(second_name, second)) => {
+            let mut pairs = first.iter().zip(second.iter());
             first_name == second_name
                 && first.len() == second.len()
-                && first.iter().zip(second.iter()).all(|(first, second)| is_more_general(first, second))
+                && pairs.all(|(first, second)| is_equal_or_less_specific(first, second))
         }
         _ => first == second,
     }

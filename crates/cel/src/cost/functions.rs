@@ -23,6 +23,7 @@ pub(super) fn by_overload(
     let new_list = |factor: f64, size: SizeEstimate| {
         Some(CallEstimate { cost: size.scaled(factor).plus(Range::fixed(11)), size: Some(size) })
     };
+
     match (overload, target, arguments) {
         ("list_sets_contains_list" | "list_sets_intersects_list", _, [first, second]) => {
             cost(size(first).times(size(second)))
@@ -31,14 +32,16 @@ pub(super) fn by_overload(
             cost(size(first).times(size(second)).scaled(2.0))
         }
         ("list_slice", Some(list), [start, end]) => {
-            let start = whole(start, 0);
-            let end = whole(end, size(list).max);
+            let start = node_as_int_value(start, 0);
+            let end = node_as_int_value(end, size(list).max);
             new_list(1.0, Range::fixed(end.wrapping_sub(start)))
         }
-        ("lists_range", None, [count]) => new_list(1.0, Range::fixed(whole(count, u64::MAX))),
+        ("lists_range", None, [count]) => new_list(1.0, Range::fixed(node_as_int_value(count, u64::MAX))),
         ("list_reverse", Some(list), []) => new_list(1.0, size(list)),
         ("list_flatten", Some(list), []) => new_list(1.0, size(list)),
-        ("list_flatten_int", Some(list), [depth]) => new_list(whole(depth, u64::MAX) as f64, size(list)),
+        ("list_flatten_int", Some(list), [depth]) => {
+            new_list(node_as_int_value(depth, u64::MAX) as f64, size(list))
+        }
         ("list_distinct", Some(list), []) => new_list(2.0, size(list).times(size(list))),
         _ if overload.ends_with("_sort") || overload.ends_with("_sortByAssociatedKeys") => {
             let keys = size(arguments.first().or(target)?);
@@ -62,6 +65,7 @@ pub(super) fn by_name(
     let size = |node: &Node<'_>| size_of(sizes, node);
     let cost = |cost: CostEstimate| Some(CallEstimate { cost, size: None });
     let sized = |cost: CostEstimate, size: SizeEstimate| Some(CallEstimate { cost, size: Some(size) });
+
     match function {
         "check" => cost(Range::fixed(AUTHORIZATION_CHECK)),
         "serviceAccount"
@@ -109,11 +113,11 @@ pub(super) fn by_name(
         "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => {
             let target = target?;
             let Some(item) = item_of(target) else { return cost(size(target).scaled(CHARACTER)) };
-            let mut each = Range::fixed(1);
+            let mut item_cost = Range::fixed(1);
             if matches!(item.ty, Type::String | Type::Bytes) {
-                each = each.plus(size(&item).scaled(CHARACTER));
+                item_cost = item_cost.plus(size(&item).scaled(CHARACTER));
             }
-            cost(size(target).times(each))
+            cost(size(target).times(item_cost))
         }
         "url" | "jsonpatch.escapeKey" => {
             let [text] = arguments else { return None };
@@ -215,30 +219,34 @@ fn item_of<'a>(list: &Node<'a>) -> Option<Node<'a>> {
     Some(Node { path, ty, literal: None, size: None })
 }
 
-/// Value of a whole number that is a literal.
-fn whole(node: &Node<'_>, otherwise: u64) -> u64 {
+/// Value of an int literal; 0 if it is negative.
+fn node_as_int_value(node: &Node<'_>, default: u64) -> u64 {
     match node.literal {
         Some(Literal::Int(number)) => u64::try_from(*number).unwrap_or(0),
-        _ => otherwise,
+        _ => default,
     }
 }
 
 /// Size of a text after replacements.
 fn replaced_size(text: SizeEstimate, old: SizeEstimate, new: SizeEstimate) -> SizeEstimate {
     // An empty text is found around each character.
-    let (most, kept_most) = if old.min == 0 {
+    let (max_replacements, max_retained) = if old.min == 0 {
         (text.max.saturating_add(1), text.max)
     } else if new.max <= old.min {
         (0, text.max)
     } else {
         ((text.max as f64 / old.min as f64).ceil() as u64, 0)
     };
-    let (least, kept_least) = if old.max == 0 {
+
+    let (min_replacements, min_retained) = if old.max == 0 {
         (text.min.saturating_add(1), text.min)
     } else if old.max <= new.min {
         (0, text.min)
     } else {
         ((text.min as f64 / old.max as f64).ceil() as u64, 0)
     };
-    Range { min: least, max: most }.times(new).plus(Range { min: kept_least, max: kept_most })
+
+    let replacements = Range { min: min_replacements, max: max_replacements };
+    let retained = Range { min: min_retained, max: max_retained };
+    replacements.times(new).plus(retained)
 }

@@ -1,7 +1,7 @@
 //! Costs: an estimate for each expression, and a limit while it is evaluated.
 //!
-//! Both use the numbers of cel-go and Kubernetes. They decide which validation rules are accepted, so they are part of the
-//! API, including those that are wrong.
+//! Both use the numbers of cel-go and Kubernetes. They decide which validation rules are accepted, so they are part of
+//! the API, including those that are wrong.
 
 pub(crate) mod estimate;
 mod functions;
@@ -20,6 +20,6 @@ const AUTHORIZATION_CHECK: u64 = 350_000;
 
 /// Multiplies and rounds up.
 fn scale(size: u64, factor: f64) -> u64 {
-    // The conversion is limited to the range of the type.
+    // `as` saturates at the bounds of `u64`.
     (size as f64 * factor).ceil() as u64
 }

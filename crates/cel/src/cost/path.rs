@@ -24,10 +24,11 @@ impl Path {
 
         let mut shared = parts.borrow_mut();
         match shared.get_mut(self.length) {
-            Some(taken) => *taken = part,
+            Some(existing) => *existing = part,
             None => shared.push(part),
         }
         drop(shared);
+
         Path { parts, length: self.length + 1 }
     }
 

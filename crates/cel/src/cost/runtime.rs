@@ -34,15 +34,19 @@ pub(crate) fn after(function: &str, overload: &str, result: &Val<'_>) -> u64 {
 
 /// `None` if the cost depends on the result.
 fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context<'_>) -> Option<u64> {
-    let size = |at: usize| arguments.get(at).map_or(0, Val::size);
-    let search = |text: u64, pattern: u64| {
+    let size = |index: usize| arguments.get(index).map_or(0, Val::size);
+    let regex_cost = |text: u64, pattern: u64| {
         scale(text + 1, CHARACTER).saturating_mul(scale(pattern, PATTERN_CHARACTER))
     };
-    let squared = |list: &Val<'_>, factor: f64| {
-        let is_text = matches!(list, Val::List(items) if matches!(items.get(0), Ok(Some(Val::String(_) | Val::Bytes(_)))));
+    let self_compare_cost = |list: &Val<'_>, factor: f64| {
+        let is_text = match list {
+            Val::List(items) => matches!(items.get(0), Ok(Some(Val::String(_) | Val::Bytes(_)))),
+            _ => false,
+        };
         let factor = if is_text { factor + CHARACTER } else { factor };
         (list.size().saturating_mul(list.size()) as f64 * factor) as u64 + 11
     };
+
     Some(match overload {
         "list_sets_contains_list" | "list_sets_intersects_list" => 1 + size(0).saturating_mul(size(1)),
         "list_sets_equivalent_list" => 1 + size(0).saturating_mul(size(1)).saturating_mul(2),
@@ -56,10 +60,10 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             Some(Val::Int(depth)) => 11_u64.saturating_add_signed((size(0) as f64 * *depth as f64) as i64),
             _ => 11,
         },
-        "list_distinct" => squared(&arguments[0], 2.0),
+        "list_distinct" => self_compare_cost(&arguments[0], 2.0),
         "list_slice" | "list_reverse" => return None,
-        _ if overload.ends_with("_sort") => squared(&arguments[0], 2.0),
-        _ if overload.ends_with("_sortByAssociatedKeys") => squared(&arguments[1], 2.0),
+        _ if overload.ends_with("_sort") => self_compare_cost(&arguments[0], 2.0),
+        _ if overload.ends_with("_sortByAssociatedKeys") => self_compare_cost(&arguments[1], 2.0),
         "starts_with_string" | "ends_with_string" | "string_to_bytes" | "bytes_to_string"
         | "strings_quote" | "string_format" => scale(size(0), CHARACTER),
         "in_list" => size(1),
@@ -75,14 +79,14 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
         | "less_equals_bytes"
         | "greater_equals_bytes" => scale(size(0).min(size(1)), CHARACTER),
         "add_string" | "add_bytes" => scale(size(0) + size(1), CHARACTER),
-        "matches_string" => search(size(0), size(1)),
+        "matches_string" => regex_cost(size(0), size(1)),
         "contains_string" => scale(size(0), CHARACTER).saturating_mul(scale(size(1), CHARACTER)),
         "cidr_ip" => 1,
         _ => match function {
             "check" => AUTHORIZATION_CHECK,
             "fieldSelector" | "labelSelector" => functions::selector_cost(Range::fixed(size(1))).max,
             "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => {
-                arguments.first().map_or(0, |value| traversal(value, context))
+                arguments.first().map_or(0, |value| traversal_cost(value, context))
             }
             "url"
             | "lowerAscii"
@@ -100,7 +104,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             | "isSemver" => scale(size(0), CHARACTER),
             "replace" | "split" | "ip.isCanonical" => scale(size(0), 2.0 * CHARACTER),
             "join" => return None,
-            "find" | "findAll" => search(size(0), size(1)),
+            "find" | "findAll" => regex_cost(size(0), size(1)),
             "containsIP" | "containsCIDR" => {
                 let mut cost = scale(size(0) * 2, CHARACTER);
                 if function == "containsCIDR" {
@@ -113,7 +117,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
             }
             "validate" => match arguments.first() {
                 Some(Val::Extension(format)) if let Extension::Format(format) = &**format => {
-                    search(size(1), format.pattern_length)
+                    regex_cost(size(1), format.pattern_length)
                 }
                 _ => 1,
             },
@@ -125,23 +129,24 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
 /// Cost of reading a value with all of its parts. It is infinite if that takes too many steps.
 ///
 /// Upstream: library.traversalCost
-fn traversal(value: &Val<'_>, context: &Context<'_>) -> u64 {
+fn traversal_cost(value: &Val<'_>, context: &Context<'_>) -> u64 {
     if context.work(1).is_err() {
         return u64::MAX;
     }
+
     match value {
         Val::String(text) => (text.len() as f64 * CHARACTER) as u64,
         Val::Bytes(bytes) => (bytes.len() as f64 * CHARACTER) as u64,
         Val::List(list) => {
-            let items = list.iter().flatten().map(|item| traversal(&item, context));
+            let items = list.iter().flatten().map(|item| traversal_cost(&item, context));
             items.fold(0, u64::saturating_add)
         }
         Val::Map(map) => {
-            let entry = |key: crate::value::Key| {
-                let value = map.get(&key).ok().flatten().map_or(0, |value| traversal(&value, context));
-                traversal(&key.into(), context).saturating_add(value)
+            let entry_cost = |key: crate::value::Key| {
+                let value = map.get(&key).ok().flatten().map_or(0, |value| traversal_cost(&value, context));
+                traversal_cost(&key.into(), context).saturating_add(value)
             };
-            map.keys().map(entry).fold(0, u64::saturating_add)
+            map.keys().map(entry_cost).fold(0, u64::saturating_add)
         }
         _ => 1,
     }

@@ -15,6 +15,7 @@ static TYPE: LazyLock<DeclaredType> = LazyLock::new(|| {
         let fields = fields.into_iter().map(|(name, ty)| (name.into(), ty));
         sized(DeclaredKind::Object(Arc::new(DeclaredObject::unnamed(fields))), 0)
     };
+
     object(vec![
         ("flag", sized(DeclaredKind::Bool, 0)),
         ("index", sized(DeclaredKind::Int, 0)),
@@ -37,6 +38,7 @@ fn estimate(text: &str) -> Range {
 fn actual(text: &str) -> u64 {
     let object = pintle_meta::value::parse(OBJECT.as_bytes()).unwrap();
     let program = compile(text);
+
     let (result, usage) = program.evaluate_within(&[("self", TYPE.read(&object).unwrap())], CALL_COST_MAX);
     assert_eq!(result.unwrap().as_bool(), Some(true), "{text}");
     usage.cost
@@ -48,7 +50,7 @@ fn estimates_of_loops_depend_on_sizes() {
     assert_eq!(estimate("has(self.list)"), Range::fixed(1));
     assert_eq!(estimate("true && 1 == 1"), Range { min: 0, max: 1 });
     assert_eq!(estimate("self.list.size() == 1 && true && true"), Range::fixed(4));
-    // 2 for the list; in each turn 3 for the condition and 1 + 1 + 10 for the comparison; 1 for the result.
+    // 2 for the list; in each iteration 3 for the condition and 1 + 1 + 10 for the comparison; 1 for the result.
     assert_eq!(estimate("self.list.all(x, x == x)"), Range { min: 3, max: 3 + 10 * 15 });
 }
 
@@ -62,7 +64,7 @@ fn names_with_dots_and_optional_fields_are_estimated() {
 #[test]
 fn a_sibling_in_an_inner_loop_replaces_its_range_in_the_estimate() {
     assert_eq!(estimate("self.items.all(x, x.tags.all(y, true))").max, 3 + 10 * (6 + 10 * 3));
-    // The inner loop has as many turns as the name has characters.
+    // The inner loop has as many iterations as the name has characters.
     assert_eq!(estimate("self.items.all(x, x.tags.all(y, x.name != ''))").max, 3 + 10 * (6 + 100 * 5));
 }
 

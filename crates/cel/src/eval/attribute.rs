@@ -29,17 +29,17 @@ impl<'a> Evaluation<'_, 'a> {
             (ExprKind::Ident(name), reference)
             | (ExprKind::Select { field: name, .. }, reference @ Some(_)) => {
                 self.charge(start_cost)?;
-                self.named(reference, name)
+                self.resolve_name(reference, name)
             }
-            (ExprKind::Select { operand, field, test: true }, _) => self.presence(*operand, field),
+            (ExprKind::Select { operand, field, test: true }, _) => self.test_presence(*operand, field),
             (ExprKind::Select { operand, field, .. }, _) => {
                 let operand = self.attribute(*operand, start_cost)?;
                 self.qualify(&operand, &Val::String(field.clone()), false)
             }
             (ExprKind::Call(call), _) if is_attribute(call) => match call.arguments[..] {
-                [condition, yes, no] => {
+                [condition, if_true, if_false] => {
                     let condition = self.expression(condition)?.as_bool().ok_or(EvalError::NoOverload)?;
-                    self.attribute(if condition { yes } else { no }, 0)
+                    self.attribute(if condition { if_true } else { if_false }, 0)
                 }
                 [operand, index] => self.index(operand, index, call.function != operator::INDEX, start_cost),
                 _ => Err(EvalError::NoOverload),
@@ -51,7 +51,7 @@ impl<'a> Evaluation<'_, 'a> {
         }
     }
 
-    fn named(&self, reference: Option<&'a Reference>, name: &Str) -> Evaluated<'a> {
+    fn resolve_name(&self, reference: Option<&'a Reference>, name: &Str) -> Evaluated<'a> {
         let name = match reference {
             Some(Reference::Type(ty)) => return Ok(Val::Type(ty.clone())),
             Some(Reference::Local(name)) => {
@@ -61,23 +61,25 @@ impl<'a> Evaluation<'_, 'a> {
             Some(Reference::Variable(name)) => name,
             _ => name,
         };
+
         let unknown = || Err(EvalError::new(format!("no such attribute(s): {name}")));
         self.variables.get(name).unwrap_or_else(unknown)
     }
 
-    /// `has(operand.field)`. It is always a flag: in a branch of `?:`, cel-go returns the field of an optional
+    /// `has(operand.field)`. The result is always a bool. In a branch of `?:`, cel-go returns the field of an optional
     /// operand instead, which fails the expression.
-    fn presence(&mut self, operand: ExprId, field: &Str) -> Evaluated<'a> {
+    fn test_presence(&mut self, operand: ExprId, field: &Str) -> Evaluated<'a> {
         let operand = self.attribute(operand, 0)?;
         let container = match &operand {
             Val::Optional(value) => value.as_deref(),
             value => Some(value),
         };
-        let mut found = None;
-        if let Some(container) = container {
-            self.charge(runtime::SELECT)?;
-            found = element(container, &Val::String(field.clone()))?;
-        }
+
+        let Some(container) = container else { return Ok(Val::Bool(false)) };
+
+        self.charge(runtime::SELECT)?;
+        let found = element(container, &Val::String(field.clone()))?;
+
         Ok(Val::Bool(found.is_some()))
     }
 
@@ -91,6 +93,7 @@ impl<'a> Evaluation<'_, 'a> {
         if index.is_err() && !is_optional {
             self.charge(runtime::SELECT)?;
         }
+
         let index = index?;
         index.check_index()?;
         self.context.read(index.bytes())?;
@@ -106,7 +109,7 @@ impl<'a> Evaluation<'_, 'a> {
             value if is_optional => value,
             value => {
                 self.charge(runtime::SELECT)?;
-                return element(value, key)?.ok_or_else(|| missing(value, key));
+                return element(value, key)?.ok_or_else(|| not_found_error(value, key));
             }
         };
 
@@ -125,13 +128,14 @@ fn element<'a>(container: &Val<'a>, key: &Val<'a>) -> Result<Option<Val<'a>>, Ev
         (Val::Map(map), Val::String(name)) => map.get_str(name),
         (Val::Map(map), _) => Key::of(key).map_or(Ok(None), |key| map.get(&key)),
         (Val::List(list), Val::Int(_) | Val::Uint(_) | Val::Double(_)) => {
-            let at = match Key::of(key) {
-                Some(Key::Int(at)) => Some(at),
-                Some(Key::Uint(at)) => i64::try_from(at).ok(),
+            let index = match Key::of(key) {
+                Some(Key::Int(index)) => Some(index),
+                Some(Key::Uint(index)) => i64::try_from(index).ok(),
                 _ => None,
             };
-            let at = at.ok_or_else(|| EvalError::new(format!("unsupported index value {key} in list")))?;
-            usize::try_from(at).map_or(Ok(None), |at| list.get(at))
+            let index =
+                index.ok_or_else(|| EvalError::new(format!("unsupported index value {key} in list")))?;
+            usize::try_from(index).map_or(Ok(None), |index| list.get(index))
         }
         (Val::List(_), _) => {
             Err(EvalError::new(format!("unsupported index type '{}' in list", key.ty().name())))
@@ -140,7 +144,7 @@ fn element<'a>(container: &Val<'a>, key: &Val<'a>) -> Result<Option<Val<'a>>, Ev
     }
 }
 
-fn missing(container: &Val<'_>, key: &Val<'_>) -> EvalError {
+fn not_found_error(container: &Val<'_>, key: &Val<'_>) -> EvalError {
     EvalError::new(match container {
         Val::List(_) => format!("index out of bounds: {key}"),
         _ => format!("no such key: {key}"),

@@ -12,8 +12,8 @@ use std::sync::Arc;
 impl<'a> Evaluation<'_, 'a> {
     pub(super) fn call(&mut self, id: ExprId, call: &'a Call) -> Evaluated<'a> {
         match (call.function.as_str(), call.target, call.arguments.as_slice()) {
-            (operator::AND, _, [first, second]) => self.logic(*first, *second, false),
-            (operator::OR, _, [first, second]) => self.logic(*first, *second, true),
+            (operator::AND, _, [first, second]) => self.logical_operator(*first, *second, false),
+            (operator::OR, _, [first, second]) => self.logical_operator(*first, *second, true),
             (operator::IN, _, [value, _]) if let Some(set) = self.program.checked.constants.set(id) => {
                 Ok(Val::Bool(set.contains(&self.expression(*value)?)))
             }
@@ -27,12 +27,12 @@ impl<'a> Evaluation<'_, 'a> {
                 Val::Optional(Some(value)) if call.function == "orValue" => Ok(Arc::unwrap_or_clone(value)),
                 value => Ok(value),
             },
-            _ => self.function(id, call),
+            _ => self.call_function(id, call),
         }
     }
 
     /// Calls a function of a library. The call has a cost even if it fails, or one of its arguments does.
-    fn function(&mut self, id: ExprId, call: &'a Call) -> Evaluated<'a> {
+    fn call_function(&mut self, id: ExprId, call: &'a Call) -> Evaluated<'a> {
         let checked = &self.program.checked;
         let Some(Reference::Function { name, overloads, is_qualified }) = checked.reference(id) else {
             return Err(EvalError::new(format!("unknown function: {}", call.function)));
@@ -51,13 +51,14 @@ impl<'a> Evaluation<'_, 'a> {
                 Err(error) => error,
             };
 
-            // Only the code for exactly two arguments goes on after an error.
+            // A binary call evaluates its second argument even if the first one failed. Other calls stop at an error.
             let is_ambiguous = overloads.len() > 1 && has_type_guards(name);
             let pattern = call.pattern().and_then(|pattern| checked.constants.part(checked, pattern));
             let is_binary = count == 2 && !is_ambiguous && pattern.is_none();
             if !is_binary && values.len() + 1 < count {
                 return Err(error);
             }
+
             // An error has the size of null.
             values.push(Val::Null);
             failure.get_or_insert(error);
@@ -65,25 +66,30 @@ impl<'a> Evaluation<'_, 'a> {
 
         let overload = if let [only] = &overloads[..] { only.id } else { "" };
         self.context.read_texts(&values)?;
+
         // Before the call, because some functions are expensive.
         self.charge(runtime::before(name, overload, &values, &self.context))?;
-        let result = failure.map_or_else(|| dispatch(name, overloads, &values, &self.context), Err);
+        let result = match failure {
+            Some(error) => Err(error),
+            None => dispatch(name, overloads, &values, &self.context),
+        };
         self.charge(runtime::after(name, overload, result.as_ref().unwrap_or(&Val::Null)))?;
         result
     }
 
     /// `&&` and `||`: one operand that decides is enough, even if the other one fails.
-    fn logic(&mut self, first: ExprId, second: ExprId, decisive: bool) -> Evaluated<'a> {
-        let flag = |value: Val<'_>| value.as_bool().ok_or(EvalError::NoOverload);
-        let first = self.attempt(first)?.and_then(flag);
+    fn logical_operator(&mut self, first: ExprId, second: ExprId, decisive: bool) -> Evaluated<'a> {
+        let to_bool = |value: Val<'_>| value.as_bool().ok_or(EvalError::NoOverload);
+        let first = self.attempt(first)?.and_then(to_bool);
         if first == Ok(decisive) {
             return Ok(Val::Bool(decisive));
         }
 
-        let second = self.attempt(second)?.and_then(flag);
+        let second = self.attempt(second)?.and_then(to_bool);
         if second == Ok(decisive) {
             return Ok(Val::Bool(decisive));
         }
+
         first.and(second).map(Val::Bool)
     }
 }

@@ -11,12 +11,14 @@ impl<'a> Evaluation<'_, 'a> {
     pub(super) fn comprehension(&mut self, comprehension: &'a Comprehension) -> Evaluated<'a> {
         let range = self.expression(comprehension.range)?;
         let initial = self.attempt(comprehension.initial)?;
+
         let outer = self.locals.len();
         self.locals.push((&comprehension.accumulator, initial));
         let result = self.iterate(comprehension, &range).and_then(|()| {
             self.locals.truncate(outer + 1);
             self.expression(comprehension.result)
         });
+
         self.locals.truncate(outer);
         result
     }
@@ -25,25 +27,25 @@ impl<'a> Evaluation<'_, 'a> {
         match (range, comprehension.second_variable.is_some()) {
             (Val::List(list), false) => {
                 for item in list.iter() {
-                    if !self.turn(comprehension, item, None)? {
+                    if !self.run_iteration(comprehension, item, None)? {
                         break;
                     }
                 }
             }
             (Val::List(list), true) => {
-                for (at, item) in list.iter().enumerate() {
-                    if !self.turn(comprehension, Ok(Val::Int(at as i64)), Some(item))? {
+                for (index, item) in list.iter().enumerate() {
+                    if !self.run_iteration(comprehension, Ok(Val::Int(index as i64)), Some(item))? {
                         break;
                     }
                 }
             }
-            (Val::Map(map), two) => {
+            (Val::Map(map), has_second_variable) => {
                 for key in map.keys() {
-                    let value = if two { map.get(&key).transpose() } else { None };
-                    if two && value.is_none() {
+                    let value = if has_second_variable { map.get(&key).transpose() } else { None };
+                    if has_second_variable && value.is_none() {
                         continue;
                     }
-                    if !self.turn(comprehension, Ok(key.into()), value)? {
+                    if !self.run_iteration(comprehension, Ok(key.into()), value)? {
                         break;
                     }
                 }
@@ -61,28 +63,31 @@ impl<'a> Evaluation<'_, 'a> {
         Ok(())
     }
 
-    /// One turn of the loop. Returns false after the last one.
-    fn turn(
+    /// Runs one iteration. Returns false if the loop condition ends the loop.
+    fn run_iteration(
         &mut self,
-        loop_: &'a Comprehension,
+        comprehension: &'a Comprehension,
         first: Evaluated<'a>,
         second: Option<Evaluated<'a>>,
     ) -> Result<bool, EvalError> {
         let accumulator = self.locals.len() - 1;
-        self.locals.push((&loop_.variable, first));
-        if let (Some(name), Some(value)) = (&loop_.second_variable, second) {
+        self.locals.push((&comprehension.variable, first));
+        if let (Some(name), Some(value)) = (&comprehension.second_variable, second) {
             self.locals.push((name, value));
         }
-        let goes_on = matches!(self.expression(loop_.condition)?, Val::Bool(true));
-        if goes_on {
-            match self.step(accumulator, loop_.step) {
+
+        let should_continue = matches!(self.expression(comprehension.condition)?, Val::Bool(true));
+        if should_continue {
+            match self.step(accumulator, comprehension.step) {
                 Err(EvalError::CostLimit) => return Err(EvalError::CostLimit),
+                // A later iteration can make the error irrelevant, as in `all` and `exists`.
                 Err(error) => self.locals[accumulator].1 = Err(error),
                 Ok(()) => {}
             }
         }
+
         self.locals.truncate(accumulator + 1);
-        Ok(goes_on)
+        Ok(should_continue)
     }
 
     /// Sets the accumulator to the value of an expression. Lists and maps that only grow are not copied.
@@ -90,9 +95,10 @@ impl<'a> Evaluation<'_, 'a> {
         let ast = &self.program.checked.ast;
         let is_accumulator =
             |id: ExprId| matches!(ast.kind(id), ExprKind::Ident(name) if name == ACCUMULATOR);
+
         if let ExprKind::Call(call) = ast.kind(id) {
             match (call.function.as_str(), call.arguments.as_slice()) {
-                (operator::CONDITIONAL, [filter, step, same]) if is_accumulator(*same) => {
+                (operator::CONDITIONAL, [filter, step, unchanged]) if is_accumulator(*unchanged) => {
                     return match self.expression(*filter)? {
                         Val::Bool(true) => self.step(accumulator, *step),
                         Val::Bool(false) => Ok(()),
@@ -104,9 +110,11 @@ impl<'a> Evaluation<'_, 'a> {
                         && let ExprKind::List(items) = ast.kind(*item)
                         && let [Element { value, optional: false }] = items.as_slice() =>
                 {
+                    // The cost of `accumulator + [value]`: the variable, the list and the call.
                     let is_constant = self.program.checked.constants.get(*item).is_some();
                     self.charge(runtime::IDENT + if is_constant { 0 } else { runtime::LIST } + 1)?;
                     let value = self.attempt(*value)?;
+
                     let Val::List(List::Items { items, depth, .. }) = self.accumulated(accumulator)? else {
                         return Err(EvalError::NoOverload);
                     };
@@ -121,6 +129,7 @@ impl<'a> Evaluation<'_, 'a> {
                 _ => {}
             }
         }
+
         self.locals[accumulator].1 = Ok(self.expression(id)?);
         Ok(())
     }
@@ -148,6 +157,7 @@ impl<'a> Evaluation<'_, 'a> {
         let Val::Map(Map::Entries { entries, depth, .. }) = self.accumulated(accumulator)? else {
             return Err(EvalError::NoOverload);
         };
+
         let entries = Arc::make_mut(entries);
         for (key, value) in added {
             *depth = (*depth).max(value.depth() + 1);
@@ -155,10 +165,11 @@ impl<'a> Evaluation<'_, 'a> {
                 return Err(EvalError::new(format!("insert failed: key {key} already exists")));
             }
         }
+
         self.check_depth(accumulator)
     }
 
-    /// Value of the accumulator, or the error of an earlier turn.
+    /// Value of the accumulator, or the error of an earlier iteration.
     fn accumulated(&mut self, accumulator: usize) -> Result<&mut Val<'a>, EvalError> {
         self.locals[accumulator].1.as_mut().map_err(|error| error.clone())
     }

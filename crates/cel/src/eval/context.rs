@@ -28,7 +28,7 @@ const PARSED: usize = 8;
 /// State of one evaluation for its functions.
 pub(crate) struct Context<'a> {
     patterns: &'a Patterns,
-    /// The last regular expression that is no literal: loops often use the same one in each turn.
+    /// The last regular expression that is not a literal: loops often use the same one in each iteration.
     last_pattern: RefCell<Option<(Str, Arc<regexp::Program>)>>,
     /// Steps that are left.
     steps: Cell<u64>,
@@ -39,6 +39,7 @@ pub(crate) struct Context<'a> {
 impl<'a> Context<'a> {
     /// Context with as many steps as count for at most `cost_limit`.
     pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64) -> Context<'a> {
+        // Discards what this thread has parsed outside of this evaluation.
         take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
         Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
@@ -70,9 +71,13 @@ impl<'a> Context<'a> {
     /// [`EvalError::CostLimit`] if none are left.
     pub(crate) fn work(&self, steps: u64) -> Result<(), EvalError> {
         let steps = steps.saturating_add((take_parsed_bytes() / PARSED) as u64);
-        let left = self.steps.get().checked_sub(steps);
-        self.steps.set(left.unwrap_or_default());
-        left.map(|_| ()).ok_or(EvalError::CostLimit)
+        let Some(left) = self.steps.get().checked_sub(steps) else {
+            self.steps.set(0);
+            return Err(EvalError::CostLimit);
+        };
+
+        self.steps.set(left);
+        Ok(())
     }
 
     /// Counts the steps to copy this number of values.
@@ -122,6 +127,7 @@ impl<'a> Context<'a> {
         {
             return Ok(Arc::clone(known));
         }
+
         self.work(COMPILE * text.len() as u64)?;
         let compiled = regexp::compile(text).map_err(|error| EvalError::new(error.to_string()))?;
         let compiled = Arc::new(compiled);

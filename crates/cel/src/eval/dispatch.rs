@@ -27,6 +27,7 @@ pub(crate) fn dispatch<'a>(
         let types: Vec<String> = values.iter().map(|value| value.ty().name().to_owned()).collect();
         return Err(EvalError::new(format!("no such overload: {name}({})", types.join(", "))));
     }
+
     match (overloads.first(), values.first()) {
         (Some(overload), Some(first)) if supports(first, name) => (overload.run)(context, values),
         _ => Err(EvalError::new(format!("no such overload: {name}"))),
@@ -55,7 +56,7 @@ pub(super) fn has_type_guards(name: &str) -> bool {
 /// Whether a value has the trait that a function needs in its first argument. It decides the text of the error.
 fn supports(value: &Val<'_>, name: &str) -> bool {
     match (name, value) {
-        // These receive all calls.
+        // In cel-go, these implement `traits.Receiver`, which takes any call.
         (_, Val::String(_) | Val::Duration(_) | Val::Timestamp(_)) => true,
         (operator::ADD, _) => {
             matches!(value, Val::Int(_) | Val::Uint(_) | Val::Double(_) | Val::Bytes(_) | Val::List(_))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 /// Why an expression has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// Error of a function or of the data. It is shared, because a loop passes it on in each turn.
+    /// Error of a function or of the data. It is shared, because a loop passes it on in each iteration.
     #[error("{0}")]
     Failed(Arc<str>),
     /// A function does not accept the types of its arguments.

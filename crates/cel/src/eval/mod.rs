@@ -36,7 +36,7 @@ pub trait Variables<'a> {
 /// Names and values.
 impl<'a, const N: usize> Variables<'a> for [(&str, Val<'a>); N] {
     fn get(&self, name: &str) -> Option<Result<Val<'a>, EvalError>> {
-        self.iter().find(|(known, _)| *known == name).map(|(_, value)| Ok(value.clone()))
+        self.iter().find(|(variable, _)| *variable == name).map(|(_, value)| Ok(value.clone()))
     }
 }
 
@@ -72,9 +72,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let usage = Usage {
             cost: evaluation.cost,
             cost_of_steps: evaluation.context.cost_of_steps(),
-            is_out_of_steps: trial_steps.is_none()
-                && matches!(result, Err(EvalError::CostLimit))
-                && evaluation.context.is_out_of_steps(),
+            is_out_of_steps: trial_steps.is_none() && is_stopped && evaluation.context.is_out_of_steps(),
         };
         (result, usage)
     }
@@ -92,6 +90,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         if let Some(value) = checked.constants.get(id) {
             return Ok(value.clone());
         }
+
         match checked.ast.kind(id) {
             ExprKind::Missing => Err(EvalError::NoOverload),
             ExprKind::Literal(literal) => Ok(Val::from(literal)),
@@ -116,6 +115,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
 
     fn list(&mut self, elements: &[Element]) -> Evaluated<'a> {
         self.charge(runtime::LIST)?;
+
         let mut items = Vec::with_capacity(elements.len());
         for element in elements {
             match self.expression(element.value)? {
@@ -128,34 +128,40 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                 value => items.push(value),
             }
         }
-        nested(Val::list(items))
+
+        within_depth_limit(Val::list(items))
     }
 
     fn map(&mut self, entries: &[Entry]) -> Evaluated<'a> {
         self.charge(runtime::MAP)?;
-        let mut made = BTreeMap::new();
+
+        let mut map_entries = BTreeMap::new();
         for entry in entries {
             let key = self.expression(entry.key)?;
             let value = self.expression(entry.value)?;
-            set(&mut made, map_key(&key)?, value, entry.optional)?;
+            set_entry(&mut map_entries, map_key(&key)?, value, entry.optional)?;
         }
-        nested(Val::Map(Map::new(made)))
+
+        within_depth_limit(Val::Map(Map::new(map_entries)))
     }
 
     fn object(&mut self, type_name: &'a Str, fields: &[Field]) -> Evaluated<'a> {
         self.charge(runtime::OBJECT)?;
-        let mut made = BTreeMap::new();
+
+        let mut map_entries = BTreeMap::new();
         for field in fields {
             let value = self.expression(field.value)?;
-            set(&mut made, Key::String(field.name.clone()), value, field.optional)?;
+            set_entry(&mut map_entries, Key::String(field.name.clone()), value, field.optional)?;
         }
-        nested(Val::Map(Map::of_type(made, Some(type_name))))
+
+        within_depth_limit(Val::Map(Map::of_type(map_entries, Some(type_name))))
     }
 }
 
 /// New list or map, unless it has too many levels.
-fn nested(value: Val<'_>) -> Evaluated<'_> {
-    value.check_depth().map(|()| value)
+fn within_depth_limit(value: Val<'_>) -> Evaluated<'_> {
+    value.check_depth()?;
+    Ok(value)
 }
 
 fn map_key(key: &Val<'_>) -> Result<Key, EvalError> {
@@ -163,7 +169,7 @@ fn map_key(key: &Val<'_>) -> Result<Key, EvalError> {
 }
 
 /// Sets an entry of a new map or object. The last entry with a key counts, even if it is an empty optional one.
-fn set<'a>(
+fn set_entry<'a>(
     entries: &mut BTreeMap<Key, Val<'a>>,
     key: Key,
     value: Val<'a>,

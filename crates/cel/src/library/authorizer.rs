@@ -10,20 +10,24 @@ use std::sync::Arc;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
-        ("authorizer_path", "Authorizer.path(string): PathCheck", |_, values| match extension(values)? {
-            (Extension::Authorizer(authorizer), [Val::String(path)]) => {
-                if path.trim().is_empty() {
-                    return Err(EvalError::new("path must not be empty"));
+        ("authorizer_path", "Authorizer.path(string): PathCheck", |_, values| {
+            match split_receiver(values)? {
+                (Extension::Authorizer(authorizer), [Val::String(path)]) => {
+                    if path.trim().is_empty() {
+                        return Err(EvalError::new("path must not be empty"));
+                    }
+                    Ok(Val::extension(Extension::PathCheck(authorizer.clone(), path.to_string())))
                 }
-                Ok(Val::extension(Extension::PathCheck(authorizer.clone(), path.to_string())))
+                _ => Err(EvalError::NoOverload),
             }
-            _ => Err(EvalError::NoOverload),
         }),
-        ("authorizer_group", "Authorizer.group(string): GroupCheck", |_, values| match extension(values)? {
-            (Extension::Authorizer(authorizer), [Val::String(group)]) => {
-                Ok(Val::extension(Extension::GroupCheck(authorizer.clone(), group.to_string())))
+        ("authorizer_group", "Authorizer.group(string): GroupCheck", |_, values| {
+            match split_receiver(values)? {
+                (Extension::Authorizer(authorizer), [Val::String(group)]) => {
+                    Ok(Val::extension(Extension::GroupCheck(authorizer.clone(), group.to_string())))
+                }
+                _ => Err(EvalError::NoOverload),
             }
-            _ => Err(EvalError::NoOverload),
         }),
         (
             "authorizer_serviceaccount",
@@ -31,7 +35,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
             service_account,
         ),
         ("groupcheck_resource", "GroupCheck.resource(string): ResourceCheck", |_, values| {
-            match extension(values)? {
+            match split_receiver(values)? {
                 (Extension::GroupCheck(authorizer, group), [Val::String(resource)]) => {
                     if resource.trim().is_empty() {
                         return Err(EvalError::new("resource must not be empty"));
@@ -47,19 +51,19 @@ pub(super) fn declarations() -> Vec<Declaration> {
             }
         }),
         ("resourcecheck_subresource", "ResourceCheck.subresource(string): ResourceCheck", |_, values| {
-            with(values, |attributes, value| attributes.subresource = value)
+            with_attribute(values, |attributes, value| attributes.subresource = value)
         }),
         ("resourcecheck_namespace", "ResourceCheck.namespace(string): ResourceCheck", |_, values| {
-            with(values, |attributes, value| attributes.namespace = value)
+            with_attribute(values, |attributes, value| attributes.namespace = value)
         }),
         ("resourcecheck_name", "ResourceCheck.name(string): ResourceCheck", |_, values| {
-            with(values, |attributes, value| attributes.name = value)
+            with_attribute(values, |attributes, value| attributes.name = value)
         }),
         ("authorizer_fieldselector", "ResourceCheck.fieldSelector(string): ResourceCheck", |_, values| {
-            with(values, |attributes, value| attributes.field_selector = value)
+            with_attribute(values, |attributes, value| attributes.field_selector = value)
         }),
         ("authorizer_labelselector", "ResourceCheck.labelSelector(string): ResourceCheck", |_, values| {
-            with(values, |attributes, value| attributes.label_selector = value)
+            with_attribute(values, |attributes, value| attributes.label_selector = value)
         }),
         ("pathcheck_check", "PathCheck.check(string): Decision", check),
         ("resourcecheck_check", "ResourceCheck.check(string): Decision", check),
@@ -78,7 +82,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn extension<'v, 'a>(values: &'v [Val<'a>]) -> Result<(&'v Extension, &'v [Val<'a>]), EvalError> {
+fn split_receiver<'v, 'a>(values: &'v [Val<'a>]) -> Result<(&'v Extension, &'v [Val<'a>]), EvalError> {
     match values {
         [Val::Extension(value), rest @ ..] => Ok((value, rest)),
         _ => Err(EvalError::NoOverload),
@@ -86,32 +90,37 @@ fn extension<'v, 'a>(values: &'v [Val<'a>]) -> Result<(&'v Extension, &'v [Val<'
 }
 
 fn service_account<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    let (Extension::Authorizer(authorizer), [Val::String(namespace), Val::String(name)]) = extension(values)?
+    let (Extension::Authorizer(authorizer), [Val::String(namespace), Val::String(name)]) =
+        split_receiver(values)?
     else {
         return Err(EvalError::NoOverload);
     };
+
     if !names::name_is_dns_subdomain(name, false).is_empty() {
         return Err(EvalError::new("Invalid service account name"));
     }
     if !names::name_is_dns_label(namespace, false).is_empty() {
         return Err(EvalError::new("Invalid service account namespace"));
     }
+
     let mut authorizer = authorizer.clone();
     authorizer.service_account = Some((namespace.to_string(), name.to_string()));
     Ok(Val::extension(Extension::Authorizer(authorizer)))
 }
 
-fn with<'a>(values: &[Val<'a>], set: fn(&mut ResourceAttributes, String)) -> Evaluated<'a> {
-    let (Extension::ResourceCheck(authorizer, attributes), [Val::String(value)]) = extension(values)? else {
+fn with_attribute<'a>(values: &[Val<'a>], set: fn(&mut ResourceAttributes, String)) -> Evaluated<'a> {
+    let (Extension::ResourceCheck(authorizer, attributes), [Val::String(value)]) = split_receiver(values)?
+    else {
         return Err(EvalError::NoOverload);
     };
+
     let mut attributes = attributes.clone();
     set(&mut attributes, value.to_string());
     Ok(Val::extension(Extension::ResourceCheck(authorizer.clone(), attributes)))
 }
 
 fn check<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    let (target, [Val::String(verb)]) = extension(values)? else { return Err(EvalError::NoOverload) };
+    let (target, [Val::String(verb)]) = split_receiver(values)? else { return Err(EvalError::NoOverload) };
     let (authorizer, attributes) = match target {
         Extension::PathCheck(authorizer, path) => (authorizer, Attributes::Path(path, verb)),
         Extension::ResourceCheck(authorizer, attributes) => {
@@ -119,12 +128,13 @@ fn check<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         }
         _ => return Err(EvalError::NoOverload),
     };
+
     let decision = (authorizer.authorize)(authorizer, &attributes);
     Ok(Val::Extension(Arc::new(Extension::Decision(decision))))
 }
 
 fn decision<'a>(values: &[Val<'a>], read: fn(&Decision) -> Val<'a>) -> Evaluated<'a> {
-    match extension(values)? {
+    match split_receiver(values)? {
         (Extension::Decision(decision), []) => Ok(read(decision)),
         _ => Err(EvalError::NoOverload),
     }

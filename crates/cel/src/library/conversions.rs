@@ -12,25 +12,25 @@ pub(super) fn declarations() -> Vec<Declaration> {
             [value] => Ok(Val::Type(value.ty())),
             _ => Err(EvalError::NoOverload),
         }),
-        ("to_dyn", "dyn(T): dyn", same),
-        ("bool_to_bool", "bool(bool): bool", same),
+        ("to_dyn", "dyn(T): dyn", identity),
+        ("bool_to_bool", "bool(bool): bool", identity),
         ("string_to_bool", "bool(string): bool", to_bool),
-        ("bytes_to_bytes", "bytes(bytes): bytes", same),
+        ("bytes_to_bytes", "bytes(bytes): bytes", identity),
         ("string_to_bytes", "bytes(string): bytes", to_bytes),
-        ("double_to_double", "double(double): double", same),
+        ("double_to_double", "double(double): double", identity),
         ("int64_to_double", "double(int): double", to_double),
         ("string_to_double", "double(string): double", to_double),
         ("uint64_to_double", "double(uint): double", to_double),
-        ("duration_to_duration", "duration(duration): duration", same),
+        ("duration_to_duration", "duration(duration): duration", identity),
         ("int64_to_duration", "duration(int): duration", to_duration),
         ("string_to_duration", "duration(string): duration", to_duration),
-        ("int64_to_int64", "int(int): int", same),
+        ("int64_to_int64", "int(int): int", identity),
         ("double_to_int64", "int(double): int", to_int),
         ("duration_to_int64", "int(duration): int", to_int),
         ("string_to_int64", "int(string): int", to_int),
         ("timestamp_to_int64", "int(timestamp): int", to_int),
         ("uint64_to_int64", "int(uint): int", to_int),
-        ("string_to_string", "string(string): string", same),
+        ("string_to_string", "string(string): string", identity),
         ("bool_to_string", "string(bool): string", to_string),
         ("bytes_to_string", "string(bytes): string", to_string),
         ("double_to_string", "string(double): string", to_string),
@@ -38,30 +38,32 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("int64_to_string", "string(int): string", to_string),
         ("timestamp_to_string", "string(timestamp): string", to_string),
         ("uint64_to_string", "string(uint): string", to_string),
-        ("timestamp_to_timestamp", "timestamp(timestamp): timestamp", same),
+        ("timestamp_to_timestamp", "timestamp(timestamp): timestamp", identity),
         ("int64_to_timestamp", "timestamp(int): timestamp", to_timestamp),
         ("string_to_timestamp", "timestamp(string): timestamp", to_timestamp),
-        ("uint64_to_uint64", "uint(uint): uint", same),
+        ("uint64_to_uint64", "uint(uint): uint", identity),
         ("double_to_uint64", "uint(double): uint", to_uint),
         ("int64_to_uint64", "uint(int): uint", to_uint),
         ("string_to_uint64", "uint(string): uint", to_uint),
-        ("contains_string", "string.contains(string): bool", |_, values| texts(values, |a, b| a.contains(b))),
+        ("contains_string", "string.contains(string): bool", |_, values| {
+            test_strings(values, |a, b| a.contains(b))
+        }),
         ("ends_with_string", "string.endsWith(string): bool", |_, values| {
-            texts(values, |a, b| a.ends_with(b))
+            test_strings(values, |a, b| a.ends_with(b))
         }),
         ("starts_with_string", "string.startsWith(string): bool", |_, values| {
-            texts(values, |a, b| a.starts_with(b))
+            test_strings(values, |a, b| a.starts_with(b))
         }),
         ("matches", "matches(string, string): bool", matches),
         ("matches_string", "string.matches(string): bool", matches),
     ]
 }
 
-fn same<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn identity<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     values.first().cloned().ok_or(EvalError::NoOverload)
 }
 
-fn texts<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Evaluated<'a> {
+fn test_strings<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Evaluated<'a> {
     match values {
         [Val::String(first), Val::String(second)] => Ok(Val::Bool(test(first, second))),
         _ => Err(EvalError::NoOverload),
@@ -77,7 +79,7 @@ fn matches<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     }
 }
 
-fn failed(value: &Val<'_>, ty: &str) -> EvalError {
+fn conversion_error(value: &Val<'_>, ty: &str) -> EvalError {
     EvalError::new(format!("type conversion error from '{}' to '{ty}'", value.ty().name()))
 }
 
@@ -86,7 +88,7 @@ fn to_bool<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::String(text)] => match text.as_str() {
             "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(Val::Bool(true)),
             "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(Val::Bool(false)),
-            _ => Err(failed(&values[0], "bool")),
+            _ => Err(conversion_error(&values[0], "bool")),
         },
         _ => Err(EvalError::NoOverload),
     }
@@ -102,7 +104,7 @@ fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Double(match values {
         [Val::Int(number)] => *number as f64,
         [Val::Uint(number)] => *number as f64,
-        [Val::String(text)] => parse_float(text).ok_or_else(|| failed(&values[0], "double"))?,
+        [Val::String(text)] => parse_float(text).ok_or_else(|| conversion_error(&values[0], "double"))?,
         _ => return Err(EvalError::NoOverload),
     }))
 }
@@ -110,10 +112,10 @@ fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
 fn to_duration<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         // cel-go declares this conversion, but does not have it.
-        [Val::Int(_)] => Err(failed(&values[0], "google.protobuf.Duration")),
+        [Val::Int(_)] => Err(conversion_error(&values[0], "google.protobuf.Duration")),
         [Val::String(text)] => Duration::parse(text)
             .map(|duration| Val::Duration(duration.nanos()))
-            .map_err(|_| failed(&values[0], "google.protobuf.Duration")),
+            .map_err(|_| conversion_error(&values[0], "google.protobuf.Duration")),
         _ => Err(EvalError::NoOverload),
     }
 }
@@ -125,7 +127,7 @@ fn to_int<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::Duration(nanos)] => *nanos,
         [Val::Timestamp(time)] => time.unix(),
         [Val::Uint(number)] => i64::try_from(*number).map_err(|_| overflow())?,
-        [Val::String(text)] => text.parse().map_err(|_| failed(&values[0], "int"))?,
+        [Val::String(text)] => text.parse().map_err(|_| conversion_error(&values[0], "int"))?,
         _ => return Err(EvalError::NoOverload),
     }))
 }
@@ -135,10 +137,11 @@ fn to_uint<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::Double(number)] if (0.0..18_446_744_073_709_551_616.0).contains(number) => *number as u64,
         [Val::Double(_)] => return Err(unsigned_overflow()),
         [Val::Int(number)] => u64::try_from(*number).map_err(|_| unsigned_overflow())?,
+        // Rust's parser accepts a plus sign, Go's `ParseUint` does not.
         [Val::String(text)] if !text.starts_with('+') => {
-            text.parse().map_err(|_| failed(&values[0], "uint"))?
+            text.parse().map_err(|_| conversion_error(&values[0], "uint"))?
         }
-        [Val::String(_)] => return Err(failed(&values[0], "uint")),
+        [Val::String(_)] => return Err(conversion_error(&values[0], "uint")),
         _ => return Err(EvalError::NoOverload),
     }))
 }
@@ -153,6 +156,7 @@ fn to_string<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [value] => value.to_string(),
         _ => return Err(EvalError::NoOverload),
     };
+
     context.write(text.len())?;
     Ok(Val::string(text))
 }
@@ -163,7 +167,8 @@ fn to_timestamp<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
             Timestamp::from_unix(*seconds, 0).map(Val::Timestamp).ok_or_else(time_overflow)
         }
         [Val::String(text)] => {
-            let time = Time::parse(text).map_err(|_| failed(&values[0], "google.protobuf.Timestamp"))?;
+            let time =
+                Time::parse(text).map_err(|_| conversion_error(&values[0], "google.protobuf.Timestamp"))?;
             Timestamp::parsed(time, text).in_range().map(Val::Timestamp).ok_or_else(time_overflow)
         }
         _ => Err(EvalError::NoOverload),

@@ -18,8 +18,8 @@ fn includes<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [target, value] = values else { return Err(EvalError::NoOverload) };
     let Val::List(list) = target else { return Ok(Val::Bool(target.equals(value, context)?)) };
 
-    for (at, item) in (0..).zip(list.iter()) {
-        if at == VALUES_MAX {
+    for (index, item) in (0..).zip(list.iter()) {
+        if index == VALUES_MAX {
             return Err(too_long());
         }
         if item?.equals(value, context)? {

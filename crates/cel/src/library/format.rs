@@ -42,30 +42,33 @@ fn parse(
     mut visit: impl FnMut(&str, Option<(usize, char, usize)>) -> Result<(), EvalError>,
 ) -> Result<usize, EvalError> {
     let mut rest = text;
-    let mut next = 0;
+    let mut arg_index = 0;
     while let Some((before, after)) = rest.split_once('%') {
         if let Some(after) = after.strip_prefix('%') {
             visit(&rest[..=before.len()], None)?;
             rest = after;
             continue;
         }
+
         rest = after;
-        if next >= count && !rest.is_empty() {
-            return Err(EvalError::new(format!("index {next} out of range")));
+        if arg_index >= count && !rest.is_empty() {
+            return Err(EvalError::new(format!("index {arg_index} out of range")));
         }
         let (clause, precision) = placeholder(&mut rest)?;
-        visit(before, Some((next, clause, precision)))?;
-        next += 1;
+        visit(before, Some((arg_index, clause, precision)))?;
+        arg_index += 1;
     }
-    visit(rest, None).map(|()| next)
+
+    visit(rest, None)?;
+    Ok(arg_index)
 }
 
 /// Error of a literal text for values of these types, with the position of the value that causes it.
 pub(crate) fn check(text: &str, types: &[&Type]) -> Option<(Option<usize>, String)> {
     let mut culprit = None;
     let parsed = parse(text, types.len(), |_, placeholder| {
-        let Some((at, clause, _)) = placeholder else { return Ok(()) };
-        let fits = match (clause, types[at]) {
+        let Some((index, clause, _)) = placeholder else { return Ok(()) };
+        let fits = match (clause, types[index]) {
             (_, ty) if ty.is_dyn_or_error() => true,
             ('s', ty) => !matches!(ty, Type::Object(_) | Type::Abstract(..)),
             ('d' | 'o', ty) => matches!(ty, Type::Int | Type::Uint),
@@ -73,9 +76,13 @@ pub(crate) fn check(text: &str, types: &[&Type]) -> Option<(Option<usize>, Strin
             ('b', ty) => matches!(ty, Type::Int | Type::Uint | Type::Bool),
             (_, ty) => matches!(ty, Type::Int | Type::Uint | Type::String | Type::Bytes),
         };
-        culprit = (!fits).then_some(at);
-        if fits { Ok(()) } else { Err(wrong_type(clause, types[at])) }
+        if !fits {
+            culprit = Some(index);
+            return Err(wrong_type(clause, types[index]));
+        }
+        Ok(())
     });
+
     match parsed {
         Err(error) => Some((culprit, error.to_string())),
         Ok(used) if used == types.len() => None,
@@ -104,6 +111,7 @@ fn wrong_type(clause: char, ty: &Type) -> EvalError {
 /// Letter and precision of a placeholder, which is removed from `rest`.
 fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
     let failed = |reason: &str| Err(EvalError::new(format!("could not parse formatting clause: {reason}")));
+
     let mut precision = PRECISION;
     if let Some(after) = rest.strip_prefix('.') {
         let end = after.find(|c: char| !c.is_ascii_digit()).unwrap_or(after.len());
@@ -114,17 +122,19 @@ fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
             Ok(precision) if precision <= PRECISION_MAX => precision,
             _ => {
                 let digits = &after[..end];
-                let why = if end == 0 { "invalid syntax" } else { "value out of range" };
+                let reason = if end == 0 { "invalid syntax" } else { "value out of range" };
                 let context = "error while parsing precision: error while converting precision to integer";
-                return failed(&format!("{context}: strconv.Atoi: parsing \"{digits}\": {why}"));
+                return failed(&format!("{context}: strconv.Atoi: parsing \"{digits}\": {reason}"));
             }
         };
         *rest = &after[end..];
     }
+
     let Some(clause) = rest.chars().next() else { return Err(EvalError::new("unexpected end of string")) };
     if !matches!(clause, 's' | 'd' | 'f' | 'e' | 'b' | 'x' | 'X' | 'o') {
         return failed(&format!("unrecognized formatting clause \"{clause}\""));
     }
+
     *rest = &rest[1..];
     Ok((clause, precision))
 }
@@ -132,29 +142,34 @@ fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
 impl Formatter<'_, '_> {
     fn format<'a>(&self, arguments: &[Val<'a>]) -> Evaluated<'a> {
         let [Val::String(text), Val::List(values)] = arguments else { return Err(EvalError::NoOverload) };
+
         let mut result = String::with_capacity(text.len());
         parse(text, values.len(), |before, placeholder| {
             result += before;
-            if let Some((at, clause, precision)) = placeholder {
-                result += &self.convert(clause, precision, &values.get(at)?.unwrap_or(Val::Null))?;
+            if let Some((index, clause, precision)) = placeholder {
+                result += &self.format_clause(clause, precision, &values.get(index)?.unwrap_or(Val::Null))?;
             }
             check_length(result.len())
         })?;
         Ok(Val::string(result))
     }
 
-    fn convert(&self, clause: char, precision: usize, value: &Val<'_>) -> Result<String, EvalError> {
-        let is_later = !self.is_first_version;
+    fn format_clause(&self, clause: char, precision: usize, value: &Val<'_>) -> Result<String, EvalError> {
+        let is_later_version = !self.is_first_version;
         let text = match (clause, value) {
-            ('s', _) | ('d', Val::Int(_) | Val::Uint(_)) => self.plain(value, false)?,
-            ('d', Val::Double(_)) if is_later => self.plain(value, false)?,
-            ('f' | 'e', Val::Double(number)) => self.float(clause, precision, *number),
-            ('f' | 'e', Val::Int(number)) if is_later => self.float(clause, precision, *number as f64),
-            ('f' | 'e', Val::Uint(number)) if is_later => self.float(clause, precision, *number as f64),
+            ('s', _) | ('d', Val::Int(_) | Val::Uint(_)) => self.format_value(value, false)?,
+            ('d', Val::Double(_)) if is_later_version => self.format_value(value, false)?,
+            ('f' | 'e', Val::Double(number)) => self.format_float(clause, precision, *number),
+            ('f' | 'e', Val::Int(number)) if is_later_version => {
+                self.format_float(clause, precision, *number as f64)
+            }
+            ('f' | 'e', Val::Uint(number)) if is_later_version => {
+                self.format_float(clause, precision, *number as f64)
+            }
             ('f' | 'e', Val::String(text))
-                if !is_later && matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") =>
+                if !is_later_version && matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") =>
             {
-                self.float(clause, precision, text.parse().unwrap_or(f64::NAN))
+                self.format_float(clause, precision, text.parse().unwrap_or(f64::NAN))
             }
             ('b', Val::Bool(flag)) => u8::from(*flag).to_string(),
             ('b', Val::Int(number)) => signed(*number, |number| format!("{number:b}")),
@@ -167,25 +182,28 @@ impl Formatter<'_, '_> {
             ('x' | 'X', Val::Bytes(bytes)) => hex(bytes),
             _ => return Err(wrong_type(clause, &value.ty())),
         };
+
         Ok(if clause == 'X' { text.to_uppercase() } else { text })
     }
 
-    /// The first version prints numbers for American readers.
-    fn float(&self, clause: char, precision: usize, number: f64) -> String {
+    /// The first version formats numbers for the locale `en_US`.
+    fn format_float(&self, clause: char, precision: usize, number: f64) -> String {
         match (self.is_first_version, clause) {
-            (true, 'f') if !number.is_finite() => infinite(number).replace("Infinity", "∞"),
-            (true, _) if !number.is_finite() => format!("{:>precision$}", self.float('f', precision, number)),
-            (false, _) if !number.is_finite() => infinite(number).to_owned(),
+            (true, 'f') if !number.is_finite() => non_finite_text(number).replace("Infinity", "∞"),
+            (true, _) if !number.is_finite() => {
+                format!("{:>precision$}", self.format_float('f', precision, number))
+            }
+            (false, _) if !number.is_finite() => non_finite_text(number).to_owned(),
             (true, 'f') => with_thousands(&format!("{number:.precision$}")),
             (false, 'f') => format!("{number:.precision$}"),
-            // It takes the precision for the width.
+            // The first version uses the precision as the width.
             (true, _) => format!("{:>precision$}", with_superscript(&scientific(number, PRECISION))),
             (false, _) => scientific(number, precision),
         }
     }
 
     /// Text of a value. Each level of lists and maps writes those below it again.
-    fn plain(&self, value: &Val<'_>, is_nested: bool) -> Result<String, EvalError> {
+    fn format_value(&self, value: &Val<'_>, is_nested: bool) -> Result<String, EvalError> {
         // In lists and maps, the first version writes values as CEL literals.
         let is_literal = is_nested && self.is_first_version;
         let text = match value {
@@ -196,7 +214,7 @@ impl Formatter<'_, '_> {
             Val::Duration(_) if is_literal => format!("duration(\"{value}\")"),
             Val::Timestamp(_) if is_literal => format!("timestamp(\"{value}\")"),
             Val::Double(_) if self.is_first_version => value.to_string(),
-            Val::Double(number) if !number.is_finite() => infinite(*number).to_owned(),
+            Val::Double(number) if !number.is_finite() => non_finite_text(*number).to_owned(),
             Val::Double(number) => number.to_string(),
             Val::Bytes(bytes) if self.is_first_version && std::str::from_utf8(bytes).is_err() => {
                 let message = "error during formatting: invalid UTF-8 in bytes, cannot convert to string";
@@ -205,16 +223,17 @@ impl Formatter<'_, '_> {
             Val::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
             Val::Duration(nanos) => duration_text(*nanos),
             Val::List(list) => {
-                let items = list.iter().map(|item| self.plain(&item?, true));
+                let items = list.iter().map(|item| self.format_value(&item?, true));
                 format!("[{}]", items.collect::<Result<Vec<_>, _>>()?.join(", "))
             }
             Val::Map(map) => {
                 let mut entries = Vec::with_capacity(map.len());
                 for key in map.keys() {
                     let value = map.get(&key)?.unwrap_or(Val::Null);
-                    entries.push((self.plain(&key.into(), true)?, self.plain(&value, true)?));
+                    entries.push((self.format_value(&key.into(), true)?, self.format_value(&value, true)?));
                 }
                 entries.sort();
+
                 let colon = if self.is_first_version { ":" } else { ": " };
                 let entries: Vec<String> =
                     entries.into_iter().map(|(key, value)| format!("{key}{colon}{value}")).collect();
@@ -223,6 +242,7 @@ impl Formatter<'_, '_> {
             Val::Optional(_) | Val::Extension(_) => return Err(wrong_type('s', &value.ty())),
             other => other.to_string(),
         };
+
         self.context.write(text.len() + 8)?;
         Ok(text)
     }
@@ -233,16 +253,25 @@ fn with_thousands(number: &str) -> String {
     let start = usize::from(number.starts_with('-'));
     let end = number.find('.').unwrap_or(number.len());
     let mut grouped = number.to_owned();
-    (start + 1..end).rev().filter(|at| (end - at) % 3 == 0).for_each(|at| grouped.insert(at, ','));
+
+    // From the right, so that a comma does not move the positions that are still to come.
+    for index in (start + 1..end).rev() {
+        if (end - index).is_multiple_of(3) {
+            grouped.insert(index, ',');
+        }
+    }
     grouped
 }
 
 /// `1.5×10⁻⁰³` for `1.5e-03`.
 fn with_superscript(number: &str) -> String {
     let (digits, exponent) = number.split_once('e').unwrap_or((number, ""));
-    let raised =
-        exponent.chars().filter_map(|c| "-0123456789".find(c).and_then(|at| "⁻⁰¹²³⁴⁵⁶⁷⁸⁹".chars().nth(at)));
-    format!("{digits}×10{}", raised.collect::<String>())
+    let superscript = |c: char| {
+        let index = "-0123456789".find(c)?;
+        "⁻⁰¹²³⁴⁵⁶⁷⁸⁹".chars().nth(index)
+    };
+    let exponent: String = exponent.chars().filter_map(superscript).collect();
+    format!("{digits}×10{exponent}")
 }
 
 fn signed(number: i64, format: fn(u64) -> String) -> String {
@@ -254,7 +283,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn infinite(number: f64) -> &'static str {
+fn non_finite_text(number: f64) -> &'static str {
     if number.is_nan() {
         "NaN"
     } else if number > 0.0 {

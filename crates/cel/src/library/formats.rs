@@ -27,13 +27,18 @@ static FORMATS: [(&str, NamedFormat); 13] = [
     ("dns1035LabelPrefix", named("DNS1035LabelPrefix", 30, |text| names::name_is_dns1035_label(text, true))),
     ("labelValue", named("LabelValue", 40, names::label_value)),
     ("uri", named("URI", 1103, |text| Url::parse_request_uri(text).err().into_iter().collect())),
-    ("uuid", named("uuid", 70, |text| valid(strfmt::is_uuid(text, None), "does not match the UUID format"))),
-    ("byte", named("byte", 84, |text| valid(strfmt::is_base64(text), "invalid base64"))),
-    ("date", named("date", 71, |text| valid(Time::parse_date(text).is_ok(), "invalid date"))),
-    ("datetime", named("datetime", 71, |text| valid(strfmt::is_date_time(text), "invalid datetime"))),
+    (
+        "uuid",
+        named("uuid", 70, |text| {
+            errors_unless(strfmt::is_uuid(text, None), "does not match the UUID format")
+        }),
+    ),
+    ("byte", named("byte", 84, |text| errors_unless(strfmt::is_base64(text), "invalid base64"))),
+    ("date", named("date", 71, |text| errors_unless(Time::parse_date(text).is_ok(), "invalid date"))),
+    ("datetime", named("datetime", 71, |text| errors_unless(strfmt::is_date_time(text), "invalid datetime"))),
 ];
 
-fn valid(is_valid: bool, message: &str) -> Vec<String> {
+fn errors_unless(is_valid: bool, message: &str) -> Vec<String> {
     if is_valid { Vec::new() } else { vec![message.to_owned()] }
 }
 
@@ -77,6 +82,7 @@ fn find<'a>(name: &str) -> Option<Val<'a>> {
 fn validate<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), Val::String(text)] = values else { return Err(EvalError::NoOverload) };
     let Extension::Format(format) = &**value else { return Err(EvalError::NoOverload) };
+
     let errors = (format.validate)(text);
     if errors.is_empty() {
         return Ok(Val::Optional(None));

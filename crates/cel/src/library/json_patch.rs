@@ -49,8 +49,8 @@ impl Fields for OperationFields {
 }
 
 impl Val<'_> {
-    /// Errors for the objects in this one whose type is not named after their place, as `Object.spec` is in the field
-    /// `spec` of `Object`. Call it after [`Val::to_json`], which limits the size.
+    /// Errors for the objects in this one whose type is not named after their field path, as `Object.spec` is in the
+    /// field `spec` of `Object`. Call it after [`Val::to_json`], which limits the size.
     ///
     /// Upstream: dynamic.ObjectVal.CheckTypeNamesMatchFieldPathNames
     pub fn misnamed_objects(&self) -> Vec<String> {
@@ -71,11 +71,14 @@ impl Val<'_> {
 
     fn check_names(&self, expected: &str, errors: &mut Vec<String>) {
         let name = self.object_type();
-        if let Some(name) = name.filter(|name| *name != expected) {
+        if let Some(name) = name
+            && name != expected
+        {
             errors.push(format!(
                 "unexpected type name {name:?}, expected {expected:?}, which matches field name path from root Object type"
             ));
         }
+
         match self {
             Val::List(list @ (crate::List::Items { .. } | crate::List::Sum { .. })) => {
                 list.iter().flatten().for_each(|item| item.check_names(expected, errors));

@@ -51,10 +51,12 @@ macro_rules! of_items {
 
 /// Upstream: library.Lists
 pub(super) fn of_kubernetes() -> Vec<Declaration> {
-    let mut all: Vec<Declaration> = vec![
-        ("list_a_index_of_int", "list(T).indexOf(T): int", |context, values| find(context, values, false)),
+    let mut overloads: Vec<Declaration> = vec![
+        ("list_a_index_of_int", "list(T).indexOf(T): int", |context, values| {
+            index_of(context, values, false)
+        }),
         ("list_a_last_index_of_int", "list(T).lastIndexOf(T): int", |context, values| {
-            find(context, values, true)
+            index_of(context, values, true)
         }),
         ("list_int_sum_int", "list(int).sum(): int", |_, values| sum(values, Val::Int(0))),
         ("list_uint_sum_uint", "list(uint).sum(): uint", |_, values| sum(values, Val::Uint(0))),
@@ -63,10 +65,11 @@ pub(super) fn of_kubernetes() -> Vec<Declaration> {
             sum(values, Val::Duration(0))
         }),
     ];
-    all.extend(is_sorted!("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes"));
-    all.extend(of_items!(
+
+    overloads.extend(is_sorted!("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes"));
+    overloads.extend(of_items!(
         "max",
-        |_, values| extreme(values, "max", Ordering::Greater),
+        |_, values| min_or_max(values, "max", Ordering::Greater),
         "int",
         "uint",
         "double",
@@ -76,9 +79,9 @@ pub(super) fn of_kubernetes() -> Vec<Declaration> {
         "string",
         "bytes"
     ));
-    all.extend(of_items!(
+    overloads.extend(of_items!(
         "min",
-        |_, values| extreme(values, "min", Ordering::Less),
+        |_, values| min_or_max(values, "min", Ordering::Less),
         "int",
         "uint",
         "double",
@@ -88,12 +91,12 @@ pub(super) fn of_kubernetes() -> Vec<Declaration> {
         "string",
         "bytes"
     ));
-    all
+    overloads
 }
 
 /// Upstream: ext.Lists
 pub(super) fn declarations() -> Vec<Declaration> {
-    let mut all: Vec<Declaration> = vec![
+    let mut overloads: Vec<Declaration> = vec![
         ("list_slice", "list(T).slice(int, int): list(T)", slice),
         ("list_flatten", "list(list(T)).flatten(): list(T)", flatten),
         ("list_flatten_int", "list(dyn).flatten(int): list(dyn)", flatten),
@@ -112,25 +115,27 @@ pub(super) fn declarations() -> Vec<Declaration> {
         }),
         ("list_distinct", "list(T).distinct(): list(T)", distinct),
     ];
-    all.extend(sorts!("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes"));
-    all
+    overloads.extend(sorts!("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes"));
+    overloads
 }
 
 fn items<'a>(list: &List<'a>) -> Result<Vec<Val<'a>>, EvalError> {
     list.iter().collect()
 }
 
-fn find<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Evaluated<'a> {
+fn index_of<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Evaluated<'a> {
     let [Val::List(list), value] = values else { return Err(EvalError::NoOverload) };
+
     let mut found = -1;
-    for (at, item) in list.iter().enumerate() {
+    for (index, item) in list.iter().enumerate() {
         if item?.equals(value, context)? {
-            found = at as i64;
+            found = index as i64;
             if !last {
                 break;
             }
         }
     }
+
     Ok(Val::Int(found))
 }
 
@@ -145,6 +150,7 @@ fn compare(first: &Val<'_>, second: &Val<'_>) -> Result<Ordering, EvalError> {
 fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     let items = items(list)?;
+
     for pair in items.windows(2) {
         if compare(&pair[0], &pair[1])?.is_gt() {
             return Ok(Val::Bool(false));
@@ -158,23 +164,27 @@ fn sum<'a>(values: &[Val<'a>], zero: Val<'a>) -> Evaluated<'a> {
     list.iter().try_fold(zero, |total, item| numbers::sum(&total, &item?))
 }
 
-fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Evaluated<'a> {
+fn min_or_max<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
+
     let mut found: Option<Val<'a>> = None;
     for item in list.iter() {
         let item = item?;
-        if match &found {
+        let is_better = match &found {
             Some(found) => compare(found, &item)?.reverse() == wanted,
             None => true,
-        } {
+        };
+        if is_better {
             found = Some(item);
         }
     }
+
     found.ok_or_else(|| EvalError::new(format!("{name} called on empty list")))
 }
 
 fn slice<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list), Val::Int(start), Val::Int(end)] = values else { return Err(EvalError::NoOverload) };
+
     let failed = |reason: &str| Err(EvalError::new(format!("cannot slice({start}, {end}), {reason}")));
     if *start < 0 || *end < 0 {
         return failed("negative indexes not supported");
@@ -185,8 +195,10 @@ fn slice<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     if list.len() < *end as usize {
         return failed(&format!("list is length {}", list.len()));
     }
+
     let range = *start as usize..*end as usize;
-    let items = range.map(|at| Ok(list.get(at)?.unwrap_or(Val::Null))).collect::<Result<_, EvalError>>()?;
+    let items =
+        range.map(|index| Ok(list.get(index)?.unwrap_or(Val::Null))).collect::<Result<_, EvalError>>()?;
     Ok(Val::list(items))
 }
 
@@ -199,7 +211,8 @@ fn flatten<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     if depth < 0 {
         return Err(EvalError::new("level must be non-negative"));
     }
-    // From the end, so that the next item is the last one.
+
+    // A stack: the items are pushed in reverse, so that they are popped in order.
     let mut pending: Vec<(Val<'a>, i64)> = items(list)?.into_iter().rev().map(|item| (item, depth)).collect();
     let mut flat = Vec::new();
     while let Some((item, depth)) = pending.pop() {
@@ -211,22 +224,25 @@ fn flatten<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
             item => flat.push(item),
         }
     }
+
     Ok(Val::list(flat))
 }
 
 fn distinct<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
-    let mut kept: Vec<Val<'a>> = Vec::new();
+
+    let mut unique: Vec<Val<'a>> = Vec::new();
     'items: for item in list.iter() {
         let item = item?;
-        for known in &kept {
-            if known.equals(&item, context)? {
+        for other in &unique {
+            if other.equals(&item, context)? {
                 continue 'items;
             }
         }
-        kept.push(item);
+        unique.push(item);
     }
-    Ok(Val::list(kept))
+
+    Ok(Val::list(unique))
 }
 
 /// Sorts a list by its items, or by the keys in a second list.
@@ -236,7 +252,8 @@ fn sort<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::List(list), Val::List(keys)] => (list, keys),
         _ => return Err(EvalError::NoOverload),
     };
-    // The cost is 1 if the checker does not know the type of the keys.
+
+    // The call costs only 1 if the checker does not know the type of the keys, so its work is counted as steps.
     context.copy(2 * keys.len())?;
     let keys = items(keys)?;
     context.read_texts(&keys)?;
@@ -258,6 +275,7 @@ fn sort<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         let second = &keys[*second];
         first.compare(second).unwrap_or_else(|| is_nan(first).cmp(&is_nan(second)))
     });
-    let items = order.into_iter().map(|at| Ok(list.get(at)?.unwrap_or(Val::Null)));
+
+    let items = order.into_iter().map(|index| Ok(list.get(index)?.unwrap_or(Val::Null)));
     Ok(Val::list(items.collect::<Result<_, EvalError>>()?))
 }

@@ -29,7 +29,7 @@ use crate::value::Val;
 /// Declarations of the functions of a library.
 pub(crate) type Library = fn() -> Vec<Declaration>;
 
-/// Longest text that a function makes. Their costs do not limit the size of all results.
+/// Longest string that a function returns, in bytes. The costs of functions do not limit the size of all results.
 const TEXT_MAX: usize = 16 << 20;
 
 /// Libraries of Kubernetes 1.36.

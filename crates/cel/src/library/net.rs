@@ -3,7 +3,7 @@
 //! Upstream: library.IP, library.CIDR
 
 use crate::declarations::Declaration;
-use crate::eval::{EvalError, Evaluated};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Extension, Val};
 use pintle_meta::field::go_quote;
 use pintle_meta::net::{Cidr, is_global_unicast, is_link_local, is_link_local_multicast};
@@ -51,8 +51,8 @@ pub(super) fn declarations() -> Vec<Declaration> {
             [Val::String(text)] => Ok(Val::Bool(parse_cidr(text).is_ok())),
             _ => Err(EvalError::NoOverload),
         }),
-        ("cidr_contains_ip_string", "CIDR.containsIP(string): bool", contains),
-        ("cidr_contains_ip_ip", "CIDR.containsIP(IP): bool", contains),
+        ("cidr_contains_ip_string", "CIDR.containsIP(string): bool", contains_ip),
+        ("cidr_contains_ip_ip", "CIDR.containsIP(IP): bool", contains_ip),
         ("cidr_contains_cidr_string", "CIDR.containsCIDR(string): bool", contains_cidr),
         ("cidr_contains_cidr", "CIDR.containsCIDR(CIDR): bool", contains_cidr),
         ("cidr_ip", "CIDR.ip(): IP", |_, values| {
@@ -77,6 +77,7 @@ fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
             go_quote(text)
         ))
     })?;
+
     if !zone.is_empty() {
         return Err(EvalError::new(format!("IP address {} with zone value is not allowed", go_quote(text))));
     }
@@ -94,6 +95,7 @@ fn parse_cidr(text: &str) -> Result<Cidr, EvalError> {
     let failed = |reason: String| {
         EvalError::new(format!("network address parse error during conversion from string: {reason}"))
     };
+
     // Kubernetes wraps this error twice.
     let cidr = netip::parse_prefix(text).map_err(|error| failed(failed(error).to_string()))?;
     if is_mapped(cidr.address) {
@@ -121,7 +123,7 @@ fn covers(cidr: Cidr, address: IpAddr) -> bool {
         && Cidr { address, prefix: cidr.prefix }.network() == cidr.network()
 }
 
-fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn contains_ip<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), other] = values else { return Err(EvalError::NoOverload) };
     let Extension::Cidr(cidr) = &**value else { return Err(EvalError::NoOverload) };
     let address = match other {
@@ -129,10 +131,11 @@ fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'
         Val::Extension(other) if let Extension::Ip(address) = &**other => *address,
         _ => return Err(EvalError::NoOverload),
     };
+
     Ok(Val::Bool(covers(*cidr, address)))
 }
 
-fn contains_cidr<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn contains_cidr<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), other] = values else { return Err(EvalError::NoOverload) };
     let Extension::Cidr(cidr) = &**value else { return Err(EvalError::NoOverload) };
     let other = match other {
@@ -140,5 +143,6 @@ fn contains_cidr<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evalua
         Val::Extension(other) if let Extension::Cidr(other) = &**other => *other,
         _ => return Err(EvalError::NoOverload),
     };
+
     Ok(Val::Bool(cidr.prefix <= other.prefix && covers(*cidr, other.address)))
 }

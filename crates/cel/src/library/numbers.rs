@@ -82,7 +82,7 @@ fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match (first, second) {
         (Val::List(first), Val::List(second)) => join(context, first, second).map(Val::List),
         _ => {
-            // The cost is 1 if the checker does not know that these are texts.
+            // The call costs only 1 if the checker does not know that these are strings, so the copy counts as steps.
             context.write(first.bytes() + second.bytes())?;
             sum(first, second)
         }

@@ -31,7 +31,7 @@ macro_rules! comparison {
 }
 
 pub(super) fn declarations() -> Vec<Declaration> {
-    let mut all: Vec<Declaration> = vec![
+    let mut overloads: Vec<Declaration> = vec![
         ("conditional", "_?_:_(bool, T, T): T", by_evaluator),
         ("logical_and", "_&&_(bool, bool): bool", by_evaluator),
         ("logical_or", "_||_(bool, bool): bool", by_evaluator),
@@ -61,11 +61,12 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("@mapInsert_map_key_value", "cel.@mapInsert(map(K, V), K, V): map(K, V)", by_evaluator),
         ("@mapInsert_map_map", "cel.@mapInsert(map(K, V), map(K, V)): map(K, V)", by_evaluator),
     ];
-    all.extend(comparison!("less", "_<_", |_, values| compare(values, Ordering::is_lt)));
-    all.extend(comparison!("less_equals", "_<=_", |_, values| compare(values, Ordering::is_le)));
-    all.extend(comparison!("greater", "_>_", |_, values| compare(values, Ordering::is_gt)));
-    all.extend(comparison!("greater_equals", "_>=_", |_, values| compare(values, Ordering::is_ge)));
-    all
+
+    overloads.extend(comparison!("less", "_<_", |_, values| compare(values, Ordering::is_lt)));
+    overloads.extend(comparison!("less_equals", "_<=_", |_, values| compare(values, Ordering::is_le)));
+    overloads.extend(comparison!("greater", "_>_", |_, values| compare(values, Ordering::is_gt)));
+    overloads.extend(comparison!("greater_equals", "_>=_", |_, values| compare(values, Ordering::is_ge)));
+    overloads
 }
 
 fn equals(context: &Context<'_>, values: &[Val<'_>]) -> Result<bool, EvalError> {
@@ -91,8 +92,8 @@ fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [value, Val::List(list)] => list.contains(value, context).map(Val::Bool),
         [key, map @ Val::Map(_)] if map.has_schema() && key.as_str().is_none() => Err(EvalError::NoOverload),
         [key, Val::Map(map)] => {
-            let found = Key::of(key).map(|key| map.get(&key)).transpose()?.flatten();
-            Ok(Val::Bool(found.is_some()))
+            let Some(key) = Key::of(key) else { return Ok(Val::Bool(false)) };
+            Ok(Val::Bool(map.get(&key)?.is_some()))
         }
         _ => Err(EvalError::NoOverload),
     }

@@ -57,6 +57,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
 fn unwrap<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     context.copy(list.len())?;
+
     let mut items = Vec::new();
     for item in list.iter() {
         match item? {

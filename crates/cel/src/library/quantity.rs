@@ -22,18 +22,18 @@ pub(super) fn declarations() -> Vec<Declaration> {
             _ => Err(EvalError::NoOverload),
         }),
         ("quantity_sign", "sign(Quantity): int", |_, values| {
-            read(values, |value| Ok(Val::Int(value.sign().into())))
+            of_quantity(values, |value| Ok(Val::Int(value.sign().into())))
         }),
         ("quantity_get_float", "Quantity.asApproximateFloat(): double", |_, values| {
-            read(values, |value| Ok(Val::Double(value.approximate())))
+            of_quantity(values, |value| Ok(Val::Double(value.approximate())))
         }),
         ("quantity_get_int", "Quantity.asInteger(): int", |_, values| {
-            read(values, |value| {
+            of_quantity(values, |value| {
                 value.as_i64().map(Val::Int).ok_or_else(|| EvalError::new("cannot convert value to integer"))
             })
         }),
         ("quantity_is_integer", "Quantity.isInteger(): bool", |_, values| {
-            read(values, |value| Ok(Val::Bool(value.as_i64().is_some())))
+            of_quantity(values, |value| Ok(Val::Bool(value.as_i64().is_some())))
         }),
         ("quantity_is_greater_than", "Quantity.isGreaterThan(Quantity): bool", |_, values| {
             compare(values, |order| Val::Bool(order.is_gt()))
@@ -44,10 +44,10 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("quantity_compare_to", "Quantity.compareTo(Quantity): int", |_, values| {
             compare(values, |order| Val::Int(order as i64))
         }),
-        ("quantity_add", "Quantity.add(Quantity): Quantity", |_, values| change(values, Quantity::add)),
-        ("quantity_add_int", "Quantity.add(int): Quantity", |_, values| change(values, Quantity::add)),
-        ("quantity_sub", "Quantity.sub(Quantity): Quantity", |_, values| change(values, Quantity::sub)),
-        ("quantity_sub_int", "Quantity.sub(int): Quantity", |_, values| change(values, Quantity::sub)),
+        ("quantity_add", "Quantity.add(Quantity): Quantity", |_, values| arithmetic(values, Quantity::add)),
+        ("quantity_add_int", "Quantity.add(int): Quantity", |_, values| arithmetic(values, Quantity::add)),
+        ("quantity_sub", "Quantity.sub(Quantity): Quantity", |_, values| arithmetic(values, Quantity::sub)),
+        ("quantity_sub_int", "Quantity.sub(int): Quantity", |_, values| arithmetic(values, Quantity::sub)),
     ]
 }
 
@@ -58,7 +58,7 @@ fn quantity<'v>(value: &'v Val<'_>) -> Result<&'v Quantity, EvalError> {
     }
 }
 
-fn read<'a>(values: &[Val<'a>], read: fn(&Quantity) -> Evaluated<'a>) -> Evaluated<'a> {
+fn of_quantity<'a>(values: &[Val<'a>], read: fn(&Quantity) -> Evaluated<'a>) -> Evaluated<'a> {
     let [value] = values else { return Err(EvalError::NoOverload) };
     read(quantity(value)?)
 }
@@ -68,12 +68,13 @@ fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Evaluated
     Ok(result(quantity(first)?.cmp(quantity(second)?)))
 }
 
-fn change<'a>(values: &[Val<'a>], change: fn(&mut Quantity, &Quantity)) -> Evaluated<'a> {
+fn arithmetic<'a>(values: &[Val<'a>], operation: fn(&mut Quantity, &Quantity)) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
+
     let mut result = quantity(first)?.clone();
     match second {
-        Val::Int(number) => change(&mut result, &Quantity::new(*number, Format::DecimalSi)),
-        _ => change(&mut result, quantity(second)?),
+        Val::Int(number) => operation(&mut result, &Quantity::new(*number, Format::DecimalSi)),
+        _ => operation(&mut result, quantity(second)?),
     }
     Ok(Val::extension(Extension::Quantity(result)))
 }

@@ -22,13 +22,15 @@ pub(super) fn declarations() -> Vec<Declaration> {
 }
 
 fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    let (text, pattern, most) = match values {
+    let (text, pattern, limit) = match values {
         [Val::String(text), Val::String(pattern)] => (text, pattern, -1),
-        [Val::String(text), Val::String(pattern), Val::Int(most)] => (text, pattern, *most),
+        [Val::String(text), Val::String(pattern), Val::Int(limit)] => (text, pattern, *limit),
         _ => return Err(EvalError::NoOverload),
     };
-    let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let found = find(context, text, pattern, most)?;
+    // A negative limit means no limit.
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+
+    let found = find(context, text, pattern, limit)?;
     context.copy(found.len())?;
     Ok(Val::list(found.into_iter().map(Val::string).collect()))
 }
@@ -37,10 +39,10 @@ fn find<'t>(
     context: &Context<'_>,
     text: &'t str,
     pattern: &Str,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<&'t str>, EvalError> {
-    context.search(pattern, |program, steps| program.find_all(text, most, steps)).map_err(|error| match error
-    {
+    let found = context.search(pattern, |program, steps| program.find_all(text, limit, steps));
+    found.map_err(|error| match error {
         EvalError::Failed(message) => EvalError::new(format!("Illegal regex: {message}")),
         other => other,
     })

@@ -28,9 +28,9 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("semver_compare_to", "Semver.compareTo(Semver): int", |_, values| {
             compare(values, |order| Val::Int(order as i64))
         }),
-        ("semver_major", "Semver.major(): int", |_, values| part(values, |version| version.major)),
-        ("semver_minor", "Semver.minor(): int", |_, values| part(values, |version| version.minor)),
-        ("semver_patch", "Semver.patch(): int", |_, values| part(values, |version| version.patch)),
+        ("semver_major", "Semver.major(): int", |_, values| version_part(values, |version| version.major)),
+        ("semver_minor", "Semver.minor(): int", |_, values| version_part(values, |version| version.minor)),
+        ("semver_patch", "Semver.patch(): int", |_, values| version_part(values, |version| version.patch)),
     ]
 }
 
@@ -38,12 +38,14 @@ fn parse<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     version_of(values)?.map(|version| Val::extension(Extension::Semver(version))).map_err(EvalError::new)
 }
 
+/// The outer error is that of the call, the inner one that of the version.
 fn version_of(values: &[Val<'_>]) -> Result<Result<Version, String>, EvalError> {
     let (text, normalize) = match values {
         [Val::String(text)] => (text, false),
         [Val::String(text), Val::Bool(normalize)] => (text, *normalize),
         _ => return Err(EvalError::NoOverload),
     };
+
     Ok(if normalize { normalized(text).and_then(|text| parse_version(&text)) } else { parse_version(text) })
 }
 
@@ -52,12 +54,14 @@ fn parse_version(text: &str) -> Result<Version, String> {
     if text.is_empty() {
         return Err("Version string empty".to_owned());
     }
+
     let [major, minor, rest] = text.splitn(3, '.').collect::<Vec<_>>()[..] else {
         return Err("No Major.Minor.Patch elements found".to_owned());
     };
     let (rest, build) = rest.split_once('+').map_or((rest, None), |(rest, build)| (rest, Some(build)));
     let (patch, pre) = rest.split_once('-').map_or((rest, None), |(patch, pre)| (patch, Some(pre)));
 
+    // These checks give the error messages of the Go library.
     for (name, digits) in [("Major number", major), ("Minor number", minor), ("Patch number", patch)] {
         if !is_number(digits) {
             return Err(format!(
@@ -68,15 +72,18 @@ fn parse_version(text: &str) -> Result<Version, String> {
         }
         check_number(name, digits)?;
     }
+
     for part in pre.into_iter().flat_map(|pre| pre.split('.')) {
         check_identifier("Prerelease", part)?;
         if is_number(part) {
             check_number("Numeric PreRelease version", part)?;
         }
     }
+
     for part in build.into_iter().flat_map(|build| build.split('.')) {
         check_identifier("Build meta data", part)?;
     }
+
     Version::parse(text).map_err(|error| error.to_string())
 }
 
@@ -89,8 +96,8 @@ fn check_number(name: &str, digits: &str) -> Result<(), String> {
         return Err(format!("{name} must not contain leading zeroes \"{digits}\""));
     }
     if digits.parse::<u64>().is_err() {
-        let why = if digits.is_empty() { "invalid syntax" } else { "value out of range" };
-        return Err(format!("strconv.ParseUint: parsing \"{digits}\": {why}"));
+        let reason = if digits.is_empty() { "invalid syntax" } else { "value out of range" };
+        return Err(format!("strconv.ParseUint: parsing \"{digits}\": {reason}"));
     }
     Ok(())
 }
@@ -110,17 +117,24 @@ fn check_identifier(name: &str, text: &str) -> Result<(), String> {
 /// Upstream: library.normalizeAndParse
 fn normalized(text: &str) -> Result<String, String> {
     let text = text.strip_prefix('v').unwrap_or(text);
-    let without_zeros = |part: &str| {
-        let digits = part.trim_start_matches('0');
-        if part.len() > 1 && !digits.starts_with(|c: char| c.is_ascii_digit()) {
-            return format!("0{digits}");
+    let without_leading_zeros = |part: &str| {
+        if part.len() <= 1 {
+            return part.to_owned();
         }
-        if part.len() > 1 { digits.to_owned() } else { part.to_owned() }
+
+        let digits = part.trim_start_matches('0');
+        if digits.starts_with(|c: char| c.is_ascii_digit()) {
+            digits.to_owned()
+        } else {
+            format!("0{digits}")
+        }
     };
-    let mut parts: Vec<String> = text.splitn(3, '.').map(without_zeros).collect();
+
+    let mut parts: Vec<String> = text.splitn(3, '.').map(without_leading_zeros).collect();
     if parts.len() < 3 && parts.last().is_some_and(|last| last.contains(['+', '-'])) {
         return Err("short version cannot contain PreRelease/Build meta data".to_owned());
     }
+
     parts.resize(3, "0".to_owned());
     Ok(parts.join("."))
 }
@@ -137,7 +151,7 @@ fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Evaluated
     Ok(result(version(first)?.cmp_precedence(version(second)?)))
 }
 
-fn part<'a>(values: &[Val<'a>], read: fn(&Version) -> u64) -> Evaluated<'a> {
+fn version_part<'a>(values: &[Val<'a>], read: fn(&Version) -> u64) -> Evaluated<'a> {
     let [value] = values else { return Err(EvalError::NoOverload) };
     Ok(Val::Int(read(version(value)?) as i64))
 }

@@ -17,14 +17,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
             })
         }),
         ("list_sets_intersects_list", "sets.intersects(list(T), list(T)): bool", |context, values| {
-            test(context, values, |context, first, second| {
-                for item in first.iter() {
-                    if second.contains(&item?, context)? {
-                        return Ok(true);
-                    }
-                }
-                Ok(false)
-            })
+            test(context, values, intersects)
         }),
     ]
 }
@@ -40,11 +33,20 @@ fn test<'a>(
     }
 }
 
-fn contains_all(context: &Context<'_>, list: &List<'_>, part: &List<'_>) -> Result<bool, EvalError> {
-    for item in part.iter() {
+fn contains_all(context: &Context<'_>, list: &List<'_>, sublist: &List<'_>) -> Result<bool, EvalError> {
+    for item in sublist.iter() {
         if !list.contains(&item?, context)? {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+fn intersects(context: &Context<'_>, first: &List<'_>, second: &List<'_>) -> Result<bool, EvalError> {
+    for item in first.iter() {
+        if second.contains(&item?, context)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

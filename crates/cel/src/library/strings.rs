@@ -1,4 +1,4 @@
-//! Functions of texts. Positions count characters.
+//! Functions of strings. Indexes count characters, not bytes.
 //!
 //! Upstream: ext.Strings
 
@@ -10,9 +10,9 @@ use crate::value::Val;
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
         ("string_char_at_int", "string.charAt(int): string", |_, values| match values {
-            [Val::String(text), Val::Int(at)] => match position(text, *at) {
+            [Val::String(text), Val::Int(index)] => match byte_offset(text, *index) {
                 Some(start) => Ok(Val::string(text[start..].chars().take(1).collect::<String>())),
-                None => Err(out_of_range(*at)),
+                None => Err(out_of_range(*index)),
             },
             _ => Err(EvalError::NoOverload),
         }),
@@ -49,52 +49,55 @@ pub(super) fn later() -> Vec<Declaration> {
     })]
 }
 
-fn out_of_range(at: i64) -> EvalError {
-    EvalError::new(format!("index out of range: {at}"))
+fn out_of_range(index: i64) -> EvalError {
+    EvalError::new(format!("index out of range: {index}"))
 }
 
-/// Byte index of the character at `at`, which may be the end.
-fn position(text: &str, at: i64) -> Option<usize> {
-    let at = usize::try_from(at).ok()?;
+/// Byte offset of the character at `index`, which may be the end.
+fn byte_offset(text: &str, index: i64) -> Option<usize> {
+    let index = usize::try_from(index).ok()?;
     if text.is_ascii() {
-        return (at <= text.len()).then_some(at);
+        return (index <= text.len()).then_some(index);
     }
-    text.char_indices().map(|(index, _)| index).chain([text.len()]).nth(at)
+    text.char_indices().map(|(offset, _)| offset).chain([text.len()]).nth(index)
 }
 
-fn convert<'a>(values: &[Val<'a>], with: fn(&str) -> String) -> Evaluated<'a> {
+fn convert<'a>(values: &[Val<'a>], transform: fn(&str) -> String) -> Evaluated<'a> {
     match values {
-        [Val::String(text)] => Ok(Val::string(with(text))),
+        [Val::String(text)] => Ok(Val::string(transform(text))),
         _ => Err(EvalError::NoOverload),
     }
 }
 
 fn index_of<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
-    let (text, part, from) = match values {
-        [Val::String(text), Val::String(part)] => (text, part, 0),
-        [Val::String(text), Val::String(part), Val::Int(from)] => (text, part, *from),
+    let (text, substr, from) = match values {
+        [Val::String(text), Val::String(substr)] => (text, substr, 0),
+        [Val::String(text), Val::String(substr), Val::Int(from)] => (text, substr, *from),
         _ => return Err(EvalError::NoOverload),
     };
-    if part.is_empty() {
+
+    if substr.is_empty() {
         return Ok(Val::Int(from));
     }
     if from < 0 {
         return Err(out_of_range(from));
     }
-    let Some(start) = position(text, from) else { return Ok(Val::Int(-1)) };
-    let found = text[start..].find(part.as_str());
-    Ok(Val::Int(found.map_or(-1, |at| from + text[start..start + at].chars().count() as i64)))
+
+    let Some(start) = byte_offset(text, from) else { return Ok(Val::Int(-1)) };
+    let Some(offset) = text[start..].find(substr.as_str()) else { return Ok(Val::Int(-1)) };
+    Ok(Val::Int(from + text[start..start + offset].chars().count() as i64))
 }
 
 fn last_index_of<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
-    let (text, part, from) = match values {
-        [Val::String(text), Val::String(part)] => (text, part, None),
-        [Val::String(text), Val::String(part), Val::Int(from)] => (text, part, Some(*from)),
+    let (text, substr, from) = match values {
+        [Val::String(text), Val::String(substr)] => (text, substr, None),
+        [Val::String(text), Val::String(substr), Val::Int(from)] => (text, substr, Some(*from)),
         _ => return Err(EvalError::NoOverload),
     };
     let length = text.chars().count() as i64;
-    let from = from.unwrap_or(if part.is_empty() { length } else { (length - 1).max(0) });
-    if part.is_empty() {
+    let from = from.unwrap_or(if substr.is_empty() { length } else { (length - 1).max(0) });
+
+    if substr.is_empty() {
         return Ok(Val::Int(from));
     }
     if from < 0 {
@@ -103,53 +106,55 @@ fn last_index_of<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     if from >= length {
         return Ok(Val::Int(-1));
     }
+
     // The last match may begin at `from`, so the text up to its end is searched.
-    let end = position(text, from).map_or(text.len(), |start| {
-        let mut end = (start + part.len()).min(text.len());
-        while !text.is_char_boundary(end) {
-            end -= 1;
-        }
-        end
-    });
-    let found = text[..end].rfind(part.as_str());
-    Ok(Val::Int(found.map_or(-1, |at| text[..at].chars().count() as i64)))
+    let end =
+        byte_offset(text, from).map_or(text.len(), |start| text.floor_char_boundary(start + substr.len()));
+    let Some(offset) = text[..end].rfind(substr.as_str()) else { return Ok(Val::Int(-1)) };
+    Ok(Val::Int(text[..offset].chars().count() as i64))
 }
 
 fn replace<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    let (text, old, new, most) = match values {
+    let (text, old, new, limit) = match values {
         [Val::String(text), Val::String(old), Val::String(new)] => (text, old, new, -1),
-        [Val::String(text), Val::String(old), Val::String(new), Val::Int(most)] => (text, old, new, *most),
+        [Val::String(text), Val::String(old), Val::String(new), Val::Int(limit)] => (text, old, new, *limit),
         _ => return Err(EvalError::NoOverload),
     };
-    let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let count = text.matches(old.as_str()).count().min(most);
+    // A negative limit means no limit.
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+
+    // The length is checked before the result is allocated.
+    let count = text.matches(old.as_str()).count().min(limit);
     let length = text.len().saturating_add(count.saturating_mul(new.len()));
     check_length(length)?;
     context.write(length)?;
-    Ok(Val::string(text.replacen(old.as_str(), new, most)))
+
+    Ok(Val::string(text.replacen(old.as_str(), new, limit)))
 }
 
 fn split<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
-    let (text, separator, most) = match values {
+    let (text, separator, limit) = match values {
         [Val::String(text), Val::String(separator)] => (text, separator, -1),
-        [Val::String(text), Val::String(separator), Val::Int(most)] => (text, separator, *most),
+        [Val::String(text), Val::String(separator), Val::Int(limit)] => (text, separator, *limit),
         _ => return Err(EvalError::NoOverload),
     };
-    let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let parts: Vec<&str> = if most == 0 {
+    // A negative limit means no limit.
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+
+    let parts: Vec<&str> = if limit == 0 {
         Vec::new()
     } else if separator.is_empty() {
         // Into characters; the last part has the rest.
         let mut parts = Vec::new();
         let mut rest = text.as_str();
         while let Some(c) = rest.chars().next() {
-            let length = if parts.len() + 1 == most { rest.len() } else { c.len_utf8() };
+            let length = if parts.len() + 1 == limit { rest.len() } else { c.len_utf8() };
             parts.push(&rest[..length]);
             rest = &rest[length..];
         }
         parts
     } else {
-        text.splitn(most, separator.as_str()).collect()
+        text.splitn(limit, separator.as_str()).collect()
     };
     Ok(Val::list(parts.into_iter().map(Val::string).collect()))
 }
@@ -160,12 +165,17 @@ fn substring<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::String(text), Val::Int(start), Val::Int(end)] => (text, *start, Some(*end)),
         _ => return Err(EvalError::NoOverload),
     };
-    if let Some(end) = end.filter(|end| start > *end) {
+    if let Some(end) = end
+        && start > end
+    {
         return Err(EvalError::new(format!("invalid substring range. start: {start}, end: {end}")));
     }
-    let from = position(text, start).ok_or_else(|| out_of_range(start))?;
-    let to = end.map_or(Some(text.len()), |end| position(text, end));
-    let to = to.ok_or_else(|| out_of_range(end.unwrap_or_default()))?;
+
+    let from = byte_offset(text, start).ok_or_else(|| out_of_range(start))?;
+    let to = match end {
+        Some(end) => byte_offset(text, end).ok_or_else(|| out_of_range(end))?,
+        None => text.len(),
+    };
     Ok(Val::string(&text[from..to]))
 }
 
@@ -175,9 +185,10 @@ fn join<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::List(list), Val::String(separator)] => (list, separator.as_str()),
         _ => return Err(EvalError::NoOverload),
     };
+
     let mut joined = String::new();
-    for (at, item) in list.iter().enumerate() {
-        if at > 0 {
+    for (index, item) in list.iter().enumerate() {
+        if index > 0 {
             joined += separator;
         }
         match item? {

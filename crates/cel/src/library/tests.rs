@@ -5,8 +5,8 @@ use crate::{Environment, Val};
 #[track_caller]
 fn evaluate(text: &str) -> Result<String, String> {
     let program = Environment::kubernetes().compile(text).map_err(|error| error.to_string())?;
-    let none: [(&str, Val<'_>); 0] = [];
-    let result = program.evaluate(&none, &mut 1_000_000).map_err(|error| error.to_string());
+    let no_variables: [(&str, Val<'_>); 0] = [];
+    let result = program.evaluate(&no_variables, &mut 1_000_000).map_err(|error| error.to_string());
     result.map(|value| value.to_string())
 }
 
@@ -77,6 +77,7 @@ fn results_and_errors_are_those_of_kubernetes() {
             (found, _) => panic!("{text}: {found:?}"),
         }
     }
+
     let constant = |text: &str| crate::Environment::kubernetes().compile(text).unwrap().constant_error();
     assert_eq!(
         constant("uint(int('-1'))").unwrap(),
@@ -105,6 +106,7 @@ fn wrong_literals_are_found_before_the_evaluation() {
 fn hostile_expressions_are_stopped() {
     let nested =
         |count: usize, open: &str, close: &str| format!("{}1{}", open.repeat(count), close.repeat(count));
+
     assert!(evaluate(&nested(10_000, "(", ")")).unwrap_err().contains("recursion limit exceeded"));
     assert!(
         evaluate(&format!("1{}", " + 1".repeat(10_000)))
@@ -113,14 +115,17 @@ fn hostile_expressions_are_stopped() {
     );
     assert_eq!(evaluate(&format!("true{}", " && true".repeat(10_000))).unwrap(), "true");
     assert!(evaluate(&"a".repeat(100_001)).unwrap_err().contains("code point size exceeds limit"));
+
     let list = "[1, 2, 3, 4, 5, 6, 7, 8, 9, 10]";
     let loops = format!(
         "{list}.all(a, {list}.all(b, {list}.all(c, {list}.all(d, {list}.all(e, a + b + c + d + e > 0)))))"
     );
     assert!(evaluate(&loops).unwrap_err().contains("cost limit exceeded"));
+
     // Each step evaluates the one before twice.
     let chain = format!("optional.of(1){}.value() == 1", ".optMap(x, x)".repeat(200));
     assert!(evaluate(&chain).unwrap_err().contains("cost limit exceeded"));
+
     let long = "'0123456789'.replace('', '0123456789')".to_owned() + &".replace('', '0123456789')".repeat(9);
     assert!(evaluate(&format!("{long} == ''")).unwrap_err().contains("the result is too long"));
 }
@@ -144,6 +149,7 @@ fn values_that_grow_in_each_step_are_stopped() {
         let is_stopped = result.as_ref().is_err_and(|error| error.contains("limit exceeded") || error.contains("type"));
         assert!(is_stopped || result.as_deref() == Ok("false"), "{text}: {result:?}");
     }
+
     // Errors quote the beginning of large values.
     let join = steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([dyn('a'), x]).join()) == []");
     let error = evaluate(&join).unwrap_err();
@@ -156,14 +162,17 @@ fn values_and_types_that_are_nested_too_deeply_are_rejected() {
     let deep = format!(".map(x, dyn({}x{}))", "[".repeat(100), "]".repeat(100));
     assert_eq!(evaluate(&wrapped(9, &deep)).unwrap(), "true");
     assert!(evaluate(&wrapped(200, &deep)).unwrap_err().contains("more than 1000 levels"));
+
     for step in [".map(x, {x: x})", ".map(x, [[[[[[[[[[x]]]]]]]]]])"] {
         assert!(
             evaluate(&wrapped(200, step)).unwrap_err().contains("the type of the expression is too large")
         );
     }
+
     // The parts of these types are known only later. The check ends, whatever it finds.
-    let late = (0..60)
-        .fold("1".to_owned(), |inner, at| format!("[[]].map(x{at}, [{{x{at}: x{at}}}, {{[]: {inner}}}])"));
+    let late = (0..60).fold("1".to_owned(), |inner, level| {
+        format!("[[]].map(x{level}, [{{x{level}: x{level}}}, {{[]: {inner}}}])")
+    });
     let _ = evaluate(&late);
 }
 
@@ -173,9 +182,9 @@ fn patterns_that_are_built_in_a_loop_are_cheap() {
 }
 
 fn spent(text: &str) -> u64 {
-    let none: [(&str, Val<'_>); 0] = [];
+    let no_variables: [(&str, Val<'_>); 0] = [];
     let mut budget = 1_000_000;
-    Environment::kubernetes().compile(text).unwrap().evaluate(&none, &mut budget).unwrap();
+    Environment::kubernetes().compile(text).unwrap().evaluate(&no_variables, &mut budget).unwrap();
     1_000_000 - budget
 }
 

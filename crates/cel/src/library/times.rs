@@ -45,10 +45,18 @@ pub(super) fn declarations() -> Vec<Declaration> {
         }),
     ];
     let durations: [Declaration; 4] = [
-        ("duration_to_hours", "duration.getHours(): int", |_, values| whole(values, 3_600_000_000_000)),
-        ("duration_to_minutes", "duration.getMinutes(): int", |_, values| whole(values, 60_000_000_000)),
-        ("duration_to_seconds", "duration.getSeconds(): int", |_, values| whole(values, 1_000_000_000)),
-        ("duration_to_milliseconds", "duration.getMilliseconds(): int", |_, values| whole(values, 1_000_000)),
+        ("duration_to_hours", "duration.getHours(): int", |_, values| {
+            duration_in_units(values, 3_600_000_000_000)
+        }),
+        ("duration_to_minutes", "duration.getMinutes(): int", |_, values| {
+            duration_in_units(values, 60_000_000_000)
+        }),
+        ("duration_to_seconds", "duration.getSeconds(): int", |_, values| {
+            duration_in_units(values, 1_000_000_000)
+        }),
+        ("duration_to_milliseconds", "duration.getMilliseconds(): int", |_, values| {
+            duration_in_units(values, 1_000_000)
+        }),
     ];
     parts.into_iter().flatten().chain(durations).collect()
 }
@@ -62,7 +70,7 @@ fn part<'a>(values: &[Val<'a>], read: fn(DateTime) -> i64) -> Evaluated<'a> {
     Ok(Val::Int(read(time.in_zone(zone)?)))
 }
 
-fn whole<'a>(values: &[Val<'a>], unit: i64) -> Evaluated<'a> {
+fn duration_in_units<'a>(values: &[Val<'a>], unit: i64) -> Evaluated<'a> {
     match values {
         [Val::Duration(nanos)] => Ok(Val::Int(nanos / unit)),
         _ => Err(EvalError::NoOverload),

@@ -19,17 +19,19 @@ pub(super) fn declarations() -> Vec<Declaration> {
             _ => Err(EvalError::NoOverload),
         }),
         ("url_get_scheme", "URL.getScheme(): string", |context, values| {
-            part(context, values, |url| &url.scheme)
+            url_part(context, values, |url| &url.scheme)
         }),
-        ("url_get_host", "URL.getHost(): string", |context, values| part(context, values, |url| &url.host)),
+        ("url_get_host", "URL.getHost(): string", |context, values| {
+            url_part(context, values, |url| &url.host)
+        }),
         ("url_get_hostname", "URL.getHostname(): string", |context, values| {
-            part(context, values, |url| split_host(&url.host).0)
+            url_part(context, values, |url| split_host_port(&url.host).0)
         }),
         ("url_get_port", "URL.getPort(): string", |context, values| {
-            part(context, values, |url| split_host(&url.host).1)
+            url_part(context, values, |url| split_host_port(&url.host).1)
         }),
         ("url_get_escaped_path", "URL.getEscapedPath(): string", |context, values| {
-            part(context, values, |url| &url.path)
+            url_part(context, values, |url| &url.path)
         }),
         ("url_get_query", "URL.getQuery(): map(string, list(string))", query),
     ]
@@ -37,13 +39,14 @@ pub(super) fn declarations() -> Vec<Declaration> {
 
 fn to_url<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::String(text)] = values else { return Err(EvalError::NoOverload) };
+
     // Only the second parser separates a fragment.
     let url = Url::parse_request_uri(text).and_then(|_| Url::parse(text));
     let mut url = url
         .map_err(|error| EvalError::new(format!("URL parse error during conversion from string: {error}")))?;
     url.path = escaped(&url.path, b"$&+,/:;=@");
 
-    let printed = print(&url, text);
+    let printed = url_to_string(&url, text);
     context.write(printed.len())?;
     Ok(Val::extension(Extension::Url(url, printed)))
 }
@@ -51,15 +54,16 @@ fn to_url<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
 /// Usual form of a URL that was parsed from `text`.
 ///
 /// Upstream: url.URL.String
-fn print(url: &Url, text: &str) -> String {
+fn url_to_string(url: &Url, text: &str) -> String {
     let mut printed = if url.scheme.is_empty() { String::new() } else { format!("{}:", url.scheme) };
     let keeps_slashes =
         !url.scheme.is_empty() && !url.path.is_empty() && text[printed.len()..].starts_with("//");
     if keeps_slashes || url.user.is_some() || !url.host.is_empty() {
         printed += "//";
     }
+
     if let Some(user) = &url.user {
-        let parts: Vec<String> = user.splitn(2, ':').map(|part| escaped_again(part, b"$&+,;=")).collect();
+        let parts: Vec<String> = user.splitn(2, ':').map(|part| reescape(part, b"$&+,;=")).collect();
         printed += &format!("{}@", parts.join(":"));
     }
     printed += &format!("{}{}{}", url.opaque, url.host, url.path);
@@ -73,10 +77,10 @@ fn print(url: &Url, text: &str) -> String {
     printed
 }
 
-fn part<'a>(context: &Context<'_>, values: &[Val<'a>], read: fn(&Url) -> &str) -> Evaluated<'a> {
+fn url_part<'a>(context: &Context<'_>, values: &[Val<'a>], read: fn(&Url) -> &str) -> Evaluated<'a> {
     match values {
         [Val::Extension(value)] if let Extension::Url(url, _) = &**value => {
-            // The cost is 1, because Go copies nothing. The search for a port reads the host.
+            // The call costs only 1, because Go copies nothing. The search for a port reads the host.
             let part = read(url);
             context.write(part.len().max(url.host.len()))?;
             Ok(Val::string(part))
@@ -92,10 +96,10 @@ fn escaped(text: &str, allowed: &[u8]) -> String {
     if text.bytes().all(|byte| is_plain(byte, allowed) || b"!'()*[]%".contains(&byte)) {
         return text.to_owned();
     }
-    escaped_again(text, allowed)
+    reescape(text, allowed)
 }
 
-fn escaped_again(text: &str, allowed: &[u8]) -> String {
+fn reescape(text: &str, allowed: &[u8]) -> String {
     let mut escaped = String::with_capacity(text.len());
     // The text was checked when the URL was parsed.
     for byte in unescape(text).unwrap_or_default() {
@@ -115,12 +119,14 @@ fn is_plain(byte: u8, allowed: &[u8]) -> bool {
 /// Name or address without brackets, and port.
 ///
 /// Upstream: url.splitHostPort
-fn split_host(host: &str) -> (&str, &str) {
+fn split_host_port(host: &str) -> (&str, &str) {
     let (name, port) = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (name, port),
         _ => (host, ""),
     };
-    (name.strip_prefix('[').and_then(|address| address.strip_suffix(']')).unwrap_or(name), port)
+
+    let address = name.strip_prefix('[').and_then(|address| address.strip_suffix(']'));
+    (address.unwrap_or(name), port)
 }
 
 fn query<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
@@ -128,6 +134,7 @@ fn query<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::Extension(value)] if let Extension::Url(url, _) = &**value => url,
         _ => return Err(EvalError::NoOverload),
     };
+
     context.write(url.query.len())?;
     if url.query.split('&').count() > QUERY_PARAMETERS_MAX {
         return Ok(Val::map([]));
@@ -136,12 +143,16 @@ fn query<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let mut entries: BTreeMap<Key, Vec<Val<'a>>> = BTreeMap::new();
     for pair in url.query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')) {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let text =
-            |part: &str| Some(String::from_utf8_lossy(&unescape(&part.replace('+', " ")).ok()?).into_owned());
-        if let (Some(key), Some(value)) = (text(key), text(value)) {
+        if let (Some(key), Some(value)) = (query_unescape(key), query_unescape(value)) {
             entries.entry(Key::String(key.into())).or_default().push(Val::string(value));
         }
     }
+
     let entries = entries.into_iter().map(|(key, values)| (key, Val::list(values))).collect();
     Ok(Val::Map(Map::new(entries)))
+}
+
+fn query_unescape(text: &str) -> Option<String> {
+    let bytes = unescape(&text.replace('+', " ")).ok()?;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
 }

@@ -14,6 +14,7 @@ impl Parser<'_> {
             let token = self.tokens.take()?;
             type_name += &self.tokens.text(token);
         }
+
         let brace = self.tokens.take()?;
         let close = TokenSet::of(&[Kind::Comma, Kind::RightBrace]);
         self.tokens.expect_one_of(11, FIELD | close)?;
@@ -23,6 +24,7 @@ impl Parser<'_> {
             Vec::new()
         };
         self.close(12, Kind::RightBrace)?;
+
         let height = fields.iter().map(|field| self.height(field.value)).max().unwrap_or_default();
         let kind = ExprKind::Object { type_name: type_name.into(), fields };
         let id = self.ast.add(kind, Position(brace.start));
@@ -41,12 +43,14 @@ impl Parser<'_> {
                 parser.check_optional(question);
                 Ok(name.map(|(name, _)| (name, question.is_some())))
             })?;
+
             let colon = self.tokens.expect(14, Kind::Colon, EXPRESSION)?;
             let follow = TokenSet::of(&[Kind::Comma]) | END;
             let value = self.rule(Rule::Expression, follow, Self::expression)?;
             if let Some((name, optional)) = name {
                 fields.push(Field { name, value, optional, position: Position(colon.start) });
             }
+
             if self.tokens.peek(0)? != Kind::Comma || !FIELD.has(self.tokens.peek(1)?) {
                 return Ok(fields);
             }
@@ -73,6 +77,7 @@ impl Parser<'_> {
             Vec::new()
         };
         self.close(17, Kind::RightBracket)?;
+
         let height = elements.iter().map(|element| self.height(element.value)).max().unwrap_or_default();
         let id = self.ast.add(ExprKind::List(elements), Position(bracket.start));
         self.set_height(id, height);
@@ -89,6 +94,7 @@ impl Parser<'_> {
             Vec::new()
         };
         self.close(19, Kind::RightBrace)?;
+
         let heights = entries.iter().map(|entry| self.height(entry.key).max(self.height(entry.value)));
         let height = heights.max().unwrap_or_default();
         let id = self.ast.add(ExprKind::Map(entries), Position(brace.start));
@@ -104,6 +110,7 @@ impl Parser<'_> {
             let follow = TokenSet::of(&[Kind::Comma]) | END;
             let value = self.rule(Rule::Expression, follow, Self::expression)?;
             entries.push(Entry { key: key.value, value, optional: key.optional });
+
             if self.tokens.peek(0)? != Kind::Comma || !OPTIONAL_EXPRESSION.has(self.tokens.peek(1)?) {
                 return Ok(entries);
             }
@@ -124,17 +131,20 @@ impl Parser<'_> {
     }
 
     /// Comma that may stand after the last element, and the closing bracket.
-    fn close(&mut self, place: u8, kind: Kind) -> Parsed<()> {
-        self.tokens.expect_one_of(place, TokenSet::of(&[Kind::Comma, kind]))?;
+    fn close(&mut self, state: u8, kind: Kind) -> Parsed<()> {
+        self.tokens.expect_one_of(state, TokenSet::of(&[Kind::Comma, kind]))?;
         if self.tokens.peek(0)? == Kind::Comma {
             self.tokens.take()?;
         }
-        self.tokens.expect(place + 100, kind, END)?;
+        // The offset gives this token a state of its own.
+        self.tokens.expect(state + 100, kind, END)?;
         Ok(())
     }
 
     fn check_optional(&mut self, question: Option<Token>) {
-        if let Some(question) = question.filter(|_| !self.options.optional_syntax) {
+        if let Some(question) = question
+            && !self.options.optional_syntax
+        {
             self.problem(Position(question.start), "unsupported syntax '?'");
         }
     }

@@ -6,7 +6,7 @@ use super::token::{Kind, Token};
 #[derive(Debug)]
 pub(super) struct Lexer {
     text: Vec<char>,
-    at: usize,
+    index: usize,
 }
 
 /// Text that no token begins with: its first code point, and the one that fits nothing.
@@ -18,7 +18,7 @@ pub(super) struct Unrecognized {
 
 impl Lexer {
     pub(super) fn new(text: &str) -> Lexer {
-        Lexer { text: text.chars().collect(), at: 0 }
+        Lexer { text: text.chars().collect(), index: 0 }
     }
 
     pub(super) fn text(&self, start: u32, end: u32) -> String {
@@ -28,28 +28,29 @@ impl Lexer {
     /// Next token. After the last one this returns [`Kind::End`] forever.
     pub(super) fn next(&mut self) -> Result<Token, Unrecognized> {
         self.skip_space_and_comments();
-        let start = self.at;
+        let start = self.index;
         if start == self.text.len() {
             return Ok(Token { kind: Kind::End, start: start as u32, end: start as u32 });
         }
+
         match self.scan(start) {
             Ok((kind, end)) => {
-                self.at = end;
+                self.index = end;
                 Ok(Token { kind, start: start as u32, end: end as u32 })
             }
             Err(failed) => {
-                self.at = (failed + 1).min(self.text.len());
-                Err(Unrecognized { start: start as u32, text: self.text[start..self.at].iter().collect() })
+                self.index = (failed + 1).min(self.text.len());
+                Err(Unrecognized { start: start as u32, text: self.text[start..self.index].iter().collect() })
             }
         }
     }
 
     fn skip_space_and_comments(&mut self) {
         loop {
-            match self.char(self.at) {
-                Some('\t' | ' ' | '\r' | '\n' | '\u{c}') => self.at += 1,
-                Some('/') if self.char(self.at + 1) == Some('/') => {
-                    self.at = self.end_of(self.at, |c| c != '\n');
+            match self.char(self.index) {
+                Some('\t' | ' ' | '\r' | '\n' | '\u{c}') => self.index += 1,
+                Some('/') if self.char(self.index + 1) == Some('/') => {
+                    self.index = self.end_of(self.index, |c| c != '\n');
                 }
                 _ => return,
             }
@@ -59,33 +60,34 @@ impl Lexer {
     /// Longest token at `start` and its end, or the index of the first character that fits no token.
     fn scan(&self, start: usize) -> Result<(Kind, usize), usize> {
         let next = self.char(start + 1);
-        let one = |kind| Ok((kind, start + 1));
+        let single = |kind| Ok((kind, start + 1));
         let with_equals =
             |alone, both| if next == Some('=') { Ok((both, start + 2)) } else { Ok((alone, start + 1)) };
-        let twice = |c, kind| if next == Some(c) { Ok((kind, start + 2)) } else { Err(start + 1) };
+        let doubled = |c, kind| if next == Some(c) { Ok((kind, start + 2)) } else { Err(start + 1) };
+
         match self.text[start] {
-            '=' => twice('=', Kind::Equals),
-            '&' => twice('&', Kind::And),
-            '|' => twice('|', Kind::Or),
+            '=' => doubled('=', Kind::Equals),
+            '&' => doubled('&', Kind::And),
+            '|' => doubled('|', Kind::Or),
             '!' => with_equals(Kind::Not, Kind::NotEquals),
             '<' => with_equals(Kind::Less, Kind::LessEquals),
             '>' => with_equals(Kind::Greater, Kind::GreaterEquals),
-            '[' => one(Kind::LeftBracket),
-            ']' => one(Kind::RightBracket),
-            '{' => one(Kind::LeftBrace),
-            '}' => one(Kind::RightBrace),
-            '(' => one(Kind::LeftParenthesis),
-            ')' => one(Kind::RightParenthesis),
+            '[' => single(Kind::LeftBracket),
+            ']' => single(Kind::RightBracket),
+            '{' => single(Kind::LeftBrace),
+            '}' => single(Kind::RightBrace),
+            '(' => single(Kind::LeftParenthesis),
+            ')' => single(Kind::RightParenthesis),
             '.' if next.is_some_and(|c| c.is_ascii_digit()) => Ok((Kind::Float, self.fraction(start))),
-            '.' => one(Kind::Dot),
-            ',' => one(Kind::Comma),
-            '-' => one(Kind::Minus),
-            '?' => one(Kind::Question),
-            ':' => one(Kind::Colon),
-            '+' => one(Kind::Plus),
-            '*' => one(Kind::Star),
-            '/' => one(Kind::Slash),
-            '%' => one(Kind::Percent),
+            '.' => single(Kind::Dot),
+            ',' => single(Kind::Comma),
+            '-' => single(Kind::Minus),
+            '?' => single(Kind::Question),
+            ':' => single(Kind::Colon),
+            '+' => single(Kind::Plus),
+            '*' => single(Kind::Star),
+            '/' => single(Kind::Slash),
+            '%' => single(Kind::Percent),
             '"' | '\'' => Ok((Kind::String, self.string(start, false)?)),
             '`' => self.escaped_identifier(start),
             '0'..='9' => Ok(self.number(start)),
@@ -96,8 +98,8 @@ impl Lexer {
         }
     }
 
-    fn char(&self, at: usize) -> Option<char> {
-        self.text.get(at).copied()
+    fn char(&self, index: usize) -> Option<char> {
+        self.text.get(index).copied()
     }
 
     /// Index of the first character from `from` that is not `allowed`.
@@ -114,9 +116,11 @@ impl Lexer {
         } else {
             self.end_of(start, |c| c.is_ascii_digit())
         };
+
         if matches!(self.char(end), Some('u' | 'U')) {
             return (Kind::Uint, end + 1);
         }
+
         let is_fraction =
             self.char(end) == Some('.') && self.char(end + 1).is_some_and(|c| c.is_ascii_digit());
         let float_end = if is_fraction { self.fraction(end) } else { self.exponent(end) };
@@ -128,13 +132,15 @@ impl Lexer {
         self.exponent(self.end_of(dot + 1, |c| c.is_ascii_digit()))
     }
 
-    fn exponent(&self, at: usize) -> usize {
-        if !matches!(self.char(at), Some('e' | 'E')) {
-            return at;
+    fn exponent(&self, index: usize) -> usize {
+        if !matches!(self.char(index), Some('e' | 'E')) {
+            return index;
         }
-        let digits = at + 1 + usize::from(matches!(self.char(at + 1), Some('+' | '-')));
+
+        let has_sign = matches!(self.char(index + 1), Some('+' | '-'));
+        let digits = index + 1 + usize::from(has_sign);
         let end = self.end_of(digits.min(self.text.len()), |c| c.is_ascii_digit());
-        if end > digits { end } else { at }
+        if end > digits { end } else { index }
     }
 
     fn word(&self, start: usize) -> (Kind, usize) {
@@ -158,6 +164,7 @@ impl Lexer {
         if quote == start || !matches!(self.char(quote), Some('"' | '\'')) {
             return None;
         }
+
         let end = self.string(quote, is_raw).ok()?;
         Some((if is_bytes { Kind::Bytes } else { Kind::String }, end))
     }
@@ -165,51 +172,54 @@ impl Lexer {
     /// End of the string whose first quote is at `start`.
     fn string(&self, start: usize, raw: bool) -> Result<usize, usize> {
         let quote = self.text[start];
-        let is_triple = |at: usize| (0..3).all(|more| self.char(at + more) == Some(quote));
+        let is_triple = |index: usize| (0..3).all(|offset| self.char(index + offset) == Some(quote));
         if is_triple(start) {
             // If the end of the long string is missing, its first two quotes are an empty string.
-            let mut at = start + 3;
-            while at < self.text.len() {
-                if is_triple(at) {
-                    return Ok(at + 3);
+            let mut index = start + 3;
+            while index < self.text.len() {
+                if is_triple(index) {
+                    return Ok(index + 3);
                 }
-                at = match self.text[at] {
-                    '\\' if !raw => match self.escape(at) {
+                index = match self.text[index] {
+                    '\\' if !raw => match self.escape(index) {
                         Ok(next) => next,
                         Err(_) => break,
                     },
-                    _ => at + 1,
+                    _ => index + 1,
                 };
             }
             return Ok(start + 2);
         }
-        let mut at = start + 1;
+
+        let mut index = start + 1;
         loop {
-            at = match self.char(at) {
-                Some(c) if c == quote => return Ok(at + 1),
-                None | Some('\n' | '\r') => return Err(at),
-                Some('\\') if !raw => self.escape(at)?,
-                Some(_) => at + 1,
+            index = match self.char(index) {
+                Some(c) if c == quote => return Ok(index + 1),
+                None | Some('\n' | '\r') => return Err(index),
+                Some('\\') if !raw => self.escape(index)?,
+                Some(_) => index + 1,
             };
         }
     }
 
-    /// End of the escape sequence at `at`.
-    fn escape(&self, at: usize) -> Result<usize, usize> {
+    /// End of the escape sequence at `index`.
+    fn escape(&self, index: usize) -> Result<usize, usize> {
         let digits = |count: usize, radix: u32| {
-            (at + 2..at + 2 + count)
-                .try_for_each(|digit| {
-                    if self.char(digit).is_some_and(|c| c.is_digit(radix)) { Ok(()) } else { Err(digit) }
-                })
-                .map(|()| at + 2 + count)
+            let end = index + 2 + count;
+            let is_digit = |digit: usize| self.char(digit).is_some_and(|c| c.is_digit(radix));
+            match (index + 2..end).find(|digit| !is_digit(*digit)) {
+                Some(invalid) => Err(invalid),
+                None => Ok(end),
+            }
         };
-        match self.char(at + 1) {
-            Some('a' | 'b' | 'f' | 'n' | 'r' | 't' | 'v' | '"' | '\'' | '\\' | '?' | '`') => Ok(at + 2),
+
+        match self.char(index + 1) {
+            Some('a' | 'b' | 'f' | 'n' | 'r' | 't' | 'v' | '"' | '\'' | '\\' | '?' | '`') => Ok(index + 2),
             Some('x' | 'X') => digits(2, 16),
             Some('u') => digits(4, 16),
             Some('U') => digits(8, 16),
             Some('0'..='3') => digits(2, 8),
-            _ => Err(at + 1),
+            _ => Err(index + 1),
         }
     }
 
@@ -242,15 +252,15 @@ mod tests {
 
     #[test]
     fn the_longest_token_wins() {
-        let of = |kind, text: &str| Ok((kind, text.to_owned()));
-        assert_eq!(tokens("1.5e3u"), [of(Kind::Float, "1.5e3"), of(Kind::Identifier, "u")]);
-        assert_eq!(tokens("1e"), [of(Kind::Int, "1"), of(Kind::Identifier, "e")]);
-        assert_eq!(tokens("0xfU // rest"), [of(Kind::Uint, "0xfU")]);
-        assert_eq!(tokens("0x"), [of(Kind::Int, "0"), of(Kind::Identifier, "x")]);
-        assert_eq!(tokens(r#"""" a"b """"#), [of(Kind::String, r#"""" a"b """"#)]);
-        assert_eq!(tokens(r#"br'\'"#), [of(Kind::Bytes, r#"br'\'"#)]);
-        assert_eq!(tokens("`a.b/c`"), [of(Kind::EscapedIdentifier, "`a.b/c`")]);
-        assert_eq!(tokens("in inner"), [of(Kind::In, "in"), of(Kind::Identifier, "inner")]);
+        let token = |kind, text: &str| Ok((kind, text.to_owned()));
+        assert_eq!(tokens("1.5e3u"), [token(Kind::Float, "1.5e3"), token(Kind::Identifier, "u")]);
+        assert_eq!(tokens("1e"), [token(Kind::Int, "1"), token(Kind::Identifier, "e")]);
+        assert_eq!(tokens("0xfU // rest"), [token(Kind::Uint, "0xfU")]);
+        assert_eq!(tokens("0x"), [token(Kind::Int, "0"), token(Kind::Identifier, "x")]);
+        assert_eq!(tokens(r#"""" a"b """"#), [token(Kind::String, r#"""" a"b """"#)]);
+        assert_eq!(tokens(r#"br'\'"#), [token(Kind::Bytes, r#"br'\'"#)]);
+        assert_eq!(tokens("`a.b/c`"), [token(Kind::EscapedIdentifier, "`a.b/c`")]);
+        assert_eq!(tokens("in inner"), [token(Kind::In, "in"), token(Kind::Identifier, "inner")]);
     }
 
     #[test]

@@ -11,14 +11,13 @@ pub(super) fn parse(kind: Kind, text: &str, is_negative: bool) -> Result<Literal
         Kind::True => Ok(Literal::Bool(true)),
         Kind::False => Ok(Literal::Bool(false)),
         Kind::Int => {
-            let (digits, radix) = text.strip_prefix("0x").map_or((text, 10), |digits| (digits, 16));
+            let (digits, radix) = split_radix(text);
             i64::from_str_radix(&format!("{sign}{digits}"), radix)
                 .map(Literal::Int)
                 .map_err(|_| "invalid int literal")
         }
         Kind::Uint => {
-            let text = text.trim_end_matches(['u', 'U']);
-            let (digits, radix) = text.strip_prefix("0x").map_or((text, 10), |digits| (digits, 16));
+            let (digits, radix) = split_radix(text.trim_end_matches(['u', 'U']));
             u64::from_str_radix(digits, radix).map(Literal::Uint).map_err(|_| "invalid uint literal")
         }
         Kind::Float => match format!("{sign}{text}").parse::<f64>() {
@@ -34,18 +33,27 @@ pub(super) fn parse(kind: Kind, text: &str, is_negative: bool) -> Result<Literal
     }
 }
 
+/// Digits of an integer without the prefix `0x`, and their radix.
+fn split_radix(text: &str) -> (&str, u32) {
+    match text.strip_prefix("0x") {
+        Some(digits) => (digits, 16),
+        None => (text, 10),
+    }
+}
+
 const INVALID: &str = "unable to unescape string";
 
 /// Content of a string literal. Line ends become `\n`.
 fn unquote(text: &str, is_bytes: bool) -> Result<Vec<u8>, &'static str> {
     let is_raw = text.starts_with(['r', 'R']);
     let text = text.trim_start_matches(['r', 'R']).replace("\r\n", "\n").replace('\r', "\n");
-    let is_long = text.len() >= 6 && (text.starts_with("'''") || text.starts_with("\"\"\""));
-    let quotes = if is_long { 3 } else { 1 };
+    let is_triple_quoted = text.len() >= 6 && (text.starts_with("'''") || text.starts_with("\"\"\""));
+    let quotes = if is_triple_quoted { 3 } else { 1 };
     let content = text.get(quotes..text.len() - quotes).ok_or(INVALID)?;
     if is_raw || !content.contains('\\') {
         return Ok(content.as_bytes().to_vec());
     }
+
     let mut bytes = Vec::with_capacity(content.len());
     let mut chars = content.chars();
     while let Some(c) = chars.next() {
@@ -53,6 +61,7 @@ fn unquote(text: &str, is_bytes: bool) -> Result<Vec<u8>, &'static str> {
             bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
             continue;
         }
+
         let (code, is_byte) = escape(&mut chars, is_bytes)?;
         if is_byte {
             bytes.push(code as u8);
@@ -103,6 +112,7 @@ mod tests {
             Ok(other) => panic!("{other:?}"),
             Err(message) => Err(message),
         };
+
         assert_eq!(string(r#""\xC3\u263A\303\n\`""#), Ok("\u{c3}\u{263a}\u{c3}\n`".to_owned()));
         assert_eq!(string(r"r'\n'"), Ok(r"\n".to_owned()));
         assert_eq!(string("'''a'\r\nb'''"), Ok("a'\nb".to_owned()));

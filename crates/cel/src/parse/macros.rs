@@ -34,42 +34,44 @@ impl Macros {
         if target.iter().chain(arguments).any(|id| *id == ExprId::default()) {
             return None;
         }
-        let mut make = ExprBuilder { ast, position };
+
+        let mut builder = ExprBuilder { ast, position };
         Some(match (name, target, arguments) {
-            ("has", None, [field]) => make.has(*field),
-            ("all" | "exists" | "exists_one" | "existsOne", Some(range), [variable, test]) => {
-                make.quantifier(name, range, &[*variable], *test)
+            ("has", None, [field]) => builder.make_has(*field),
+            ("all" | "exists" | "exists_one" | "existsOne", Some(range), [variable, predicate]) => {
+                builder.make_quantifier(name, range, &[*variable], *predicate)
             }
-            ("all" | "exists" | "exists_one" | "existsOne", Some(range), [first, second, test])
+            ("all" | "exists" | "exists_one" | "existsOne", Some(range), [first, second, predicate])
                 if self.two_variables =>
             {
-                make.quantifier(name, range, &[*first, *second], *test)
+                builder.make_quantifier(name, range, &[*first, *second], *predicate)
             }
-            ("map", Some(range), [variable, transform]) => make.map(range, *variable, None, *transform),
+            ("map", Some(range), [variable, transform]) => {
+                builder.make_map(range, *variable, None, *transform)
+            }
             ("map", Some(range), [variable, filter, transform]) => {
-                make.map(range, *variable, Some(*filter), *transform)
+                builder.make_map(range, *variable, Some(*filter), *transform)
             }
             ("filter", Some(range), [variable, filter]) => {
-                make.map(range, *variable, Some(*filter), *variable)
+                builder.make_map(range, *variable, Some(*filter), *variable)
             }
-            ("optMap", Some(target), [variable, transform]) if self.optionals => {
-                make.if_present(name, target, *variable, *transform)
-            }
-            ("optFlatMap", Some(target), [variable, transform]) if self.optionals => {
-                make.if_present(name, target, *variable, *transform)
+            ("optMap" | "optFlatMap", Some(target), [variable, transform]) if self.optionals => {
+                builder.make_opt_map(name, target, *variable, *transform)
             }
             (
                 "transformList" | "transformMap" | "transformMapEntry",
                 Some(range),
                 [first, second, rest @ ..],
             ) if self.two_variables && matches!(rest.len(), 1 | 2) => {
-                make.transform(name, range, [*first, *second], rest)
+                builder.make_transform(name, range, [*first, *second], rest)
             }
-            ("sortBy", Some(list), [variable, key]) if self.lists => make.sort_by(list, *variable, *key),
+            ("sortBy", Some(list), [variable, key]) if self.lists => {
+                builder.make_sort_by(list, *variable, *key)
+            }
             ("bind", Some(target), [variable, value, body])
-                if self.bindings && ast_name(make.ast, target).is_some_and(|name| name == "cel") =>
+                if self.bindings && extract_ident(builder.ast, target).is_some_and(|name| name == "cel") =>
             {
-                make.bind_macro(*variable, *value, *body)
+                builder.make_bind(*variable, *value, *body)
             }
             _ => return None,
         })
@@ -91,12 +93,12 @@ impl ExprBuilder<'_> {
         self.add(ExprKind::Literal(literal))
     }
 
-    fn name(&mut self, name: &str) -> ExprId {
+    fn ident(&mut self, name: &str) -> ExprId {
         self.add(ExprKind::Ident(name.into()))
     }
 
     fn accumulator(&mut self) -> ExprId {
-        self.name(ACCUMULATOR)
+        self.ident(ACCUMULATOR)
     }
 
     fn call(&mut self, function: &str, arguments: Vec<ExprId>) -> ExprId {
@@ -112,7 +114,7 @@ impl ExprBuilder<'_> {
         self.add(ExprKind::List(elements.collect()))
     }
 
-    fn has(&mut self, field: ExprId) -> Expansion {
+    fn make_has(&mut self, field: ExprId) -> Expansion {
         match self.ast.kind(field).clone() {
             ExprKind::Select { operand, field, test: false } => {
                 Ok(self.add(ExprKind::Select { operand, field, test: true }))
@@ -125,32 +127,42 @@ impl ExprBuilder<'_> {
     fn variables(
         &self,
         arguments: &[ExprId],
-        not_a_name: &str,
+        error_message: &str,
     ) -> Result<(Str, Option<Str>), (ExprId, String)> {
         let mut names = Vec::with_capacity(2);
         for argument in arguments {
-            let name = ast_name(self.ast, *argument).ok_or_else(|| (*argument, not_a_name.to_owned()))?;
+            let name =
+                extract_ident(self.ast, *argument).ok_or_else(|| (*argument, error_message.to_owned()))?;
             names.push(name.clone());
         }
+
         if names.len() == 2 && names[0] == names[1] {
             return Err((arguments[1], format!("duplicate variable name: {}", names[0])));
         }
-        if let Some(at) = names.iter().position(|name| name == "__result__") {
-            return Err((arguments[at], "iteration variable overwrites accumulator variable".to_owned()));
+        if let Some(index) = names.iter().position(|name| name == "__result__") {
+            return Err((arguments[index], "iteration variable overwrites accumulator variable".to_owned()));
         }
-        let second = (names.len() == 2).then(|| names.remove(1));
+
+        let second = if names.len() == 2 { names.pop() } else { None };
         Ok((names.remove(0), second))
     }
 
-    fn quantifier(&mut self, name: &str, range: ExprId, variables: &[ExprId], test: ExprId) -> Expansion {
+    fn make_quantifier(
+        &mut self,
+        name: &str,
+        range: ExprId,
+        variables: &[ExprId],
+        predicate: ExprId,
+    ) -> Expansion {
         let (variable, second_variable) = self.variables(variables, "argument must be a simple name")?;
+
         let result = self.accumulator();
         let (initial, condition, step, result) = match name {
             "all" => {
                 let accumulator = self.accumulator();
                 let condition = self.call(operator::NOT_STRICTLY_FALSE, vec![accumulator]);
                 let accumulator = self.accumulator();
-                let step = self.call(operator::AND, vec![accumulator, test]);
+                let step = self.call(operator::AND, vec![accumulator, predicate]);
                 (self.literal(Literal::Bool(true)), condition, step, result)
             }
             "exists" => {
@@ -158,20 +170,21 @@ impl ExprBuilder<'_> {
                 let not = self.call(operator::NOT, vec![accumulator]);
                 let condition = self.call(operator::NOT_STRICTLY_FALSE, vec![not]);
                 let accumulator = self.accumulator();
-                let step = self.call(operator::OR, vec![accumulator, test]);
+                let step = self.call(operator::OR, vec![accumulator, predicate]);
                 (self.literal(Literal::Bool(false)), condition, step, result)
             }
             _ => {
                 let accumulator = self.accumulator();
                 let one = self.literal(Literal::Int(1));
-                let more = self.call(operator::ADD, vec![accumulator, one]);
-                let same = self.accumulator();
-                let step = self.call(operator::CONDITIONAL, vec![test, more, same]);
+                let incremented = self.call(operator::ADD, vec![accumulator, one]);
+                let unchanged = self.accumulator();
+                let step = self.call(operator::CONDITIONAL, vec![predicate, incremented, unchanged]);
                 let one = self.literal(Literal::Int(1));
                 let result = self.call(operator::EQUALS, vec![result, one]);
                 (self.literal(Literal::Int(0)), self.literal(Literal::Bool(true)), step, result)
             }
         };
+
         let accumulator = ACCUMULATOR.into();
         Ok(self.add(ExprKind::Comprehension(Box::new(Comprehension {
             range,
@@ -185,7 +198,7 @@ impl ExprBuilder<'_> {
         }))))
     }
 
-    fn map(
+    fn make_map(
         &mut self,
         range: ExprId,
         variable: ExprId,
@@ -197,11 +210,11 @@ impl ExprBuilder<'_> {
         let item = self.list(&[transform]);
         let accumulator = self.accumulator();
         let step = self.call(operator::ADD, vec![accumulator, item]);
-        Ok(self.collect(range, variables, initial, filter, step))
+        Ok(self.accumulate(range, variables, initial, filter, step))
     }
 
     /// Loop that adds to its accumulator, for elements that pass the filter.
-    fn collect(
+    fn accumulate(
         &mut self,
         range: ExprId,
         (variable, second_variable): (Str, Option<Str>),
@@ -210,9 +223,10 @@ impl ExprBuilder<'_> {
         mut step: ExprId,
     ) -> ExprId {
         if let Some(filter) = filter {
-            let same = self.accumulator();
-            step = self.call(operator::CONDITIONAL, vec![filter, step, same]);
+            let unchanged = self.accumulator();
+            step = self.call(operator::CONDITIONAL, vec![filter, step, unchanged]);
         }
+
         let condition = self.literal(Literal::Bool(true));
         let result = self.accumulator();
         let accumulator = ACCUMULATOR.into();
@@ -228,12 +242,19 @@ impl ExprBuilder<'_> {
         })))
     }
 
-    fn transform(&mut self, name: &str, range: ExprId, variables: [ExprId; 2], rest: &[ExprId]) -> Expansion {
+    fn make_transform(
+        &mut self,
+        name: &str,
+        range: ExprId,
+        variables: [ExprId; 2],
+        rest: &[ExprId],
+    ) -> Expansion {
         let names = self.variables(&variables, "argument must be a simple name")?;
         let (filter, transform) = match rest {
             [filter, transform] => (Some(*filter), *transform),
             _ => (None, rest[0]),
         };
+
         let accumulator = self.accumulator();
         let (initial, step) = if name == "transformList" {
             let item = self.list(&[transform]);
@@ -241,19 +262,20 @@ impl ExprBuilder<'_> {
         } else {
             let mut arguments = vec![accumulator];
             if name == "transformMap" {
-                arguments.push(self.name(&names.0));
+                arguments.push(self.ident(&names.0));
             }
             arguments.push(transform);
             (self.add(ExprKind::Map(Vec::new())), self.call(operator::MAP_INSERT, arguments))
         };
-        Ok(self.collect(range, names, initial, filter, step))
+
+        Ok(self.accumulate(range, names, initial, filter, step))
     }
 
     /// Expression in which `variable` is `value`: a loop over nothing whose accumulator is the variable.
     fn bind(&mut self, variable: Str, value: ExprId, body: ExprId) -> ExprId {
         let range = self.list(&[]);
         let condition = self.literal(Literal::Bool(false));
-        let step = self.name(&variable);
+        let step = self.ident(&variable);
         self.add(ExprKind::Comprehension(Box::new(Comprehension {
             range,
             variable: "#unused".into(),
@@ -266,43 +288,46 @@ impl ExprBuilder<'_> {
         })))
     }
 
-    fn bind_macro(&mut self, variable: ExprId, value: ExprId, body: ExprId) -> Expansion {
-        let name = ast_name(self.ast, variable).cloned();
+    fn make_bind(&mut self, variable: ExprId, value: ExprId, body: ExprId) -> Expansion {
+        let name = extract_ident(self.ast, variable).cloned();
         let name = name
             .ok_or_else(|| (variable, "cel.bind() variable names must be simple identifiers".to_owned()))?;
         Ok(self.bind(name, value, body))
     }
 
-    fn if_present(&mut self, name: &str, target: ExprId, variable: ExprId, transform: ExprId) -> Expansion {
-        let variable = ast_name(self.ast, variable)
+    fn make_opt_map(&mut self, name: &str, target: ExprId, variable: ExprId, transform: ExprId) -> Expansion {
+        let variable = extract_ident(self.ast, variable)
             .cloned()
             .ok_or_else(|| (variable, format!("{name}() variable name must be a simple identifier")))?;
+
         let is_present = self.member_call(target, "hasValue", Vec::new());
         let value = self.member_call(target, "value", Vec::new());
         let mut result = self.bind(variable, value, transform);
         if name == "optMap" {
             result = self.call("optional.of", vec![result]);
         }
+
         let none = self.call("optional.none", Vec::new());
         Ok(self.call(operator::CONDITIONAL, vec![is_present, result, none]))
     }
 
-    fn sort_by(&mut self, list: ExprId, variable: ExprId, key: ExprId) -> Expansion {
+    fn make_sort_by(&mut self, list: ExprId, variable: ExprId, key: ExprId) -> Expansion {
         if matches!(self.ast.kind(list), ExprKind::Literal(_) | ExprKind::Map(_) | ExprKind::Object { .. }) {
             let message =
                 "sortBy can only be applied to a list, identifier, comprehension, call or select expression";
             return Err((list, message.to_owned()));
         }
+
         const INPUT: &str = "@__sortBy_input__";
-        let input = self.name(INPUT);
-        let keys = self.map(input, variable, None, key)?;
-        let input = self.name(INPUT);
+        let input = self.ident(INPUT);
+        let keys = self.make_map(input, variable, None, key)?;
+        let input = self.ident(INPUT);
         let sorted = self.member_call(input, "@sortByAssociatedKeys", vec![keys]);
         Ok(self.bind(INPUT.into(), list, sorted))
     }
 }
 
-fn ast_name(ast: &Ast, id: ExprId) -> Option<&Str> {
+fn extract_ident(ast: &Ast, id: ExprId) -> Option<&Str> {
     match ast.kind(id) {
         ExprKind::Ident(name) => Some(name),
         _ => None,

@@ -63,6 +63,7 @@ pub(crate) fn parse(text: &str, options: &ParseOptions) -> Result<Ast, CompileEr
         let message = format!("expression code point size exceeds limit: size: {length}, limit {limit}");
         return Err(CompileError::new(text, vec![Problem { position: None, message }]));
     }
+
     let tokens = Tokens::new(text, options.limits);
     let mut parser = Parser {
         tokens,
@@ -73,16 +74,18 @@ pub(crate) fn parse(text: &str, options: &ParseOptions) -> Result<Ast, CompileEr
         problems: Vec::new(),
     };
     let outcome = parser.start();
+
     let mut problems = std::mem::take(&mut parser.tokens.problems);
     match outcome {
         Ok(root) => parser.ast.root = root,
-        // The syntax tree is not complete, so only errors of the syntax are known.
+        // The syntax tree is not complete, so only syntax errors are reported.
         Err(_) => parser.problems.clear(),
     }
     if parser.too_deep {
         let message = "max recursion depth exceeded".to_owned();
         parser.problems.push(Problem { position: None, message });
     }
+
     problems.append(&mut parser.problems);
     if problems.is_empty() { Ok(parser.ast) } else { Err(CompileError::new(text, problems)) }
 }
@@ -94,7 +97,7 @@ struct Parser<'a> {
     /// Height of each expression, in operators and selections.
     heights: Vec<u32>,
     too_deep: bool,
-    /// Errors that are not of the syntax.
+    /// Errors other than syntax errors.
     problems: Vec<Problem>,
 }
 
@@ -107,9 +110,9 @@ impl Parser<'_> {
         follow: TokenSet,
         body: impl FnOnce(&mut Self) -> Parsed<T>,
     ) -> Parsed<T> {
-        let place = self.tokens.enter(rule, follow)?;
+        let state = self.tokens.enter(rule, follow)?;
         let result = body(self);
-        self.tokens.leave(rule, place, result)
+        self.tokens.leave(rule, state, result)
     }
 
     fn start(&mut self) -> Parsed {
@@ -118,10 +121,12 @@ impl Parser<'_> {
         match self.tokens.expect(1, Kind::End, end) {
             Err(stop @ Stop::Mismatch(_)) => {
                 // The first rule has no caller, so recovering from its error only reports it.
-                let place = self.tokens.enter(Rule::Part, end)?;
-                self.tokens.leave::<ExprId>(Rule::Part, place, Err(stop))?;
+                let state = self.tokens.enter(Rule::Part, end)?;
+                self.tokens.leave::<ExprId>(Rule::Part, state, Err(stop))?;
             }
-            other => _ = other?,
+            other => {
+                other?;
+            }
         }
         Ok(expression)
     }
@@ -148,7 +153,10 @@ impl Parser<'_> {
     }
 
     fn set_height(&mut self, id: ExprId, height: u32) {
-        self.too_deep |= height as usize > self.options.limits.depth;
+        if height as usize > self.options.limits.depth {
+            self.too_deep = true;
+        }
+
         if self.heights.len() <= id.index() {
             self.heights.resize(id.index() + 1, 0);
         }

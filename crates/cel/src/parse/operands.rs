@@ -34,6 +34,7 @@ impl Parser<'_> {
         let optional = self.question()?;
         let index = self.rule(Rule::Expression, TokenSet::of(&[Kind::RightBracket]), Self::expression)?;
         self.tokens.expect(6, Kind::RightBracket, SELECTORS | END)?;
+
         if optional.is_some() && !self.options.optional_syntax {
             return Ok(self.problem(Position(bracket.start), "unsupported syntax '[?'"));
         }
@@ -45,16 +46,18 @@ impl Parser<'_> {
         let dot = self.tokens.take()?;
         let optional = self.question()?;
         let name = self.rule(Rule::Part, END, |parser| parser.field_name().map(Some))?;
-        let Some((field, at)) = name else { return Ok(ExprId::default()) };
+        let Some((field, field_position)) = name else { return Ok(ExprId::default()) };
+
         let position = Position(dot.start);
         let id = if optional.is_none() {
             self.ast.add(ExprKind::Select { operand, field, test: false }, position)
         } else if self.options.optional_syntax {
-            let field = self.ast.add(ExprKind::Literal(crate::ast::Literal::String(field)), at);
+            let field = self.ast.add(ExprKind::Literal(crate::ast::Literal::String(field)), field_position);
             self.ast.call(operator::OPTIONAL_SELECT, vec![operand, field], position)
         } else {
             self.problem(position, "unsupported syntax '.?'")
         };
+
         let height = self.height(operand) + 1;
         self.set_height(id, height);
         Ok(id)
@@ -66,6 +69,7 @@ impl Parser<'_> {
         let function = Str::from(self.tokens.text(name));
         let parenthesis = self.tokens.take()?;
         let arguments = self.arguments()?;
+
         let heights = arguments.iter().chain([&target]).map(|id| self.height(*id));
         let height = heights.max().unwrap_or_default() + 1;
         let id = self.call(function, Some(target), arguments, parenthesis);
@@ -90,6 +94,7 @@ impl Parser<'_> {
         } else {
             Vec::new()
         };
+
         self.tokens.expect(8, Kind::RightParenthesis, SELECTORS | END)?;
         Ok(arguments)
     }
@@ -97,7 +102,7 @@ impl Parser<'_> {
     fn primary(&mut self) -> Parsed {
         self.tokens.expect_one_of(9, OPERAND)?;
         match self.tokens.peek(0)? {
-            Kind::Dot | Kind::Identifier => self.named(),
+            Kind::Dot | Kind::Identifier => self.ident_call_or_object(),
             Kind::LeftParenthesis => {
                 self.tokens.take()?;
                 let follow = TokenSet::of(&[Kind::RightParenthesis]);
@@ -112,37 +117,43 @@ impl Parser<'_> {
     }
 
     /// Variable, call or object.
-    fn named(&mut self) -> Parsed {
+    fn ident_call_or_object(&mut self) -> Parsed {
         let is_rooted = self.tokens.peek(0)? == Kind::Dot;
-        let name_at = usize::from(is_rooted);
-        if self.tokens.peek(name_at)? != Kind::Identifier {
-            return Err(self.tokens.no_alternative(name_at));
+        let name_index = usize::from(is_rooted);
+        if self.tokens.peek(name_index)? != Kind::Identifier {
+            return Err(self.tokens.no_alternative(name_index));
         }
-        let mut after = name_at + 1;
+
+        // A qualified name before a brace is the type of an object.
+        let mut after = name_index + 1;
         while self.tokens.peek(after)? == Kind::Dot && self.tokens.peek(after + 1)? == Kind::Identifier {
             after += 2;
         }
         if self.tokens.peek(after)? == Kind::LeftBrace {
             return self.object(after);
         }
+
         let first = if is_rooted { self.tokens.take()? } else { self.tokens.token(0)? };
         let name = self.tokens.take()?;
         let mut text = self.tokens.text(name);
-        let reserved = is_reserved(&text).then(|| format!("reserved identifier: {text}"));
+        let reserved_error = is_reserved(&text).then(|| format!("reserved identifier: {text}"));
         if is_rooted {
             text.insert(0, '.');
         }
+
         if self.tokens.peek(0)? != Kind::LeftParenthesis {
-            return Ok(match reserved {
+            return Ok(match reserved_error {
                 Some(message) => self.problem(Position(first.start), &message),
                 None => self.ast.add(ExprKind::Ident(text.into()), Position(name.start)),
             });
         }
+
         let parenthesis = self.tokens.take()?;
         let arguments = self.arguments()?;
-        if let Some(message) = reserved {
+        if let Some(message) = reserved_error {
             return Ok(self.problem(Position(first.start), &message));
         }
+
         let height = arguments.iter().map(|id| self.height(*id)).max().unwrap_or_default();
         let id = self.call(text.into(), None, arguments, parenthesis);
         self.set_height(id, height);
@@ -160,9 +171,9 @@ impl Parser<'_> {
         let position = Position(parenthesis.start);
         match self.options.macros.expand(&mut self.ast, &function, target, &arguments, position) {
             Some(Ok(id)) => id,
-            Some(Err((at, message))) => {
-                let at = self.ast.position(at);
-                self.problem(at, &message)
+            Some(Err((argument, message))) => {
+                let position = self.ast.position(argument);
+                self.problem(position, &message)
             }
             None => self.ast.add(ExprKind::Call(Call { function, target, arguments }), position),
         }
@@ -173,6 +184,7 @@ impl Parser<'_> {
         let token = self.tokens.take()?;
         let text = self.tokens.text(token);
         let position = Position(token.start);
+
         match token.kind {
             Kind::Identifier => Ok((text.into(), position)),
             Kind::EscapedIdentifier => {
@@ -194,6 +206,7 @@ impl Parser<'_> {
             }
             self.tokens.take()?;
         }
+
         let token = self.tokens.take()?;
         let text = self.tokens.text(token);
         Ok(match literal::parse(token.kind, &text, is_negative) {

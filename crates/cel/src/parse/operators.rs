@@ -25,11 +25,12 @@ impl Parser<'_> {
         if self.tokens.peek(0)? != Kind::Question {
             return Ok(condition);
         }
+
         let question = self.tokens.take()?;
-        let yes = self.rule(Rule::Or, TokenSet::of(&[Kind::Colon]), Self::or)?;
+        let if_true = self.rule(Rule::Or, TokenSet::of(&[Kind::Colon]), Self::or)?;
         self.tokens.expect(2, Kind::Colon, EXPRESSION)?;
-        let no = self.rule(Rule::Expression, END, Self::expression)?;
-        Ok(self.operation(operator::CONDITIONAL, vec![condition, yes, no], question))
+        let if_false = self.rule(Rule::Expression, END, Self::expression)?;
+        Ok(self.operation(operator::CONDITIONAL, vec![condition, if_true, if_false], question))
     }
 
     fn or(&mut self) -> Parsed {
@@ -51,14 +52,17 @@ impl Parser<'_> {
         Ok(self.balanced(function, &terms, &operators))
     }
 
-    /// Joins terms to a tree of least height. There is one operator less than terms.
+    /// Joins terms into a balanced tree, so that a long chain does not exceed the depth limit. There is one operator
+    /// less than there are terms.
     fn balanced(&mut self, function: &str, terms: &[ExprId], operators: &[Token]) -> ExprId {
         if operators.is_empty() {
             return terms[0];
         }
+
         let middle = operators.len() / 2;
         let left = self.balanced(function, &terms[..=middle], &operators[..middle]);
         let right = self.balanced(function, &terms[middle + 1..], &operators[middle + 1..]);
+
         let height = self.height(left).max(self.height(right));
         let id = self.ast.call(function, vec![left, right], Position(operators[middle].start));
         self.set_height(id, height);
@@ -70,7 +74,7 @@ impl Parser<'_> {
         while precedence == 0 && RELATIONS.has(self.tokens.peek(0)?) {
             let token = self.tokens.take()?;
             let right = self.rule(Rule::Relation, RELATIONS | END, |parser| parser.relation(1))?;
-            left = self.operation(binary(token.kind), vec![left, right], token);
+            left = self.operation(binary_operator(token.kind), vec![left, right], token);
         }
         Ok(left)
     }
@@ -79,18 +83,20 @@ impl Parser<'_> {
     fn calculation(&mut self, precedence: u8) -> Parsed {
         let mut left = self.rule(Rule::Unary, CALCULATIONS | END, Self::unary)?;
         loop {
-            let own = match self.tokens.peek(0)? {
+            let operator_precedence = match self.tokens.peek(0)? {
                 Kind::Plus | Kind::Minus => 0,
                 Kind::Star | Kind::Slash | Kind::Percent => 1,
                 _ => return Ok(left),
             };
-            if own < precedence {
+            if operator_precedence < precedence {
                 return Ok(left);
             }
+
             let token = self.tokens.take()?;
             let follow = CALCULATIONS | END;
-            let right = self.rule(Rule::Calculation, follow, |parser| parser.calculation(own + 1))?;
-            left = self.operation(binary(token.kind), vec![left, right], token);
+            let right =
+                self.rule(Rule::Calculation, follow, |parser| parser.calculation(operator_precedence + 1))?;
+            left = self.operation(binary_operator(token.kind), vec![left, right], token);
         }
     }
 
@@ -123,10 +129,12 @@ impl Parser<'_> {
             self.tokens.take()?;
             count += 1;
         }
+
         let operand = self.rule(Rule::Member, END, Self::member)?;
         if count % 2 == 0 {
             return Ok(operand);
         }
+
         let id = self.ast.call(function, vec![operand], Position(first.start));
         let height = self.height(operand);
         self.set_height(id, height);
@@ -134,7 +142,7 @@ impl Parser<'_> {
     }
 }
 
-fn binary(kind: Kind) -> &'static str {
+fn binary_operator(kind: Kind) -> &'static str {
     match kind {
         Kind::Equals => operator::EQUALS,
         Kind::NotEquals => operator::NOT_EQUALS,

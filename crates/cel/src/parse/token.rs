@@ -103,10 +103,10 @@ impl TokenSet {
 
     pub(super) const fn of(kinds: &[Kind]) -> TokenSet {
         let mut bits = 0;
-        let mut at = 0;
-        while at < kinds.len() {
-            bits |= 1 << kinds[at] as u64;
-            at += 1;
+        let mut index = 0;
+        while index < kinds.len() {
+            bits |= 1 << kinds[index] as u64;
+            index += 1;
         }
         TokenSet(bits)
     }
@@ -140,9 +140,10 @@ impl BitOr for TokenSet {
 impl fmt::Display for TokenSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut names =
-            NAMES.iter().enumerate().filter(|(at, _)| self.0 & 1 << at != 0).map(|(_, name)| *name);
+            NAMES.iter().enumerate().filter(|(index, _)| self.0 & 1 << index != 0).map(|(_, name)| *name);
         let first = names.next().unwrap_or_default();
         let Some(second) = names.next() else { return f.write_str(first) };
+
         write!(f, "{{{first}, {second}")?;
         names.try_for_each(|name| write!(f, ", {name}"))?;
         f.write_char('}')

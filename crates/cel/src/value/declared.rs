@@ -115,6 +115,7 @@ impl DeclaredObject {
         let field = |(json_name, ty): (Str, DeclaredType)| {
             Some(DeclaredField { name: escape(&json_name)?.into(), json_name, ty })
         };
+
         let mut fields: Vec<_> = fields.into_iter().filter_map(field).collect();
         fields.sort_by(|first, second| first.name.cmp(&second.name));
         DeclaredObject { name: None, fields }
@@ -122,7 +123,10 @@ impl DeclaredObject {
 
     /// Field with this name in an expression. Reserved words may stand without their underscores.
     pub fn field(&self, name: &str) -> Option<&DeclaredField> {
-        self.find(name).or_else(|| if is_reserved(name) { self.find(&format!("__{name}__")) } else { None })
+        match self.find(name) {
+            None if is_reserved(name) => self.find(&format!("__{name}__")),
+            found => found,
+        }
     }
 
     /// Name in expressions of a declared field.
@@ -131,8 +135,8 @@ impl DeclaredObject {
     }
 
     fn find(&self, name: &str) -> Option<&DeclaredField> {
-        let at = self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok()?;
-        Some(&self.fields[at])
+        let index = self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok()?;
+        Some(&self.fields[index])
     }
 }
 
@@ -154,9 +158,11 @@ fn type_name(path: &str) -> Str {
     if path.len() <= NAME_MAX {
         return path.into();
     }
+
     let mut hasher = DefaultHasher::new();
     path.hash(&mut hasher);
-    format!("{}...{:016x}", &path[..path.floor_char_boundary(NAME_MAX / 2)], hasher.finish()).into()
+    let prefix = &path[..path.floor_char_boundary(NAME_MAX / 2)];
+    format!("{prefix}...{:016x}", hasher.finish()).into()
 }
 
 /// Type without limits.
@@ -196,8 +202,8 @@ impl DeclaredType {
         }
     }
 
-    /// Largest number of elements of the part at a path of field names, `@items`, `@keys` and `@values`. Numbers and keys
-    /// have none.
+    /// Largest number of elements of the part at a path of field names, `@items`, `@keys` and `@values`. Numbers and
+    /// keys have none.
     ///
     /// Upstream: cel.sizeEstimator.EstimateSize
     pub fn max_elements_at(&self, path: &[Str]) -> Option<u64> {
@@ -223,6 +229,7 @@ impl DeclaredType {
             let message = "invalid data, got null for schema with nullable=false";
             return if self.nullable { Ok(Val::Null) } else { Err(EvalError::new(message)) };
         }
+
         match (&self.kind, value.plain()) {
             (DeclaredKind::Any, _) => Ok(Val::from_json(value)),
             (DeclaredKind::Untyped, _) => Ok(self.read_untyped(value)),
@@ -289,6 +296,7 @@ pub(crate) fn take_parsed_bytes() -> usize {
 
 pub(super) fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
     PARSED_BYTES.set(PARSED_BYTES.get().saturating_add(text.len()));
+
     match kind {
         DeclaredKind::Bytes => strfmt::parse_bytes(text)
             .map(|bytes| Val::Bytes(bytes.into()))
@@ -316,6 +324,7 @@ pub fn escape(name: &str) -> Option<String> {
     if is_reserved(name) {
         return Some(format!("__{name}__"));
     }
+
     let mut escaped = String::with_capacity(name.len());
     let mut rest = name;
     while let Some(c) = rest.chars().next() {
@@ -333,23 +342,27 @@ pub fn escape(name: &str) -> Option<String> {
     Some(escaped)
 }
 
-/// The name that [`escape`] made this of. `None` if it made nothing like it.
+/// Inverse of [`escape`]. `None` if `name` has an unknown escape sequence.
 ///
 /// Upstream: cel.Unescape
 pub(crate) fn unescape(name: &str) -> Option<Cow<'_, str>> {
     if !name.contains("__") {
         return Some(Cow::Borrowed(name));
     }
+
     let inner = name.strip_prefix("__").and_then(|rest| rest.strip_suffix("__"));
-    if let Some(inner) = inner.filter(|inner| is_reserved(inner)) {
+    if let Some(inner) = inner
+        && is_reserved(inner)
+    {
         return Some(Cow::Borrowed(inner));
     }
-    let mut found = String::with_capacity(name.len());
+
+    let mut unescaped = String::with_capacity(name.len());
     let mut rest = name;
     while let Some((before, after)) = rest.split_once("__") {
         let (word, after) = after.split_once("__")?;
-        found.push_str(before);
-        found.push_str(match word {
+        unescaped.push_str(before);
+        unescaped.push_str(match word {
             "underscores" => "__",
             "dot" => ".",
             "dash" => "-",
@@ -358,8 +371,8 @@ pub(crate) fn unescape(name: &str) -> Option<Cow<'_, str>> {
         });
         rest = after;
     }
-    found.push_str(rest);
-    Some(Cow::Owned(found))
+    unescaped.push_str(rest);
+    Some(Cow::Owned(unescaped))
 }
 
 #[cfg(test)]
@@ -391,6 +404,7 @@ mod tests {
         let untyped = DeclaredType::from(DeclaredKind::Untyped);
         let environment =
             crate::Environment::kubernetes().with_variable("claims", Type::map(Type::String, Type::Dyn));
+
         for text in [
             "type(claims.a__dot__b[0].c__slash__d) == double",
             "claims['a.b'][0]['c/d'] == 7",

@@ -95,12 +95,13 @@ impl List<'_> {
 
 /// Order of two numbers of any types. `None` for other values and NaN.
 fn compare_numbers(first: &Val<'_>, second: &Val<'_>) -> Option<Ordering> {
-    let whole = |value: &Val<'_>| match value {
+    let as_integer = |value: &Val<'_>| match value {
         Val::Int(number) => Some(i128::from(*number)),
         Val::Uint(number) => Some(i128::from(*number)),
         _ => None,
     };
-    match (whole(first), whole(second), first, second) {
+
+    match (as_integer(first), as_integer(second), first, second) {
         (Some(first), Some(second), ..) => Some(first.cmp(&second)),
         (Some(first), _, _, Val::Double(second)) => (first as f64).partial_cmp(second),
         (_, Some(second), Val::Double(first), _) => first.partial_cmp(&(second as f64)),
@@ -116,6 +117,7 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
     if *first.kind() != ListKind::Atomic {
         return keyed::has_same_items(first, second, context);
     }
+
     for (item, other) in first.iter().zip(second.iter()) {
         if !item?.equals(&other?, context)? {
             return Ok(false);
@@ -134,6 +136,7 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
     if first.len() != second.len() {
         return Ok(false);
     }
+
     // Fields without a declared type are compared as JSON.
     if let (Map::Json { map, ty: Some(ty) }, Map::Json { map: other, .. }) = (first, second)
         && let DeclaredKind::Object(object) = &ty.kind
@@ -143,14 +146,15 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
             return Ok(false);
         }
     }
+
     // Only one of them may have a type that escapes its names.
     for key in first.as_json().keys() {
-        let same = match (first.member(&key)?, second.member(&key)?) {
+        let is_equal = match (first.member(&key)?, second.member(&key)?) {
             (Some(value), Some(other)) => value.equals(&other, context)?,
             (None, None) => true,
             _ => false,
         };
-        if !same {
+        if !is_equal {
             return Ok(false);
         }
     }

@@ -119,7 +119,8 @@ impl Extension {
                 Type::opaque("kubernetes.authorization.Decision"),
             ]
         });
-        let at = match self {
+
+        let index = match self {
             Extension::Quantity(_) => 0,
             Extension::Url(..) => 1,
             Extension::Ip(_) => 2,
@@ -132,7 +133,7 @@ impl Extension {
             Extension::ResourceCheck(..) => 9,
             Extension::Decision(_) => 10,
         };
-        TYPES[at].clone()
+        TYPES[index].clone()
     }
 
     /// Size that costs depend on: bytes of an address, or the bytes that a prefix covers.

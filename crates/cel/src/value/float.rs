@@ -8,12 +8,14 @@ pub(crate) fn float_text(number: f64) -> String {
     if number.is_infinite() {
         return if number > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
+
     let scientific = format!("{number:e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or_default();
     if (-4..6).contains(&exponent) {
         return number.to_string();
     }
+
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("{digits}e{sign}{:02}", exponent.abs())
 }
@@ -29,6 +31,7 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
         Some(digits) => parse_hexadecimal(digits)?,
         None => text.parse().ok()?,
     };
+
     let is_too_large = number.is_infinite() && text.contains(|c: char| c.is_ascii_digit());
     let is_signed_nan = number.is_nan() && unsigned.len() < text.len();
     if is_too_large || is_signed_nan { None } else { Some(number) }
@@ -38,9 +41,9 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
 fn without_underscores(text: &str) -> Option<String> {
     let is_hexadecimal = text.contains(['x', 'X']);
     let is_digit = |c: char| c.is_digit(if is_hexadecimal { 16 } else { 10 });
-    for (at, _) in text.match_indices('_') {
-        let follows_digit = text[..at].ends_with(|c: char| is_digit(c) || matches!(c, 'x' | 'X'));
-        if !follows_digit || !text[at + 1..].starts_with(is_digit) {
+    for (index, _) in text.match_indices('_') {
+        let follows_digit = text[..index].ends_with(|c: char| is_digit(c) || matches!(c, 'x' | 'X'));
+        if !follows_digit || !text[index + 1..].starts_with(is_digit) {
             return None;
         }
     }

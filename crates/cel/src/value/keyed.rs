@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 enum Identity {
     Null,
     Plain(Key),
-    /// Bits of a number that is no [`Key`].
+    /// Bit pattern of a double that cannot be a [`Key`].
     Double(u64),
     Bytes(Vec<u8>),
     Duration(i64),
@@ -91,11 +91,11 @@ impl<'a> Index<'a> {
 
         context.copy(list.len())?;
         let mut index = Index { keys, positions: BTreeMap::new() };
-        for (at, item) in list.iter().enumerate() {
+        for (position, item) in list.iter().enumerate() {
             // An item that can't be read equals no other.
             let Ok(item) = item else { continue };
             let identity = index.identity(&item, context)?;
-            index.positions.insert(identity, at);
+            index.positions.insert(identity, position);
         }
         Ok(index)
     }
@@ -126,11 +126,12 @@ pub(super) fn has_same_items(
     let mut found = BTreeSet::new();
     for other in second.iter() {
         let other = other?;
-        let Some(at) = index.positions.get(&index.identity(&other, context)?) else { return Ok(false) };
-        if index.keys.is_some() && !first.get(*at)?.unwrap_or(Val::Null).equals(&other, context)? {
+        let identity = index.identity(&other, context)?;
+        let Some(position) = index.positions.get(&identity) else { return Ok(false) };
+        if index.keys.is_some() && !first.get(*position)?.unwrap_or(Val::Null).equals(&other, context)? {
             return Ok(false);
         }
-        found.insert(*at);
+        found.insert(*position);
     }
 
     // A set can have one value in two spellings, which must not hide a further value of `first`. Kubernetes lets the
@@ -138,13 +139,15 @@ pub(super) fn has_same_items(
     Ok(*second.kind() == ListKind::Atomic || found.len() == index.positions.len())
 }
 
-/// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of `first`.
+/// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of
+/// `first`.
 pub(crate) fn join<'a>(
     context: &Context<'_>,
     first: &List<'a>,
     second: &List<'a>,
 ) -> Result<List<'a>, EvalError> {
     context.copy(first.len() + second.len())?;
+
     let read = |item: Result<Val<'a>, EvalError>| item.and_then(|item| first.read_added(item));
     let mut items: Vec<_> = first.iter().collect();
     if *first.kind() == ListKind::Atomic {
@@ -158,12 +161,14 @@ pub(crate) fn join<'a>(
             items.push(item);
             continue;
         };
+
         let identity = index.identity(value, context)?;
-        match (index.positions.get(&identity).copied(), index.keys.is_some()) {
-            (Some(at), true) => items[at] = read(item),
-            (Some(_), false) => {}
-            (None, true) => items.push(read(item)),
-            (None, false) => {
+        let has_keys = index.keys.is_some();
+        match index.positions.get(&identity).copied() {
+            Some(position) if has_keys => items[position] = read(item),
+            Some(_) => {}
+            None if has_keys => items.push(read(item)),
+            None => {
                 index.positions.insert(identity, items.len());
                 items.push(read(item));
             }

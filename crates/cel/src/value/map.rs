@@ -127,11 +127,13 @@ impl<'a> Map<'a> {
 
     /// All keys.
     pub fn keys(&self) -> impl Iterator<Item = Key> + '_ {
+        // Each variant has its own type of iterator. Chaining all three, of which two are empty, avoids a box.
         let (members, entries, results) = match self {
             Map::Json { map, ty } => (Some((*map, *ty)), None, None),
             Map::Entries { entries, .. } => (None, Some(entries.keys().cloned()), None),
             Map::Results { entries, .. } => (None, None, Some(entries.keys().cloned().map(Key::String))),
         };
+
         let members = members.into_iter().flat_map(|(map, ty)| {
             map.keys().filter_map(move |name| match ty.map(|ty| &ty.kind) {
                 Some(DeclaredKind::Object(object)) => object.name_of(name).cloned().map(Key::String),

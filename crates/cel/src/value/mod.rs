@@ -16,9 +16,12 @@ pub use declared::{DeclaredKind, DeclaredObject, DeclaredType, ListKind, escape}
 pub use extension::{
     Attributes, Authorize, Authorizer, Decision, Extension, NamedFormat, ResourceAttributes,
 };
+pub(crate) use float::{float_text, parse_float};
+pub(crate) use keyed::join;
 pub use list::List;
 pub use map::{Key, Map};
 pub use time::Timestamp;
+pub(crate) use time::duration_text;
 
 use crate::eval::EvalError;
 use crate::types::Type;
@@ -28,7 +31,7 @@ use std::sync::Arc;
 
 /// Levels of lists and maps that an expression can make.
 const DEPTH_MAX: u32 = 1_000;
-/// Lists, maps and other values in JSON that is made of a value.
+/// Number of values, nested ones included, in the JSON of one value.
 const JSON_MAX: usize = 1_000_000;
 /// Bytes of the text of a list or map; the rest is left out.
 const DISPLAY_MAX: usize = 16 << 10;
@@ -126,7 +129,7 @@ impl<'a> Val<'a> {
         Ok(())
     }
 
-    /// The flag, if this is one.
+    /// The bool, if this is one.
     pub fn as_bool(&self) -> Option<bool> {
         if let Val::Bool(flag) = self { Some(*flag) } else { None }
     }
@@ -176,7 +179,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// Fails unless this is a flag, a number or a text, as an index must be.
+    /// Fails unless this is a bool, a number or a string, as an index must be.
     ///
     /// Upstream: interpreter.newQualifier
     pub(crate) fn check_index(&self) -> Result<(), EvalError> {
@@ -268,11 +271,13 @@ impl<'a> Val<'a> {
     /// # Errors
     /// If JSON has no form for the value, or it would be too large.
     pub fn to_json(&self) -> Result<Value, EvalError> {
-        self.to_limited_json(&mut JSON_MAX.clone())
+        let mut values_left = JSON_MAX;
+        self.to_limited_json(&mut values_left)
     }
 
     fn to_limited_json(&self, left: &mut usize) -> Result<Value, EvalError> {
         *left = left.checked_sub(1).ok_or_else(|| EvalError::new("the result is too large"))?;
+
         Ok(match self {
             Val::Null => Value::Null,
             Val::Bool(flag) => Value::Bool(*flag),
@@ -287,12 +292,12 @@ impl<'a> Val<'a> {
                 list.iter().map(|item| item?.to_limited_json(left)).collect::<Result<Value, _>>()?
             }
             Val::Map(map) => {
-                let mut made = pintle_meta::value::Map::new();
+                let mut members = pintle_meta::value::Map::new();
                 for key in map.keys() {
                     let value = map.get(&key)?.unwrap_or(Val::Null).to_limited_json(left)?;
-                    made.insert(Str::from(Val::from(key).to_string()), value);
+                    members.insert(Str::from(Val::from(key).to_string()), value);
                 }
-                Value::Map(made)
+                Value::Map(members)
             }
             Val::Optional(Some(value)) => value.to_limited_json(left)?,
             Val::Optional(None) => Value::Null,
@@ -355,23 +360,23 @@ impl Shortened<'_, '_> {
             }
             Val::List(list) => {
                 self.write_char('[')?;
-                for (at, item) in list.iter().enumerate() {
+                for (index, item) in list.iter().enumerate() {
                     if self.left == 0 {
                         break;
                     }
-                    self.write_str(if at == 0 { "" } else { ", " })?;
+                    self.write_str(if index == 0 { "" } else { ", " })?;
                     self.value(&item.unwrap_or(Val::Null))?;
                 }
                 self.write_char(']')
             }
             Val::Map(map) => {
                 self.write_char('{')?;
-                for (at, key) in map.keys().enumerate() {
+                for (index, key) in map.keys().enumerate() {
                     if self.left == 0 {
                         break;
                     }
                     let value = map.get(&key).ok().flatten().unwrap_or(Val::Null);
-                    write!(self, "{}{}: ", if at == 0 { "" } else { ", " }, Val::from(key))?;
+                    write!(self, "{}{}: ", if index == 0 { "" } else { ", " }, Val::from(key))?;
                     self.value(&value)?;
                 }
                 self.write_char('}')
@@ -380,7 +385,3 @@ impl Shortened<'_, '_> {
         }
     }
 }
-
-pub(crate) use float::{float_text, parse_float};
-pub(crate) use keyed::join;
-pub(crate) use time::duration_text;
