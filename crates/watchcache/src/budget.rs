@@ -9,8 +9,7 @@ use tokio::time::Instant;
 
 use crate::resource::{ResourceCache, Usage};
 
-/// The smallest part of a budget that is freed at a time (1/128), so that a full budget does not trigger a search with
-/// every change.
+/// At least 1/128 of a budget is freed at a time, so that a full budget does not trigger a search with every change.
 const STEP: usize = 128;
 
 /// Budget of the encoded events of all resources, in bytes.
@@ -19,7 +18,7 @@ const ENCODED_BYTES: usize = 8 << 20;
 #[derive(Debug)]
 pub(crate) struct Budget {
     resources: RwLock<Vec<Arc<ResourceCache>>>,
-    /// Sums of all resources. They spare most changes a visit to each.
+    /// Totals of all resources, so that most changes need not visit each resource.
     usage: Arc<Usage>,
     ring_bytes: usize,
     checkpoint_bytes: usize,
@@ -55,19 +54,21 @@ impl Budget {
         }
     }
 
-    /// Trims resources until all budgets are kept. Call it after changes were published.
-    pub(crate) fn keep(&self) {
+    /// Trims resources until no budget is exceeded. Call it after changes were published.
+    pub(crate) fn enforce(&self) {
         if self.usage.ring.get() > self.ring_bytes {
-            self.keep_to(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
+            self.shrink_to_limit(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
         }
+
         if self.usage.encoded.get() > ENCODED_BYTES {
-            // Quiet resources still have old ones, which only a change of their own would drop.
+            // Expired events go first. A quiet resource keeps them until its next change.
             let now = Instant::now();
             self.each(|resource| resource.drop_old_encoded(now));
-            self.keep_to(ENCODED_BYTES, ResourceCache::encoded_bytes, ResourceCache::shrink_encoded);
+            self.shrink_to_limit(ENCODED_BYTES, ResourceCache::encoded_bytes, ResourceCache::shrink_encoded);
         }
+
         if self.usage.checkpoints.get() > self.checkpoint_bytes {
-            self.keep_to(
+            self.shrink_to_limit(
                 self.checkpoint_bytes,
                 ResourceCache::checkpoint_bytes,
                 ResourceCache::shrink_checkpoints,
@@ -76,7 +77,12 @@ impl Budget {
     }
 
     /// Shrinks the largest resources until all together have at most `limit` bytes.
-    fn keep_to(&self, limit: usize, bytes: fn(&ResourceCache) -> usize, shrink: fn(&ResourceCache, usize)) {
+    fn shrink_to_limit(
+        &self,
+        limit: usize,
+        bytes: fn(&ResourceCache) -> usize,
+        shrink: fn(&ResourceCache, usize),
+    ) {
         let resources = self.resources.read();
         loop {
             let mut sum = 0;
@@ -95,6 +101,7 @@ impl Budget {
             if sum <= limit {
                 return;
             }
+
             let excess = (sum - limit).max(limit / STEP);
             shrink(largest, excess.min(largest_bytes));
         }

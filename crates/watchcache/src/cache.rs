@@ -1,4 +1,4 @@
-//! `WatchCache`: finds the cache of each resource, in the part that copies its storage cluster.
+//! `WatchCache`: finds the cache of each resource, in the copy of its storage cluster.
 
 mod cluster;
 
@@ -41,7 +41,7 @@ pub struct WatchCache {
 
 /// Where the keys of a resource are cached.
 struct Location {
-    /// Their common beginning, with the storage prefix and a trailing slash.
+    /// Their common prefix, with the storage prefix and a trailing slash.
     key: Vec<u8>,
     context: Arc<CacheContext>,
     reflector: Arc<Reflector>,
@@ -130,6 +130,7 @@ impl WatchCache {
         let outdated = std::mem::replace(&mut *self.clusters[cluster.get()].write(), empty);
         outdated.discard();
 
+        // The configured resources are registered again before any work restarts and looks them up.
         self.load(cluster);
         self.reloaded.notify_waiters();
     }
@@ -138,6 +139,7 @@ impl WatchCache {
     pub async fn restart_on_reload<F: Future<Output = ()>>(&self, work: impl Fn() -> F) {
         loop {
             tokio::select! {
+                // After a reload, the outdated work is not polled again.
                 biased;
                 () = self.reloaded.notified() => {}
                 () = work() => return,
@@ -189,9 +191,12 @@ impl WatchCache {
     /// [`end_watches`](Self::end_watches) for a resource that does not exist any more. Forgets it if it has no objects.
     pub fn remove_prefix(&self, prefix: &str) {
         let Location { key, reflector, .. } = self.locate(prefix);
+
+        // No event is published while this lock is held, so a resource that is found empty stays empty.
         let mut resources = reflector.resources();
         let Some(resource) = resources.get(&key) else { return };
         resource.close_watchers();
+
         if resource.read(|state| state.map.len() == 0) {
             resources.remove(&key);
             self.budget.remove_unused();
@@ -223,7 +228,10 @@ impl WatchCache {
     }
 
     fn register(&self, location: Location, fields: Option<Vec<IndexedField>>) -> ResourceView {
+        // Before the lock below, because it takes the same one.
         let retention = location.reflector.retention();
+
+        // No event is published while this lock is held, so none is lost while the keys move to a new resource.
         let mut resources = location.reflector.resources();
         let resource = match resources.get(&location.key) {
             Some(resource) => {
@@ -236,20 +244,22 @@ impl WatchCache {
                 let fields = fields.unwrap_or_default();
                 let resource =
                     Arc::new(ResourceCache::new(&location.key, retention, fields, self.budget.usage()));
-                let is_complete = resources.unregistered().move_keys_to(&resource);
+                let has_all_values = resources.unregistered().move_keys_to(&resource);
                 resources.add(Arc::clone(&resource));
                 self.budget.add(Arc::clone(&resource));
-                if !is_complete {
-                    self.spawn_fill(&location, Arc::clone(&resource));
+
+                if !has_all_values {
+                    self.spawn_load_missing_values(&location, Arc::clone(&resource));
                 }
                 resource
             }
         };
         drop(resources);
+
         location.view(resource)
     }
 
-    fn spawn_fill(&self, location: &Location, resource: Arc<ResourceCache>) {
+    fn spawn_load_missing_values(&self, location: &Location, resource: Arc<ResourceCache>) {
         let reflector = Arc::clone(&location.reflector);
         let context = Arc::clone(&location.context);
         let loading = async move { missing_values::load(&reflector, &resource, &context).await };
@@ -261,7 +271,7 @@ impl WatchCache {
         &self.encodings
     }
 
-    /// The caches of the server whose values can be made again. The encodings are one of them.
+    /// The caches of the server whose values can be computed again. The encodings are one of them.
     pub fn caches(&self) -> &Caches {
         &self.caches
     }
@@ -282,6 +292,7 @@ impl WatchCache {
                     CacheSize { entries: state.checkpoints.len(), bytes: state.checkpoints.bytes() };
             });
         });
+
         [("objects", objects), ("watch_history", history), ("checkpoints", checkpoints)]
     }
 

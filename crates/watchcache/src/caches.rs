@@ -1,4 +1,4 @@
-//! Caches of one server whose values can be made again: encodings, decoded objects, tokens, responses of webhooks.
+//! Caches of one server whose values can be computed again: encodings, decoded objects, tokens, webhook responses.
 //!
 //! Each has a maximum of its own. [`Caches`] lists them, so that the server can report their sizes, fit them into its
 //! memory budget, and drop what nobody uses. None of that happens during a request.
@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-/// A cache whose values can be made again.
+/// A cache whose values can be computed again.
 pub trait Cache: Send + Sync {
     /// What it holds now.
     fn size(&self) -> CacheSize;
@@ -45,21 +45,21 @@ pub struct Caches(Arc<Mutex<ByName>>);
 type ByName = BTreeMap<&'static str, Vec<Weak<dyn Cache>>>;
 
 impl Caches {
-    /// Lists a cache until it is dropped. `name` is its label in metrics; caches of one kind share it.
+    /// Registers a cache until it is dropped. `name` is its label in metrics; caches of one kind share it.
     pub fn add(&self, name: &'static str, cache: &Arc<impl Cache + 'static>) {
         let mut by_name = self.0.lock();
-        let named = by_name.entry(name).or_default();
+        let caches = by_name.entry(name).or_default();
 
-        named.retain(|cache| cache.strong_count() > 0);
-        named.push(Arc::downgrade(cache) as Weak<dyn Cache>);
+        caches.retain(|cache| cache.strong_count() > 0);
+        caches.push(Arc::downgrade(cache) as Weak<dyn Cache>);
     }
 
     /// Sum of the sizes for each name that a cache has or had.
     pub fn sizes(&self) -> Vec<(&'static str, CacheSize)> {
         let mut sizes = Vec::new();
-        for (name, named) in self.0.lock().iter() {
+        for (name, caches) in self.0.lock().iter() {
             let mut sum = CacheSize::default();
-            for cache in named.iter().filter_map(Weak::upgrade) {
+            for cache in caches.iter().filter_map(Weak::upgrade) {
                 sum += cache.size();
             }
             sizes.push((*name, sum));
@@ -114,8 +114,8 @@ mod tests {
 
     #[test]
     fn largest_caches_shrink_first_and_may_grow_into_the_rest() {
-        for (total, wanted) in [(1000, 940), (160, 100), (140, 80), (90, 40), (15, 5), (0, 0)] {
-            assert_eq!(fair_limit(vec![100, 10, 50], total), wanted, "{total}");
+        for (total, expected) in [(1000, 940), (160, 100), (140, 80), (90, 40), (15, 5), (0, 0)] {
+            assert_eq!(fair_limit(vec![100, 10, 50], total), expected, "{total}");
         }
     }
 }

@@ -16,8 +16,8 @@ use crate::caches::{Cache, CacheSize};
 /// Chances of a value that has been read. A new one has one less.
 const CHANCES: u8 = 4;
 
-/// Most values that an insertion passes before it evicts one that has chances left.
-const PASSED_MAX: usize = 64;
+/// Most values that the hand skips for an insertion before it evicts one that has chances left.
+const SKIPPED_MAX: usize = 64;
 
 /// Values whose sizes add up to no more than a maximum, in bytes.
 #[derive(Debug)]
@@ -48,6 +48,7 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
     /// The value of a key, unless it has been evicted.
     pub fn get(&self, key: &K) -> Option<&V> {
         let slot = self.slots.get(key)?;
+        // Readers of a popular value only load its cache line, and do not contend for it.
         if slot.chances.load(Ordering::Relaxed) != CHANCES {
             slot.chances.store(CHANCES, Ordering::Relaxed);
         }
@@ -67,7 +68,11 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
 
     /// Like [`insert`](Self::insert), but also if the key has a value.
     pub fn replace(&mut self, key: K, size: usize, value: V) {
-        let Some(slot) = self.slots.get_mut(&key) else { return self.insert(key, size, value) };
+        let Some(slot) = self.slots.get_mut(&key) else {
+            self.insert(key, size, value);
+            return;
+        };
+
         self.size = self.size - slot.size + size;
         slot.size = size;
         slot.value = value;
@@ -133,7 +138,7 @@ impl<K: Clone + Eq + Hash, V> ClockMap<K, V> {
 
     fn make_room(&mut self, size: usize) {
         while !self.has_room(size) {
-            for _ in 0..PASSED_MAX {
+            for _ in 0..SKIPPED_MAX {
                 if !self.take_chance() {
                     break;
                 }
@@ -241,6 +246,7 @@ mod tests {
         map.insert(1, 100, ());
         map.insert(2, 5000, ());
         map.offer(3, 5000, || ());
+
         assert_eq!((map.slots.len(), map.get(&1)), (1, Some(&())));
     }
 
@@ -250,6 +256,7 @@ mod tests {
         map.insert(1, 100, "first");
         map.insert(1, 100, "second");
         map.offer(1, 100, || "third");
+
         assert_eq!((map.size, map.get(&1)), (100, Some(&"first")));
     }
 
@@ -257,6 +264,7 @@ mod tests {
     fn insertion_into_a_full_map_evicts_only_what_it_needs() {
         let mut map = ClockMap::new(1000);
         scan(&mut map, 0..1000);
+
         map.insert(1000, 3, ());
         assert_eq!((map.slots.len(), map.get(&1000)), (998, Some(&())));
     }

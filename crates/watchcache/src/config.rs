@@ -39,7 +39,8 @@ pub struct Config {
     pub values_own_their_buffers: bool,
     /// Timeouts and intervals.
     pub timing: Timing,
-    /// Most lists that are read from storage at a time because the cache was not fresh enough within [`Timing::read_timeout`].
+    /// Most lists that are read from storage at a time because the cache was not fresh enough within
+    /// [`Timing::read_timeout`].
     pub storage_lists: usize,
 }
 

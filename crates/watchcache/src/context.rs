@@ -42,6 +42,9 @@ impl CacheContext {
         config: &Config,
     ) -> CacheContext {
         let storage_was_replaced = clusters.was_replaced(cluster);
+        let buffers =
+            if config.values_own_their_buffers { ValueBuffers::Shared } else { ValueBuffers::Copied };
+
         CacheContext {
             cluster,
             storage: Arc::clone(clusters.get(cluster)),
@@ -55,11 +58,7 @@ impl CacheContext {
             ring_bytes: config.ring_bytes,
             backfill_revisions: if storage_was_replaced { 0 } else { config.backfill_revisions },
             storage_was_replaced,
-            buffers: if config.values_own_their_buffers {
-                ValueBuffers::Shared
-            } else {
-                ValueBuffers::Copied
-            },
+            buffers,
             compacted: AtomicU64::new(0),
         }
     }

@@ -23,20 +23,22 @@ struct LastRead {
 
 impl CurrentRevision {
     pub(crate) fn new() -> CurrentRevision {
-        let none = LastRead { number: 0, result: Ok(Revision::ZERO) };
+        let no_read = LastRead { number: 0, result: Ok(Revision::ZERO) };
         CurrentRevision {
             started: AtomicU64::new(0),
             requested: Notify::new(),
-            last_read: watch::Sender::new(none),
+            last_read: watch::Sender::new(no_read),
         }
     }
 
     /// A revision at or above that of every write acknowledged before the call.
     pub(crate) async fn revision(&self) -> Result<Revision> {
         let mut reads = self.last_read.subscribe();
-        // Any read with a higher number begins after this point.
+
+        // A read that is in progress may have missed a write. Any read with a higher number begins after this point.
         let number = self.started.load(Ordering::SeqCst) + 1;
         self.requested.notify_one();
+
         match reads.wait_for(|read| read.number >= number).await {
             Ok(read) => read.result.clone(),
             Err(_) => Err(StorageError::NotApplied(Reason::Stopped)),
@@ -46,7 +48,9 @@ impl CurrentRevision {
     /// Reads the revision whenever it was requested.
     pub(crate) async fn run(&self, storage: Arc<dyn Storage>) {
         loop {
+            // `Notify` stores one permit, so all requests that arrive during a read share the next one.
             self.requested.notified().await;
+            // The number rises before the read begins, so that later callers wait for the next read.
             let number = self.started.fetch_add(1, Ordering::SeqCst) + 1;
             let result = storage.revision().await;
             self.last_read.send_replace(LastRead { number, result });

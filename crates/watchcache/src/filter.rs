@@ -4,7 +4,7 @@ use crate::entry::Entry;
 use crate::label_hint::LabelHint;
 
 /// Selects objects, for example by a label selector. It must always return the same for the same entry. Entries that
-/// could not be decrypted, or are no objects, are delivered without asking the filter, so that the client gets an error.
+/// could not be decrypted, or are not objects, bypass the filter, so that the client gets an error.
 pub trait Filter: Send + Sync {
     /// Whether the object is selected.
     fn matches(&self, entry: &Entry) -> bool;

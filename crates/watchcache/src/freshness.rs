@@ -14,3 +14,14 @@ pub enum Freshness {
     /// Consistent read: includes every write acknowledged before the request.
     Latest,
 }
+
+impl Freshness {
+    /// Revision of the objects in a response from storage. `current` is the revision in that response, which is the
+    /// current one even if a past revision was read.
+    pub(crate) fn revision_of_read(self, current: Revision) -> Revision {
+        match self {
+            Freshness::Exact(revision) => revision,
+            Freshness::Any | Freshness::NotOlderThan(_) | Freshness::Latest => current,
+        }
+    }
+}

@@ -45,8 +45,9 @@ impl Informer {
     /// that list. So `handler` never gets [`Delivery::Ended`].
     pub async fn run(view: &ResourceView, mut handler: impl FnMut(&Delivery)) {
         let mut known = BTreeMap::new();
-        // Objects that `handler` knows from before the current list, and that the list has not had so far.
+        // Objects that `handler` knows from before the current list, and that the list has not contained so far.
         let mut missing = BTreeMap::new();
+
         let mut track = |delivery: &Delivery| {
             match delivery {
                 Delivery::Event(event) if event.kind == EventKind::Deleted => {
@@ -58,9 +59,8 @@ impl Informer {
                 }
                 &Delivery::InitialEventsEnd(revision) => {
                     for entry in std::mem::take(&mut missing).into_values() {
-                        let kind = EventKind::Deleted;
                         let event = WatchEvent {
-                            kind,
+                            kind: EventKind::Deleted,
                             revision,
                             entry,
                             previous: None,
@@ -70,10 +70,15 @@ impl Informer {
                         handler(&Delivery::Event(event));
                     }
                 }
-                Delivery::Ended(_) => return missing.append(&mut known),
+                Delivery::Ended(_) => {
+                    // Each object counts as deleted unless the next list contains it.
+                    missing.append(&mut known);
+                    return;
+                }
             }
             handler(delivery);
         };
+
         loop {
             Informer::run_once(view, || true, &mut track).await;
         }
@@ -87,10 +92,12 @@ impl Informer {
         mut handler: impl FnMut(&Delivery),
     ) {
         let Err(error) = Informer::list_and_watch(view, is_served, |delivery| handler(&delivery)).await;
-        handler(&Delivery::Ended(match error {
+        let reason = match error {
             InformerError::Ended(reason) => reason,
             InformerError::Cache(_) => EndReason::Expired,
-        }));
+        };
+        handler(&Delivery::Ended(reason));
+
         tokio::time::sleep(RELIST_DELAY).await;
     }
 
@@ -102,7 +109,7 @@ impl Informer {
         let mut informer = Informer::list(view, |event| handler(Delivery::Event(event))).await?;
         handler(Delivery::InitialEventsEnd(informer.revision));
 
-        // If it is served after a watch has begun, its removal will end that watch.
+        // Checked after each watch has begun: if the resource is served then, its removal will end that watch.
         while is_served() {
             loop {
                 match informer.next().await {
@@ -112,6 +119,7 @@ impl Informer {
                     Err(error) => return Err(error),
                 }
             }
+
             tokio::task::yield_now().await;
             informer.watcher = view.watch(WatchRequest::new(Start::After(informer.revision))).await?;
         }

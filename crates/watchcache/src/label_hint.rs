@@ -3,7 +3,7 @@
 use pintle_meta::Str;
 use pintle_meta::selector::{LabelOperator, LabelSelector};
 
-/// Labels that every selected object has. A list need not visit other objects, and they wake no watcher.
+/// Labels that every selected object has. A list need not visit other objects, and their changes wake no watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LabelHint {
     pub(crate) required: Vec<RequiredLabel>,
@@ -33,6 +33,7 @@ impl LabelHint {
                 LabelOperator::Exists | LabelOperator::GreaterThan | LabelOperator::LessThan => None,
                 LabelOperator::NotIn | LabelOperator::NotEquals | LabelOperator::DoesNotExist => continue,
             };
+            // Leaving out a requirement is safe: the filter still checks the whole selector.
             if required.len() < REQUIRED_MAX {
                 required.push(RequiredLabel { key: requirement.key().into(), values });
             }

@@ -25,15 +25,15 @@
 //! - A list contains the objects as of its revision. A consistent list includes every write acknowledged before it was
 //!   requested.
 //! - A watcher gets every matching change once and in order, without splitting revisions, or its watch expires.
-//! - A watch expires only if it has undelivered events, or the cache itself has missed revisions. A slow watcher holds a
-//!   position, not events.
+//! - A watch expires only if it has undelivered events, or the cache itself has missed revisions. A slow watcher holds
+//!   a position, not events.
 //! - Revisions are those of a resource's storage cluster, whose outage holds up only its own resources.
 //! - All memory is limited in bytes, or by the number of callers.
 //!
 //! Modules use only those to their right: `cache, informer > read > watch > reflector > resource`.
 //!
-//! The crate does not know HTTP, verbs, API versions or users. It does not decode objects: labels and indexed fields are
-//! found by scanning the stored bytes.
+//! The crate does not know HTTP, verbs, API versions or users. It does not decode objects: labels and indexed fields
+//! are found by scanning the stored bytes.
 
 mod budget;
 mod cache;

@@ -17,22 +17,22 @@ struct OutageState {
 impl Outage {
     /// Counts a reflector as disconnected. Each calls this once, then [`end`](Self::end).
     pub(crate) fn begin(&self, error: &Error) {
-        let mut lost = self.0.lock();
-        lost.reflectors += 1;
-        if lost.outage.begin() {
-            drop(lost);
+        let mut state = self.0.lock();
+        state.reflectors += 1;
+        if state.outage.begin() {
+            drop(state);
             tracing::warn!(%error, "storage watch disconnected; retrying, cached objects may be stale");
         }
     }
 
     /// Counts a reflector as connected again.
     pub(crate) fn end(&self) {
-        let mut lost = self.0.lock();
-        lost.reflectors = lost.reflectors.saturating_sub(1);
-        if lost.reflectors == 0
-            && let Some(after) = lost.outage.end()
+        let mut state = self.0.lock();
+        state.reflectors = state.reflectors.saturating_sub(1);
+        if state.reflectors == 0
+            && let Some(after) = state.outage.end()
         {
-            drop(lost);
+            drop(state);
             tracing::info!(?after, "storage watch reconnected");
         }
     }

@@ -27,11 +27,13 @@ pub(crate) async fn run(
                 continue;
             }
         }
-        // Without a progress notification the next round asks again.
+
+        // A failure needs no retry here: the next round requests progress again.
         if let Err(error) = storage.request_progress().await {
             tracing::debug!(%error, "storage progress request failed; it is sent again while readers wait");
         }
 
+        // The watch of such a reflector gets no progress notifications. Only an event advances it.
         let is_stuck =
             |reflector: &&Arc<Reflector>| reflector.synced.has_waiters() && !reflector.sees_all_revisions();
         if let Some(reflector) = reflectors.iter().find(is_stuck) {

@@ -65,13 +65,13 @@ impl ClusterCache {
             context.current_revision.stop();
         });
 
-        let asking = progress::run(
+        let progress_requests = progress::run(
             Arc::clone(&self.context.storage),
             self.reflectors.clone(),
             Arc::clone(&self.waiter_added),
             self.context.timing,
         );
-        tasks.spawn(stop.clone().run_until_cancelled_owned(asking));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(progress_requests));
     }
 
     /// Stops this copy, and expires its watches.
@@ -91,6 +91,7 @@ impl ClusterCache {
 
     /// Waits until [`is_ready`](Self::is_ready), without a timeout.
     pub async fn wait_ready(&self) {
+        // One reflector can lose its connection while another is awaited, so all are checked again.
         while !self.is_ready() {
             for reflector in &self.reflectors {
                 // The sender lives as long as the cache.
@@ -118,14 +119,16 @@ impl ClusterCache {
 fn ranges(config: &Config) -> Vec<(KeyRange, bool)> {
     let range = KeyRange::prefix(config.storage_prefix.clone());
     let KeyRange::Between { start, end } = range else { panic!("the storage prefix is not empty") };
+
     let mut separate: Vec<(Bytes, Bytes, bool)> = Vec::new();
-    for part in &config.separate_prefixes {
-        let prefix = format!("{}{}/", config.storage_prefix, part.prefix);
+    for separate_prefix in &config.separate_prefixes {
+        let prefix = format!("{}{}/", config.storage_prefix, separate_prefix.prefix);
         if let KeyRange::Between { start, end } = KeyRange::prefix(prefix) {
-            separate.push((start, end, part.cached));
+            separate.push((start, end, separate_prefix.cached));
         }
     }
     separate.sort();
+
     let mut ranges = Vec::new();
     let mut next = start;
     for (start, end, cached) in separate {
@@ -135,6 +138,7 @@ fn ranges(config: &Config) -> Vec<(KeyRange, bool)> {
         next = end;
     }
     ranges.push((KeyRange::between(next, end), true));
+
     ranges.retain(|(range, _)| range.bounds().is_some());
     ranges
 }

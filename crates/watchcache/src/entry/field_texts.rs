@@ -33,15 +33,17 @@ impl FieldTexts {
         id: &SelectableFieldsId,
         extract: impl FnOnce() -> Arc<[Str]>,
     ) -> Arc<[Str]> {
-        let known =
-            self.0.lock().as_ref().filter(|known| known.id == *id).map(|known| Arc::clone(&known.texts));
-        // The lock is released meanwhile, so that two callers may extract the same.
-        known.unwrap_or_else(|| {
-            let texts = extract();
-            let extracted = Extracted { id: id.clone(), texts: Arc::clone(&texts) };
-            *self.0.lock() = Some(Arc::new(extracted));
-            texts
-        })
+        if let Some(cached) = &*self.0.lock()
+            && cached.id == *id
+        {
+            return Arc::clone(&cached.texts);
+        }
+
+        // The lock is not held while the object is decoded, so two callers may extract the same texts.
+        let texts = extract();
+        let extracted = Extracted { id: id.clone(), texts: Arc::clone(&texts) };
+        *self.0.lock() = Some(Arc::new(extracted));
+        texts
     }
 }
 
@@ -53,6 +55,7 @@ mod tests {
     fn fields_are_extracted_once_per_generation() {
         let fields = FieldTexts::default();
         let mut extracted = Vec::new();
+
         for generation in [1, 1, 2, 2, 2] {
             let id = SelectableFieldsId { group: "example.com".into(), version: Str::new(), generation };
             let texts = fields.get_or_extract(&id, || {
@@ -61,6 +64,7 @@ mod tests {
             });
             assert_eq!(texts[..], [Str::from(generation.to_string())]);
         }
+
         assert_eq!(extracted, [1, 2]);
     }
 }

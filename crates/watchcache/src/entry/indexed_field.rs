@@ -26,8 +26,10 @@ impl IndexedField {
     fn find(&self, entry: &Entry) -> Option<Str> {
         let bytes = entry.value().ok()?;
         if !bytes.starts_with(protobuf::MAGIC) {
-            return json::scalar(json::find(bytes, &self.json)?).map(|text| Str::from(text.as_ref()));
+            let raw = json::find(bytes, &self.json)?;
+            return json::scalar(raw).map(|text| Str::from(text.as_ref()));
         }
+
         if self.protobuf.is_empty() {
             return None;
         }

@@ -5,7 +5,7 @@
 /// Position in a JSON text.
 pub(super) struct Scanner<'a> {
     bytes: &'a [u8],
-    at: usize,
+    position: usize,
 }
 
 /// Raw value of the member at `path`, starting at the root.
@@ -37,6 +37,7 @@ pub(super) fn text(raw: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
     if !raw.contains(&b'\\') {
         return std::str::from_utf8(raw).ok().map(Into::into);
     }
+
     let quoted = [b"\"", raw, b"\""].concat();
     match pintle_meta::value::parse(&quoted) {
         Ok(pintle_meta::Value::String(text)) => Some(text.as_str().to_owned().into()),
@@ -47,49 +48,56 @@ pub(super) fn text(raw: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
 impl<'a> Scanner<'a> {
     /// Scans the members of an object.
     pub(super) fn members(object: &'a [u8]) -> Option<Scanner<'a>> {
-        let mut scanner = Scanner { bytes: object, at: 0 };
-        (scanner.after_space()? == b'{').then(|| {
-            scanner.at += 1;
-            scanner
-        })
+        let mut scanner = Scanner { bytes: object, position: 0 };
+        if scanner.after_space()? != b'{' {
+            return None;
+        }
+
+        scanner.position += 1;
+        Some(scanner)
     }
 
     /// The next member: its key without quotes, and its raw value. `None` at the end.
     pub(super) fn next_member(&mut self) -> Option<(&'a [u8], &'a [u8])> {
         if self.after_space()? == b',' {
-            self.at += 1;
+            self.position += 1;
         }
+
         if self.after_space()? != b'"' {
             return None;
         }
-        let start = self.at;
+        let start = self.position;
         self.skip_string()?;
-        let key = &self.bytes[start + 1..self.at - 1];
+        let key = &self.bytes[start + 1..self.position - 1];
+
         if self.after_space()? != b':' {
             return None;
         }
-        self.at += 1;
+        self.position += 1;
         self.after_space()?;
-        let start = self.at;
+
+        let start = self.position;
         self.skip_value()?;
-        Some((key, &self.bytes[start..self.at]))
+        Some((key, &self.bytes[start..self.position]))
     }
 
     /// Skips white space and returns the next byte.
     fn after_space(&mut self) -> Option<u8> {
-        while let b' ' | b'\n' | b'\r' | b'\t' = self.bytes.get(self.at)? {
-            self.at += 1;
+        while let b' ' | b'\n' | b'\r' | b'\t' = self.bytes.get(self.position)? {
+            self.position += 1;
         }
-        Some(self.bytes[self.at])
+        Some(self.bytes[self.position])
     }
 
     fn skip_value(&mut self) -> Option<()> {
-        match self.bytes.get(self.at)? {
+        match self.bytes.get(self.position)? {
             b'"' => self.skip_string(),
             b'{' | b'[' => self.skip_container(),
             _ => {
-                let ends = |byte: &u8| matches!(byte, b',' | b'}' | b']' | b' ' | b'\n' | b'\r' | b'\t');
-                self.at += self.bytes[self.at..].iter().take_while(|byte| !ends(byte)).count();
+                let is_delimiter =
+                    |byte: &u8| matches!(byte, b',' | b'}' | b']' | b' ' | b'\n' | b'\r' | b'\t');
+                self.position +=
+                    self.bytes[self.position..].iter().take_while(|byte| !is_delimiter(byte)).count();
                 Some(())
             }
         }
@@ -99,7 +107,7 @@ impl<'a> Scanner<'a> {
     fn skip_container(&mut self) -> Option<()> {
         let mut depth = 0usize;
         loop {
-            match self.bytes.get(self.at)? {
+            match self.bytes.get(self.position)? {
                 b'"' => {
                     self.skip_string()?;
                     continue;
@@ -108,7 +116,7 @@ impl<'a> Scanner<'a> {
                 b'}' | b']' => depth -= 1,
                 _ => {}
             }
-            self.at += 1;
+            self.position += 1;
             if depth == 0 {
                 return Some(());
             }
@@ -116,15 +124,15 @@ impl<'a> Scanner<'a> {
     }
 
     fn skip_string(&mut self) -> Option<()> {
-        self.at += 1;
+        self.position += 1;
         loop {
-            match self.bytes.get(self.at)? {
+            match self.bytes.get(self.position)? {
                 b'"' => break,
-                b'\\' => self.at += 2,
-                _ => self.at += 1,
+                b'\\' => self.position += 2,
+                _ => self.position += 1,
             }
         }
-        self.at += 1;
+        self.position += 1;
         Some(())
     }
 }

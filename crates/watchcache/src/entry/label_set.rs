@@ -7,10 +7,10 @@ use std::sync::{Arc, Weak};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 
-/// Number of label sets that can be found again.
+/// Number of slots for label sets that can be shared.
 const RECENT_SETS: usize = 1024;
 
-/// Label sets that were made last, by their hash.
+/// The label sets that were created last, by their hash. A collision replaces a set, which only costs sharing.
 static RECENT: [Mutex<Weak<LabelSet>>; RECENT_SETS] = [const { Mutex::new(Weak::new()) }; RECENT_SETS];
 
 /// Keys and values of labels.
@@ -30,7 +30,7 @@ struct LabelEnds {
 
 impl LabelSet {
     /// An empty set with room for the labels of most objects.
-    pub(super) fn with_room() -> LabelSet {
+    pub(super) fn preallocated() -> LabelSet {
         LabelSet { text: String::with_capacity(512), ends: Vec::with_capacity(16) }
     }
 
@@ -45,16 +45,16 @@ impl LabelSet {
     pub(super) fn shared(&self) -> Arc<LabelSet> {
         let hash = FixedState::default().hash_one(&self.text);
         let mut recent = RECENT[hash as usize % RECENT_SETS].lock();
-        if let Some(known) = recent.upgrade()
-            && *known == *self
+        if let Some(existing) = recent.upgrade()
+            && *existing == *self
         {
-            return known;
+            return existing;
         }
 
         // Clones have no spare capacity.
-        let made = Arc::new(LabelSet { text: self.text.clone(), ends: self.ends.clone() });
-        *recent = Arc::downgrade(&made);
-        made
+        let set = Arc::new(LabelSet { text: self.text.clone(), ends: self.ends.clone() });
+        *recent = Arc::downgrade(&set);
+        set
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     fn shared(key: &str, value: &str) -> Arc<LabelSet> {
-        let mut labels = LabelSet::with_room();
+        let mut labels = LabelSet::preallocated();
         labels.push(key, value);
         labels.shared()
     }
@@ -95,6 +95,7 @@ mod tests {
     fn sets_with_the_same_text_stay_different() {
         let first = shared("ab", "c");
         let second = shared("a", "bc");
+
         assert_eq!((first.get("ab"), first.get("a")), (Some("c"), None));
         assert_eq!((second.get("ab"), second.get("a")), (None, Some("bc")));
     }

@@ -8,8 +8,7 @@ use super::{json, protobuf};
 /// Field number of ObjectMeta in every built-in kind.
 const METADATA: u32 = 1;
 
-/// Field number of the labels in ObjectMeta. Each map entry is a message with the key in field 1 and the value in field
-/// 2.
+/// Field number of the labels in ObjectMeta. Each map entry is a message with the fields [`KEY`] and [`VALUE`].
 const LABELS: u32 = 11;
 const KEY: u32 = 1;
 const VALUE: u32 = 2;
@@ -47,8 +46,10 @@ pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
 }
 
 fn in_json(bytes: &[u8]) -> Option<LabelSet> {
-    let mut members = json::Scanner::members(json::find(bytes, &["metadata", "labels"])?)?;
-    let mut labels = LabelSet::with_room();
+    let object = json::find(bytes, &["metadata", "labels"])?;
+    let mut members = json::Scanner::members(object)?;
+
+    let mut labels = LabelSet::preallocated();
     while let Some((key, value)) = members.next_member() {
         let value = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
         labels.push(&json::text(key)?, &json::text(value)?);
@@ -58,7 +59,8 @@ fn in_json(bytes: &[u8]) -> Option<LabelSet> {
 
 fn in_protobuf(bytes: &[u8]) -> Option<LabelSet> {
     let metadata = protobuf::find(protobuf::enveloped(bytes)?, &[METADATA])?;
-    let mut labels = LabelSet::with_room();
+
+    let mut labels = LabelSet::preallocated();
     for (_, entry) in protobuf::contents(metadata).filter(|(number, _)| *number == LABELS) {
         // Protobuf may leave out an empty key or value.
         let text = |number| std::str::from_utf8(protobuf::find(entry, &[number]).unwrap_or_default());
@@ -70,6 +72,7 @@ fn in_protobuf(bytes: &[u8]) -> Option<LabelSet> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use protobuf::MAGIC;
 
     fn scanned(bytes: &[u8]) -> Vec<(String, String)> {
         let found = scan(bytes);
@@ -91,6 +94,7 @@ mod tests {
     fn labels_and_indexed_field_of_protobuf_pod() {
         use pintle_schema::protobuf::seal;
         use pintle_schema::protobuf::wire::ReverseWriter;
+
         let entry = |out: &mut ReverseWriter, field: u32, key: &str, value: &str| {
             out.message(field, |out| {
                 out.text(VALUE, value.as_bytes());
@@ -109,6 +113,7 @@ mod tests {
             });
         });
         let pod = pod.unwrap();
+
         assert_eq!(scanned(&pod), owned(&[("a", "1"), ("b", "")]));
         let raw = protobuf::enveloped(&pod).unwrap();
         assert_eq!(protobuf::find(raw, &[2, 10]), Some(&b"node-1"[..]));
@@ -138,11 +143,10 @@ mod tests {
         let object = [delimited(1, &metadata), delimited(2, b"spec")].concat();
         let type_meta = delimited(1, &delimited(1, b"v1"));
         let bytes = [&MAGIC[..], &type_meta, &delimited(2, &object), &delimited(3, b"")].concat();
+
         assert_eq!(scanned(&bytes), owned(&[("a", "1"), ("b", "")]));
         for end in 0..bytes.len() {
             scanned(&bytes[..end]);
         }
     }
-
-    use protobuf::MAGIC;
 }

@@ -82,6 +82,7 @@ pub(crate) enum ValueBuffers {
 }
 
 fn next_id() -> u64 {
+    // 0 is the ID of transient entries.
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
@@ -110,6 +111,7 @@ impl Entry {
             Payload::Bytes(bytes) => Content::Bytes(bytes),
             Payload::Undecryptable(reason) => Content::Undecryptable(reason),
         };
+
         Entry {
             id,
             key: key.unwrap_or_else(|| Arc::from(&kv.key[..])),
@@ -128,8 +130,8 @@ impl Entry {
         Arc::new(self.with_content(Content::NotLoaded))
     }
 
-    /// The same entry with another value, which is made of its own. It has another [ID](Self::id), so nothing that was
-    /// cached for one value is used for the other.
+    /// The same entry with another value, which is derived from its own. It has another [ID](Self::id), so nothing that
+    /// was cached for one value is used for the other.
     pub fn with_value(&self, value: Bytes) -> Arc<Entry> {
         let id = if self.id().is_some() { next_id() } else { 0 };
         Arc::new(Entry { id, ..self.with_content(Content::Bytes(value)) })
@@ -224,12 +226,14 @@ impl Entry {
     }
 
     fn split(&self) -> (&str, &str) {
-        let below = self.key.get(self.prefix as usize..).unwrap_or_default();
-        let mut segments = below
+        let relative_key = self.key.get(self.prefix as usize..).unwrap_or_default();
+        let mut segments = relative_key
             .rsplitn(2, |byte| *byte == b'/')
             .map(|bytes| std::str::from_utf8(bytes).unwrap_or_default());
+
         let name = segments.next().unwrap_or_default();
-        (segments.next().unwrap_or_default(), name)
+        let namespace = segments.next().unwrap_or_default();
+        (namespace, name)
     }
 
     /// Labels of the object, read on first use. Empty if the bytes are neither JSON nor built-in protobuf, or are

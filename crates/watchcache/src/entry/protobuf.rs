@@ -18,7 +18,7 @@ pub(super) fn find<'a>(message: &'a [u8], path: &[u32]) -> Option<&'a [u8]> {
 
 /// Length-delimited fields of a message, in order. Stops at truncated bytes.
 pub(super) fn contents(message: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
-    Fields::new(message).map_while(Result::ok).filter_map(|(number, read)| match read {
+    Fields::new(message).map_while(Result::ok).filter_map(|(number, field)| match field {
         FieldContent::Bytes(content) => Some((number, content)),
         _ => None,
     })
@@ -38,8 +38,10 @@ mod tests {
             &[0x1a, 1, b'c'],                // 3 again
         ]
         .concat();
+
         assert_eq!(find(&message, &[3]), Some(&b"c"[..]));
         assert_eq!(find(&message, &[2]), None);
+
         for end in 0..message.len() {
             let _ = find(&message[..end], &[3]);
         }

@@ -18,14 +18,10 @@ impl ResourceView {
     pub(super) async fn get_from_storage(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
         let range = KeyRange::key(key.to_vec());
         let response = self.read(RangeRequest::new(range), freshness).await?;
-        let revision = match freshness {
-            Freshness::Exact(revision) => revision,
-            _ => response.revision,
-        };
-        Ok(GetResponse {
-            revision,
-            entry: response.kvs.into_iter().next().map(|kv| self.transient_entry(kv)),
-        })
+
+        let revision = freshness.revision_of_read(response.revision);
+        let entry = response.kvs.into_iter().next().map(|kv| self.transient_entry(kv));
+        Ok(GetResponse { revision, entry })
     }
 
     /// Lists with one scan where storage offers it, otherwise in pages at the revision of the first one.
@@ -33,6 +29,7 @@ impl ResourceView {
         if let Some(scanned) = self.scan_storage(request).await? {
             return Ok(scanned);
         }
+
         let limit = if request.limit == 0 { u64::MAX } else { request.limit };
         let mut freshness = request.freshness;
         let mut range = request.range.clone();
@@ -41,17 +38,18 @@ impl ResourceView {
             let remaining = limit - entries.len() as u64;
             let page = RangeRequest::new(range.clone()).limit(self.context.page_size.min(remaining));
             let response = self.read(page, freshness).await?;
-            let revision = match freshness {
-                Freshness::Exact(revision) => revision,
-                _ => response.revision,
-            };
+
+            // All further pages are read at the revision of the first, so that the list is one snapshot.
+            let revision = freshness.revision_of_read(response.revision);
             freshness = Freshness::Exact(revision);
+
             let beyond = response.count - response.kvs.len() as u64;
             let next = response.kvs.last().map(|last| key::successor(&last.key));
             entries.extend(response.kvs.into_iter().map(|kv| self.transient_entry(kv)));
+
             match next {
                 Some(next) if response.more && (entries.len() as u64) < limit => {
-                    range = starting_at(&range, next)
+                    range = starting_at(&range, next);
                 }
                 _ => return Ok(Snapshot::of_read(revision, request.range.clone(), entries, beyond)),
             }
@@ -65,14 +63,18 @@ impl ResourceView {
             Freshness::Latest => self.context.current_revision.revision().await?,
             Freshness::Any | Freshness::NotOlderThan(_) => return Ok(None),
         };
-        let failed = |error| self.failed(error, revision);
-        let scan = self.context.storage.scan(request.range.clone(), revision).await.map_err(failed)?;
+
+        let convert_error = |error| self.convert_storage_error(error, revision);
+        let scan = self.context.storage.scan(request.range.clone(), revision).await.map_err(convert_error)?;
         let Some(mut scan) = scan else { return Ok(None) };
+
         let mut entries = Vec::new();
         while let Some(part) = scan.next().await {
-            entries.extend(part.map_err(failed)?.into_iter().map(|kv| self.transient_entry(kv)));
+            entries.extend(part.map_err(convert_error)?.into_iter().map(|kv| self.transient_entry(kv)));
         }
-        entries.sort_unstable_by(|one, other| one.key().cmp(other.key()));
+
+        // A scan returns keys in the order of their writes.
+        entries.sort_unstable_by(|left, right| left.key().cmp(right.key()));
         Ok(Some(Snapshot::of_read(revision, request.range.clone(), entries, 0)))
     }
 
@@ -83,14 +85,15 @@ impl ResourceView {
             Freshness::NotOlderThan(revision) => (request, revision),
             Freshness::Latest => (request, Revision::ZERO),
         };
+
         match self.context.storage.range(request).await {
             Ok(response) if response.revision >= requested => Ok(response),
             Ok(response) => Err(Error::TooLargeRevision { requested, current: response.revision }),
-            Err(error) => Err(self.failed(error, requested)),
+            Err(error) => Err(self.convert_storage_error(error, requested)),
         }
     }
 
-    fn failed(&self, error: StorageError, requested: Revision) -> Error {
+    fn convert_storage_error(&self, error: StorageError, requested: Revision) -> Error {
         match error {
             StorageError::Compacted { revision } => Error::Expired { oldest: revision },
             StorageError::FutureRevision => {

@@ -24,11 +24,11 @@ impl ResourceView {
     ///
     /// # Errors
     /// [`TooLargeRevision`](crate::Error::TooLargeRevision) or [`NotReady`](crate::Error::NotReady) after
-    /// [`Timing::read_timeout`](crate::Timing::read_timeout), [`Expired`](crate::Error::Expired) if an exact revision is compacted,
-    /// [`Undecryptable`](crate::Error::Undecryptable), and [`Storage`](crate::Error::Storage).
+    /// [`Timing::read_timeout`](crate::Timing::read_timeout), [`Expired`](crate::Error::Expired) if an exact revision
+    /// is compacted, [`Undecryptable`](crate::Error::Undecryptable), and [`Storage`](crate::Error::Storage).
     pub async fn get(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
-        // The rare ways are boxed, because this future is a part of every request.
-        let found = if self.is_fresh_enough(freshness) {
+        // The rare paths are boxed, because this future is a part of every request.
+        let response = if self.is_fresh_enough(freshness) {
             self.get_cached(key)
         } else if !self.reflector.cached {
             Box::pin(self.get_from_storage(key, freshness)).await?
@@ -44,9 +44,9 @@ impl ResourceView {
             }
         };
 
-        match found.entry.as_ref().and_then(|entry| undecryptable(entry)) {
+        match response.entry.as_ref().and_then(|entry| undecryptable(entry)) {
             Some(error) => Err(error),
-            None => Ok(found),
+            None => Ok(response),
         }
     }
 
@@ -65,9 +65,9 @@ impl ResourceView {
 
     fn get_cached(&self, key: &[u8]) -> GetResponse {
         // Read before the lock is taken: then the map contains every change up to this revision.
-        let reached = self.reflector.synced.get();
+        let synced = self.reflector.synced.get();
         self.resource.read(|state| GetResponse {
-            revision: reached.max(state.applied),
+            revision: synced.max(state.applied),
             entry: state.map.get(key).cloned(),
         })
     }

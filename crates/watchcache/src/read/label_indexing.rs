@@ -22,6 +22,7 @@ impl ResourceView {
             state.map.note_label_lookup(hint, lookup) && state.map.range(range).nth(SCANNED_MAX).is_some()
         });
 
+        // Each step holds the lock of the resource. Changes are published in between.
         while is_needed && self.resource.index_labels(hint, lookup, STEP_BYTES) {
             tokio::task::yield_now().await;
         }

@@ -46,12 +46,12 @@ impl ListRequest {
         self
     }
 
-    fn of(&self, revision: Revision, map: EntryMap) -> Snapshot {
-        let by = self.field.as_ref().and_then(|(name, value)| {
+    fn snapshot_of(&self, revision: Revision, map: EntryMap) -> Snapshot {
+        let lookup = self.field.as_ref().and_then(|(name, value)| {
             let index = map.fields().iter().position(|field| field.name == *name)?;
             Some(IndexLookup::Field(index, value.clone()))
         });
-        Snapshot::of_map(revision, self.range.clone(), by, map)
+        Snapshot::of_map(revision, self.range.clone(), lookup, map)
     }
 }
 
@@ -93,6 +93,7 @@ impl ResourceView {
         if let Some(hint) = &hint
             && request.field.is_none()
         {
+            // Before the snapshot is taken, because a snapshot has the index as it was then.
             self.index_labels(hint, &request.range).await;
         }
 
@@ -122,7 +123,8 @@ impl ResourceView {
                 if self.wait_until_consistent(self.context.timing.read_timeout).await? {
                     return Ok(Some(self.list_cached(request)));
                 }
-                // The cache is reading all objects already.
+
+                // A full list from storage would repeat the initial list that is still running.
                 if request.limit == 0 && self.is_loading() {
                     return Err(Error::NotReady);
                 }
@@ -133,25 +135,30 @@ impl ResourceView {
 
     fn list_cached(&self, request: &ListRequest) -> Snapshot {
         // Read before the lock is taken: then the map contains every change up to this revision.
-        let reached = self.reflector.synced.get();
+        let synced = self.reflector.synced.get();
         let (map, applied) = self.resource.read(|state| (state.map.clone(), state.applied));
-        request.of(reached.max(applied), map)
+        request.snapshot_of(synced.max(applied), map)
     }
 
     async fn list_cached_at(&self, request: &ListRequest, revision: Revision) -> Result<Option<Snapshot>> {
         let deadline = self.deadline();
         self.wait_until_loaded(deadline).await?;
         self.wait_until_synced(revision, deadline).await?;
-        Ok(self.resource.read(|state| state.at(revision)).map(|(mut map, changes)| {
-            undo(&mut map, &changes);
-            request.of(revision, map)
-        }))
+
+        // The changes are undone in a clone of the map, after the lock is released.
+        let Some((mut map, changes)) = self.resource.read(|state| state.at(revision)) else {
+            return Ok(None);
+        };
+        undo(&mut map, &changes);
+        Ok(Some(request.snapshot_of(revision, map)))
     }
 
     /// Waits for a permit to list from storage. Their number is limited, because the cache exists to keep this load
     /// from storage.
     pub(super) async fn storage_permit(&self) -> Result<SemaphorePermit<'_>> {
-        let turn = timeout_at(self.deadline(), self.context.storage_lists.acquire()).await;
-        turn.map_err(|_| Error::NotReady)?.map_err(|_| Error::NotReady)
+        match timeout_at(self.deadline(), self.context.storage_lists.acquire()).await {
+            Ok(Ok(permit)) => Ok(permit),
+            Ok(Err(_)) | Err(_) => Err(Error::NotReady),
+        }
     }
 }

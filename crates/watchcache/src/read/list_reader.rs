@@ -1,5 +1,5 @@
-//! Incremental reads of a list at one revision. A reader keeps a position and a small batch of objects, however long the
-//! list is and however slowly it is read.
+//! Incremental reads of a list at one revision. A reader keeps a position and a small batch of objects, however long
+//! the list is and however slowly it is read.
 //!
 //! ```text
 //!   cached objects at the revision -- dropped from the ring buffer --> storage, in batches at the same revision
@@ -126,7 +126,7 @@ impl ResourceView {
         request: &ListRequest,
         filter: Option<Arc<dyn Filter>>,
     ) -> Result<ListReader> {
-        let new = |revision, source| ListReader {
+        let new_reader = |revision, source| ListReader {
             view: self.clone(),
             revision,
             range: request.range.clone(),
@@ -141,20 +141,23 @@ impl ResourceView {
         };
 
         if let Some(cached) = cached {
-            let mut reader = new(cached.revision(), Source::Cache(Arc::new(RevocableSnapshot::new(cached))));
+            let mut reader =
+                new_reader(cached.revision(), Source::Cache(Arc::new(RevocableSnapshot::new(cached))));
             // Without the filter, which may have to wait for a converter.
             reader.fill_from_cache(None);
+
             if reader.rest.is_some() {
-                reader.hold();
+                reader.make_revocable();
             } else if request.limit == 0 {
+                // With a limit the cached list stays, because it decides whether another page follows.
                 reader.release();
             }
             return Ok(reader);
         }
 
-        let most = FIRST_BATCH.min(self.context.page_size);
-        let batch = if request.limit > 0 { request.limit.min(most) } else { most };
-        let mut reader = new(Revision::ZERO, Source::Storage { batch, beyond: 0 });
+        let batch_max = FIRST_BATCH.min(self.context.page_size);
+        let batch = if request.limit > 0 { request.limit.min(batch_max) } else { batch_max };
+        let mut reader = new_reader(Revision::ZERO, Source::Storage { batch, beyond: 0 });
 
         // Only reads that the cache should have served are limited.
         let _permit = if self.is_cached() { Some(self.storage_permit().await?) } else { None };
@@ -214,6 +217,7 @@ impl ListReader {
     /// Converts the first objects of the batch.
     async fn convert_front(&mut self) -> Result<()> {
         let Some(converter) = &self.converter else { return Ok(()) };
+
         let mut front = Vec::new();
         let mut size = 0;
         for entry in &self.batch {
@@ -253,6 +257,7 @@ impl ListReader {
             ..self.clone()
         };
 
+        // The end of the page is found first, so that the continuation is known before any object is sent.
         let mut kept_bytes = 0;
         let mut length = 0;
         let mut last = None;
@@ -266,11 +271,12 @@ impl ListReader {
             last = Some(entry);
         }
 
+        // The objects that did not fit into `PAGE_BYTES` are read again when the page is consumed.
         match objects.batch.back().zip(last.as_ref()) {
             Some((last_kept, last)) if !Arc::ptr_eq(last_kept, last) => {
                 objects.rest =
                     Some(KeyRange::between(key::successor(last_kept.key()), key::successor(last.key())));
-                objects.hold();
+                objects.make_revocable();
             }
             _ => objects.release(),
         }
@@ -317,6 +323,7 @@ impl ListReader {
             Source::Cache(list) => list.get(),
             Source::Storage { beyond, .. } => return Ok(batch + beyond),
         };
+
         let Some(list) = list else {
             let request = RangeRequest::new(rest.clone()).count_only();
             return Ok(batch + self.view.read(request, Freshness::Exact(self.revision)).await?.count);
@@ -325,12 +332,13 @@ impl ListReader {
         let counts = &self.view.resource.range_counts;
         let total = counts.take(self.revision, &self.range).unwrap_or_else(|| list.count());
         let remaining = total.saturating_sub(self.returned);
-        counts.keep(self.revision, starting_at(&self.range, key::successor(last)), remaining);
+        counts.insert(self.revision, starting_at(&self.range, key::successor(last)), remaining);
         Ok(remaining)
     }
 
     /// Reads the next batch.
     async fn fill(&mut self) -> Result<()> {
+        // With a converter, the filter has to wait for the converted objects.
         let filter = if self.converter.is_none() { self.filter.clone() } else { None };
         if self.fill_from_cache(filter.as_deref()) {
             // Objects that the filter has rejected do not count against the budget of the task.
@@ -362,6 +370,7 @@ impl ListReader {
             }
         }
 
+        // In a loop of its own, so that the cache misses of the entries overlap.
         for entry in &selected {
             entry.prefetch();
         }
@@ -377,6 +386,7 @@ impl ListReader {
             Source::Cache(_) => FIRST_BATCH,
             Source::Storage { batch, .. } => batch,
         };
+
         let view = self.view.clone();
         // No timeout: the client has received a part of the list already.
         let _permit = if view.is_cached() { view.context.storage_lists.acquire().await.ok() } else { None };
@@ -387,32 +397,30 @@ impl ListReader {
         let Some(rest) = &self.rest else { return Ok(()) };
         let request = RangeRequest::new(rest.clone()).limit(limit);
         let response = self.view.read(request, freshness).await?;
-        self.revision = match freshness {
-            Freshness::Exact(revision) => revision,
-            _ => response.revision,
-        };
+        self.revision = freshness.revision_of_read(response.revision);
 
         let beyond = response.count.saturating_sub(response.kvs.len() as u64);
-        let taken: VecDeque<_> = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
-        self.source = Source::Storage { batch: self.next_batch_length(&taken, limit), beyond };
+        let entries: VecDeque<_> = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
+        self.source = Source::Storage { batch: self.next_batch_length(&entries, limit), beyond };
 
-        let last = if response.more { taken.back() } else { None };
+        let last = if response.more { entries.back() } else { None };
         self.rest = last.map(|last| starting_at(rest, key::successor(last.key())));
-        self.batch = taken;
+        self.batch = entries;
         self.is_filtered = false;
         Ok(())
     }
 
-    /// Most keys in the batch from storage after `taken`, which had `limit` keys at most.
-    fn next_batch_length(&self, taken: &VecDeque<Arc<Entry>>, limit: u64) -> u64 {
-        let bytes: u64 = taken.iter().map(|entry| entry.size() as u64).sum();
-        let fitting = taken.len() as u64 * BATCH_BYTES / bytes.max(1);
-        let most = self.view.context.page_size.min(limit.saturating_mul(4));
-        fitting.min(most).max(1)
+    /// Most keys in the batch from storage after `entries`, which had `limit` keys at most.
+    fn next_batch_length(&self, entries: &VecDeque<Arc<Entry>>, limit: u64) -> u64 {
+        let bytes: u64 = entries.iter().map(|entry| entry.size() as u64).sum();
+        let fitting = entries.len() as u64 * BATCH_BYTES / bytes.max(1);
+        // Growth is limited, because the next objects may be larger than these.
+        let batch_max = self.view.context.page_size.min(limit.saturating_mul(4));
+        fitting.min(batch_max).max(1)
     }
 
     /// Allows the cached list to be dropped when the ring buffer no longer covers its revision.
-    fn hold(&self) {
+    fn make_revocable(&self) {
         if let Source::Cache(list) = &self.source {
             self.view.resource.revoke_when_expired(self.revision, list);
         }

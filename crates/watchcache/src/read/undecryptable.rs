@@ -12,10 +12,10 @@ impl ResourceView {
     /// [`Storage`](crate::Error::Storage).
     pub async fn reload_undecryptable(&self) -> Result<Option<String>> {
         let Some(range) = self.resource.undecryptable_range() else { return Ok(None) };
-        let (_, read) = read_range(&self.context, range).await?;
-        let failure = read.iter().find_map(|kv| kv.bytes().err()).map(str::to_owned);
+        let (_, kvs) = read_range(&self.context, range).await?;
+        let failure = kvs.iter().find_map(|kv| kv.bytes().err()).map(str::to_owned);
 
-        let values = self.resource.replace_undecryptable(read);
+        let values = self.resource.replace_undecryptable(kvs);
         if values > 0 {
             let prefix = String::from_utf8_lossy(&self.resource.prefix);
             tracing::info!(%prefix, values, "stored values can be decrypted again; their watches expire");

@@ -86,7 +86,7 @@ impl ResourceView {
     }
 
     /// Revision of the last event for watchers, or one up to which they have no events to come. Unlike
-    /// [`last_change`](Self::last_change), it stays if a key is created and deleted in one revision.
+    /// [`last_change`](Self::last_change), it does not change if a key is created and deleted in one revision.
     pub fn last_event(&self) -> Revision {
         self.resource.read(|state| {
             let newest = state.ring.newest_first(state.applied, Revision::ZERO).next();

@@ -64,10 +64,12 @@ impl ResourceView {
     pub(super) async fn wait_until_loaded(&self, deadline: Instant) -> Result<()> {
         let mut status = self.reflector.status();
         let mut all_loaded = self.resource.all_loaded();
+
         if *status.borrow() == ReflectorStatus::Loading {
             let loaded = status.wait_for(|status| *status != ReflectorStatus::Loading);
             timeout_at(deadline, loaded).await.map_err(|_| Error::NotReady)?.map_err(|_| Error::NotReady)?;
         }
+
         if !*all_loaded.borrow() {
             let loaded = all_loaded.wait_for(|all_loaded| *all_loaded);
             timeout_at(deadline, loaded).await.map_err(|_| Error::NotReady)?.map_err(|_| Error::NotReady)?;
@@ -89,18 +91,19 @@ impl ResourceView {
     }
 
     /// Waits until the cache contains every write acknowledged before the call. Returns false if it does not within
-    /// `wait`; then storage must be read.
-    pub(super) async fn wait_until_consistent(&self, wait: Duration) -> Result<bool> {
+    /// `timeout`; then storage must be read.
+    pub(super) async fn wait_until_consistent(&self, timeout: Duration) -> Result<bool> {
         let revision = self.current_revision().await?;
         if self.has_reached(revision) {
             return Ok(true);
         }
+
         // A read of storage costs less than the write that would advance the cache.
         if !self.reflector.sees_all_revisions() {
             return Ok(false);
         }
 
-        let deadline = Instant::now() + wait;
+        let deadline = Instant::now() + timeout;
         let reached = async {
             self.reflector.synced.wait_for(revision, deadline).await
                 && self.wait_until_loaded(deadline).await.is_ok()

@@ -22,6 +22,7 @@ impl ResourceView {
         if *self.reflector.status().borrow() != ReflectorStatus::Live {
             return Err(Error::NotReady);
         }
+
         let WatchRequest { scope, filter, start, .. } = &request;
         let (initial, after) = match *start {
             Start::After(revision) | Start::Live(Freshness::Exact(revision)) => {
@@ -37,24 +38,26 @@ impl ResourceView {
             Start::InitialThenLive(freshness) => {
                 let range = scope.range(&self.resource.prefix);
                 let request = ListRequest::new(range, freshness).field(scope.field.clone());
-                let chosen = Arc::new(InitialEventsFilter {
+                let initial_filter = Arc::new(InitialEventsFilter {
                     scope: scope.clone(),
                     filter: filter.clone(),
                     fields: self.fields(),
                 });
 
-                let cached = self.read_cache_for(&request, Some(&*chosen)).await?;
-                let objects = self.read_from(cached, &request, Some(chosen)).await?;
+                let cached = self.read_cache_for(&request, Some(&*initial_filter)).await?;
+                let objects = self.read_from(cached, &request, Some(initial_filter)).await?;
                 let revision = objects.revision();
                 let initial = InitialEvents::new(revision, objects.into_stream());
                 (Some(initial), Some(revision))
             }
         };
 
+        // The watcher starts at `after` in the ring buffer, so it misses no change that was made since the list.
         let registration = self
             .resource
             .add_watcher(|fields| request.group(fields), after)
             .map_err(|oldest| Error::Expired { oldest })?;
+
         Ok(Watcher::new(
             Arc::clone(&self.resource),
             Arc::clone(&self.reflector),
@@ -71,6 +74,7 @@ impl ResourceView {
         if !may_be_lost || revision <= self.reflector.synced.get() {
             return Ok(());
         }
+
         if revision > self.context.current_revision.revision().await? {
             return Err(Error::Expired { oldest: self.resource.read(|state| state.ring.floor()) });
         }

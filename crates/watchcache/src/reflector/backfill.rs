@@ -29,6 +29,7 @@ pub(super) async fn read(
 ) -> (Vec<Event>, Revision) {
     let mut floor = Revision::new(loaded.get().saturating_sub(context.backfill_revisions));
     let deadline = Instant::now() + context.timing.backfill_timeout;
+
     // An empty store has no history.
     while floor < loaded && loaded > Revision::FIRST {
         let history = History {
@@ -40,6 +41,7 @@ pub(super) async fn read(
         };
         match timeout_at(deadline, replay(reflector, context, history, loaded)).await {
             Ok(Ok(history)) => return (history.events.into(), history.floor),
+            // The history before the compaction is gone, but the rest is still of use.
             Ok(Err(Error::Compacted { revision })) if revision > floor => floor = revision,
             // The member has failed or has no leader. Giving up would make every client of this server list again.
             Ok(Err(Error::LeaderLost | Error::NotApplied(_))) if Instant::now() < deadline => {
@@ -52,6 +54,7 @@ pub(super) async fn read(
             Err(_) => break,
         }
     }
+
     (Vec::new(), loaded)
 }
 
@@ -92,34 +95,38 @@ impl History<'_> {
     /// Returns whether all changes up to `loaded` have arrived.
     fn add(&mut self, next: Option<Result<WatchUpdate>>, loaded: Revision) -> Result<bool> {
         let update = next.unwrap_or(Err(Error::LeaderLost))?;
-        let complete = update.revision() >= loaded;
+        let is_complete = update.revision() >= loaded;
+
         if let WatchUpdate::Events(events) = update {
+            // The reflector's own watch delivers the events after `loaded`.
             let events = events.into_iter().take_while(|event| event.revision() <= loaded);
             for event in events.filter(|event| self.range.contains(event.key())) {
-                self.bytes += size(&event);
+                self.bytes += event_size(&event);
                 self.events.push_back(event);
             }
         }
+
         while self.bytes > self.limit {
             self.drop_oldest_revision();
         }
-        Ok(complete)
+        Ok(is_complete)
     }
 
+    /// Drops all events of a revision, because a watch can only start between two revisions.
     fn drop_oldest_revision(&mut self) {
         let oldest = self.events.front().map_or(self.floor, Event::revision);
         self.floor = oldest;
         while let Some(event) = self.events.pop_front_if(|event| event.revision() == oldest) {
-            self.bytes -= size(&event);
+            self.bytes -= event_size(&event);
         }
     }
 }
 
-fn size(event: &Event) -> usize {
-    let size = |kv: &KeyValue| kv.bytes().map_or(0, |bytes| bytes.len());
+fn event_size(event: &Event) -> usize {
+    let value_size = |kv: &KeyValue| kv.bytes().map_or(0, |bytes| bytes.len());
     let current = match event {
-        Event::Put { kv, .. } => size(kv),
+        Event::Put { kv, .. } => value_size(kv),
         Event::Delete { .. } => 0,
     };
-    event.key().len() + current + event.prev().map_or(0, size)
+    event.key().len() + current + event.prev().map_or(0, value_size)
 }

@@ -23,6 +23,7 @@ pub(super) async fn read(
     if !reflector.cached {
         return Ok((revision, Vec::new()));
     }
+
     let parts = stream::iter(parts(reflector))
         .map(|part| read_part(context, part, revision))
         .buffer_unordered(context.pages_in_flight);
@@ -34,6 +35,7 @@ fn parts(reflector: &Reflector) -> Vec<KeyRange> {
     let mut prefixes: Vec<_> =
         reflector.resources.read().each().map(|resource| resource.prefix.clone()).collect();
     prefixes.sort();
+
     let mut parts = Vec::new();
     let mut start = reflector.range.start().clone();
     for prefix in prefixes {
@@ -43,10 +45,12 @@ fn parts(reflector: &Reflector) -> Vec<KeyRange> {
         if *first < start || !reflector.range.contains(first) || *first == *reflector.range.start() {
             continue;
         }
+
         parts.push(KeyRange::between(start, first.clone()));
         start = end.clone();
         parts.push(range);
     }
+
     parts.push(match &reflector.range {
         KeyRange::Between { end, .. } => KeyRange::between(start, end.clone()),
         _ => KeyRange::starting_at(start),
@@ -65,28 +69,32 @@ async fn read_part(context: &CacheContext, part: KeyRange, revision: Revision) -
     let Some(mut scan) = context.storage.scan(part.clone(), revision).await? else {
         return read_pages(context, part, revision).await;
     };
-    let mut read = Vec::new();
+
+    let mut key_values = Vec::new();
     while let Some(kvs) = scan.next().await {
-        read.extend(kvs?.into_iter().map(|kv| own(kv, context.buffers)));
+        key_values.extend(kvs?.into_iter().map(|kv| copy_out_of_page(kv, context.buffers)));
     }
+
     // Scans return keys in the order of their writes. Inserting them in key order is faster.
-    read.sort_unstable_by(|one: &KeyValue, other| one.key.cmp(&other.key));
-    Ok(read)
+    key_values.sort_unstable_by(|left: &KeyValue, right| left.key.cmp(&right.key));
+    Ok(key_values)
 }
 
 async fn read_pages(context: &CacheContext, mut part: KeyRange, revision: Revision) -> Result<Vec<KeyValue>> {
-    let mut read = Vec::new();
+    let mut key_values = Vec::new();
     loop {
         let page = RangeRequest::new(part.clone()).at(revision).limit(context.page_size);
         let response = read_page(context, page).await?;
+
         let next = response.kvs.last().map(|last| key::successor(&last.key));
-        read.extend(response.kvs.into_iter().map(|kv| own(kv, context.buffers)));
+        key_values.extend(response.kvs.into_iter().map(|kv| copy_out_of_page(kv, context.buffers)));
+
         match (next, part) {
             (Some(next), KeyRange::Between { end, .. }) if response.more => {
-                part = KeyRange::between(next, end)
+                part = KeyRange::between(next, end);
             }
             (Some(next), KeyRange::From(_)) if response.more => part = KeyRange::starting_at(next),
-            _ => return Ok(read),
+            _ => return Ok(key_values),
         }
     }
 }
@@ -104,7 +112,7 @@ async fn read_page(context: &CacheContext, page: RangeRequest) -> Result<RangeRe
 }
 
 /// Copies a key and value out of the page's buffer, so that a single value does not keep the whole page in memory.
-fn own(kv: KeyValue, buffers: ValueBuffers) -> KeyValue {
+fn copy_out_of_page(kv: KeyValue, buffers: ValueBuffers) -> KeyValue {
     match kv.payload {
         Payload::Bytes(bytes) if buffers == ValueBuffers::Copied => {
             let payload = Payload::Bytes(Bytes::copy_from_slice(&bytes));

@@ -17,21 +17,26 @@ use crate::event::EndReason;
 
 /// Keeps the reflector's resources up to date until the future is dropped.
 pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
-    let mut watch_loop =
-        WatchLoop { reflector: &reflector, context: &context, lost: None, backoff: context.timing.backoff };
-    let mut backfills = true;
+    let mut watch_loop = WatchLoop {
+        reflector: &reflector,
+        context: &context,
+        disconnected_since: None,
+        backoff: context.timing.backoff,
+    };
+    let mut may_backfill = true;
     loop {
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
-                let (history, floor) = if backfills {
+                let (history, floor) = if may_backfill {
                     backfill::read(&reflector, &context, revision).await
                 } else {
                     (Vec::new(), revision)
                 };
+
                 reflector.replace(entries, revision, history, floor);
-                context.budget.keep();
+                context.budget.enforce();
                 watch_loop.mark_connected();
-                backfills = watch_loop.watch_changes(revision).await;
+                may_backfill = watch_loop.watch_changes(revision).await;
             }
             // Compacted while pages were read. List again at once, at a newer revision.
             Err(Error::Compacted { .. }) => {}
@@ -64,7 +69,7 @@ struct WatchLoop<'a> {
     reflector: &'a Reflector,
     context: &'a CacheContext,
     /// Start of the disconnection.
-    lost: Option<Instant>,
+    disconnected_since: Option<Instant>,
     backoff: Backoff,
 }
 
@@ -82,8 +87,10 @@ impl WatchLoop<'_> {
                 }
                 Err(error) => error.into(),
             };
+
             match ended {
                 WatchError::Failed(Error::Compacted { .. }) => return true,
+                // A backfill could run into the same revision.
                 WatchError::Failed(Error::TooLarge) => return false,
                 WatchError::Failed(error) => self.back_off(error).await,
                 // The member may hang, so try another watch first. If that delivers nothing either, storage cannot
@@ -114,6 +121,7 @@ impl WatchLoop<'_> {
 
     async fn watch(&self, range: KeyRange, from: Revision) -> Result<WatchStream, Error> {
         let mut request = WatchRequest::new(range).from(from);
+        // A cached resource has the previous value in its map.
         request.prev = !self.reflector.cached;
         match timeout(self.context.timing.stall_timeout, self.context.storage.watch(request)).await {
             Ok(result) => result,
@@ -138,8 +146,10 @@ impl WatchLoop<'_> {
         // After a disconnection, the watch counts as connected when it has delivered something or is known to be up to
         // date.
         let mut next_check = up_to_date + self.check_after();
+
         loop {
             let revision = tokio::select! {
+                // An update that has arrived is applied before the watch is checked for a stall.
                 biased;
                 update = stream.changes.next() => {
                     let update = update.unwrap_or(Err(Error::LeaderLost))?;
@@ -147,15 +157,17 @@ impl WatchLoop<'_> {
                         *reached = update.revision();
                         up_to_date = Instant::now();
                     }
+
                     self.reflector.apply(update);
-                    self.context.budget.keep();
+                    self.context.budget.enforce();
                     self.mark_connected();
                     next_check = next_check.max(up_to_date + self.check_after());
                     continue;
                 }
                 revision = self.revision_at(next_check) => revision,
             };
-            let behind = match revision {
+
+            let is_behind = match revision {
                 // Without progress notifications only events show how far the watch is, and there may be none.
                 Ok(revision) => revision > *reached && stream.reports_progress,
                 Err(error) if up_to_date.elapsed() > self.context.timing.stall_timeout => {
@@ -163,16 +175,18 @@ impl WatchLoop<'_> {
                 }
                 Err(_) => true,
             };
-            if !behind {
+            if !is_behind {
                 up_to_date = Instant::now();
                 self.mark_connected();
                 next_check = up_to_date + self.check_after();
                 continue;
             }
+
             if up_to_date.elapsed() > self.context.timing.stall_timeout {
                 return Err(WatchError::Stalled);
             }
-            if self.lost.is_some() {
+
+            if self.disconnected_since.is_some() {
                 self.check_outage();
             }
             self.context.storage.request_progress().await?;
@@ -182,7 +196,7 @@ impl WatchLoop<'_> {
 
     /// How long a watch may be silent before the current revision is compared.
     fn check_after(&self) -> Duration {
-        match self.lost {
+        match self.disconnected_since {
             Some(_) => self.context.timing.progress_interval,
             None => self.context.timing.stall_timeout / 2,
         }
@@ -194,7 +208,7 @@ impl WatchLoop<'_> {
     }
 
     fn mark_connected(&mut self) {
-        if self.lost.take().is_some() {
+        if self.disconnected_since.take().is_some() {
             self.context.outage.end();
             self.reflector.reconnect();
         }
@@ -204,7 +218,7 @@ impl WatchLoop<'_> {
     /// Waits before the next attempt, with exponential backoff.
     async fn back_off(&mut self, error: Error) {
         tracing::debug!(%error, range = ?self.reflector.range, "storage watch disconnected; retrying");
-        if self.lost.is_none() {
+        if self.disconnected_since.is_none() {
             self.context.outage.begin(&error);
         }
         self.check_outage();
@@ -213,7 +227,7 @@ impl WatchLoop<'_> {
     }
 
     fn check_outage(&mut self) {
-        let since = *self.lost.get_or_insert_with(Instant::now);
+        let since = *self.disconnected_since.get_or_insert_with(Instant::now);
         let status = *self.reflector.status().borrow();
         if status == ReflectorStatus::Live && since.elapsed() >= self.context.timing.outage_timeout {
             self.reflector.disconnect(EndReason::StorageLost);

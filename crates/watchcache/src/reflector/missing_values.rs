@@ -13,15 +13,18 @@ pub(crate) async fn load(reflector: &Reflector, resource: &ResourceCache, contex
     let mut backoff = context.timing.backoff;
     loop {
         match read_range(context, KeyRange::prefix(resource.prefix.to_vec())).await {
-            Ok((revision, read)) => {
+            Ok((revision, kvs)) => {
                 // From this revision on, each missing value was either read or has been replaced by a newer one.
-                if reflector.synced.wait_for(revision, Instant::now() + context.timing.outage_timeout).await {
-                    return resource.set_missing_values(read);
+                let deadline = Instant::now() + context.timing.outage_timeout;
+                if reflector.synced.wait_for(revision, deadline).await {
+                    resource.set_missing_values(kvs);
+                    return;
                 }
             }
             // The reflector logs the outage.
             Err(error) => tracing::debug!(%error, "values of a new resource could not be read; retrying"),
         }
+
         sleep(backoff.next_delay()).await;
     }
 }

@@ -119,19 +119,21 @@ impl Reflector {
     }
 
     /// Replaces all objects by those read at `revision`. `history` has the changes above `floor` that led there.
-    fn replace(&self, read: Vec<Vec<KeyValue>>, revision: Revision, history: Vec<Event>, floor: Revision) {
+    fn replace(&self, parts: Vec<Vec<KeyValue>>, revision: Revision, history: Vec<Event>, floor: Revision) {
         let resources = self.resources.read();
-        let mut read: Vec<_> =
-            read.into_iter().flat_map(|part| by_resource(&resources, part, |kv| &kv.key)).collect();
+        let mut parts: Vec<_> =
+            parts.into_iter().flat_map(|part| by_resource(&resources, part, |kv| &kv.key)).collect();
         let mut history = by_resource(&resources, history, Event::key);
+
         for resource in resources.each() {
-            let entries =
-                read.extract_if(.., |(owner, _)| Arc::ptr_eq(owner, resource)).map(|(_, part)| part);
-            let entries = entries.collect();
+            let own_parts = parts.extract_if(.., |(owner, _)| Arc::ptr_eq(owner, resource));
+            let entries = own_parts.map(|(_, part)| part).collect();
             let history = take_for(&mut history, resource);
             resource.replace(LoadedResource { revision, entries, history, floor });
         }
         drop(resources);
+
+        // Last, because readers rely on every resource being complete once they see the revision or the status.
         self.synced.advance(revision);
         self.status.send_replace(ReflectorStatus::Live);
     }
@@ -140,50 +142,61 @@ impl Reflector {
     fn apply(&self, update: WatchUpdate) {
         let revision = update.revision();
         if let WatchUpdate::Events(mut events) = update {
-            let reached = self.synced.get();
-            events.retain(|event| event.revision() > reached && self.range.contains(event.key()));
+            let synced = self.synced.get();
+            // Without progress notifications the storage watch covers more keys than this reflector.
+            events.retain(|event| event.revision() > synced && self.range.contains(event.key()));
+
             let resources = self.resources.read();
             for (resource, events) in by_resource(&resources, events, Event::key) {
                 resource.publish(events);
             }
         }
+
+        // Only now, so that a reader that sees this revision finds its changes in every resource.
         self.synced.advance(revision);
     }
 
     /// Marks the watch as connected.
     fn reconnect(&self) {
         self.status.send_if_modified(|status| {
-            std::mem::replace(status, ReflectorStatus::Live) != ReflectorStatus::Live
+            let is_modified = *status != ReflectorStatus::Live;
+            *status = ReflectorStatus::Live;
+            is_modified
         });
     }
 
     /// Marks the watch as disconnected for good or for too long, and ends all client watches.
     pub(crate) fn disconnect(&self, reason: EndReason) {
+        // The status comes first, so that a client whose watch ends is not given a new one.
         self.status.send_replace(ReflectorStatus::Lost);
-        self.resources.read().each().for_each(|resource| resource.end_watchers(reason));
+        for resource in self.resources.read().each() {
+            resource.end_watchers(reason);
+        }
     }
 }
 
 /// Groups items by resource, each group in the original order.
 fn by_resource<T>(
     resources: &ResourcesByPrefix,
-    all: Vec<T>,
+    items: Vec<T>,
     key: impl Fn(&T) -> &Bytes,
 ) -> Vec<(&Arc<ResourceCache>, Vec<T>)> {
-    // Mostly all items are of one resource, and are not copied.
-    let Some(first) = all.first().map(|first| resources.for_key(key(first))) else { return Vec::new() };
-    if all[1..].iter().all(|one| Arc::ptr_eq(resources.for_key(key(one)), first)) {
-        return vec![(first, all)];
+    // Usually all items belong to one resource, and need not be moved.
+    let Some(first) = items.first().map(|first| resources.for_key(key(first))) else { return Vec::new() };
+    if items[1..].iter().all(|item| Arc::ptr_eq(resources.for_key(key(item)), first)) {
+        return vec![(first, items)];
     }
 
-    let mut routed: Vec<_> = all.into_iter().map(|one| (resources.for_key(key(&one)), one)).collect();
-    // Stable. Not by address, so that a simulation wakes the watchers in the same order each time.
+    let mut routed: Vec<_> = items.into_iter().map(|item| (resources.for_key(key(&item)), item)).collect();
+    // The sort is stable, which keeps events in order. It is by prefix and not by address, so that a simulation wakes
+    // the watchers in the same order each time, and `take_for` can search the groups.
     routed.sort_by_key(|&(resource, _)| &resource.prefix);
+
     let mut grouped: Vec<(&Arc<ResourceCache>, Vec<T>)> = Vec::new();
-    for (resource, one) in routed {
+    for (resource, item) in routed {
         match grouped.last_mut() {
-            Some((last, group)) if Arc::ptr_eq(last, resource) => group.push(one),
-            _ => grouped.push((resource, vec![one])),
+            Some((last, group)) if Arc::ptr_eq(last, resource) => group.push(item),
+            _ => grouped.push((resource, vec![item])),
         }
     }
     grouped
@@ -192,7 +205,7 @@ fn by_resource<T>(
 /// Takes the group of one resource from the result of [`by_resource`].
 fn take_for<T>(grouped: &mut [(&Arc<ResourceCache>, Vec<T>)], resource: &Arc<ResourceCache>) -> Vec<T> {
     match grouped.binary_search_by(|(other, _)| other.prefix.cmp(&resource.prefix)) {
-        Ok(at) => std::mem::take(&mut grouped[at].1),
+        Ok(index) => std::mem::take(&mut grouped[index].1),
         Err(_) => Vec::new(),
     }
 }

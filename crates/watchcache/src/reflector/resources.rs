@@ -25,10 +25,10 @@ impl ResourcesByPrefix {
     /// The registered resource with the key's first two segments as its prefix, or else the first one; otherwise the
     /// unregistered keys.
     pub(crate) fn for_key(&self, key: &[u8]) -> &Arc<ResourceCache> {
-        let mut slashes = (self.base..key.len()).filter(|&at| key[at] == b'/');
-        let one = slashes.next().and_then(|at| self.resources.get(&key[..=at]));
-        let two = slashes.next().and_then(|at| self.resources.get(&key[..=at]));
-        two.or(one).unwrap_or(&self.unregistered)
+        let mut slashes = (self.base..key.len()).filter(|&index| key[index] == b'/');
+        let by_one_segment = slashes.next().and_then(|index| self.resources.get(&key[..=index]));
+        let by_two_segments = slashes.next().and_then(|index| self.resources.get(&key[..=index]));
+        by_two_segments.or(by_one_segment).unwrap_or(&self.unregistered)
     }
 
     pub(crate) fn get(&self, prefix: &[u8]) -> Option<&Arc<ResourceCache>> {

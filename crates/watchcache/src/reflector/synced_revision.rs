@@ -45,16 +45,20 @@ impl SyncedRevision {
     /// Marks every change up to `revision` as applied, and wakes the readers that wait for it. A lower revision than
     /// before has no effect.
     pub(crate) fn advance(&self, revision: Revision) {
+        // This writes the revision and then reads the count of waiters; `wait_for` does the reverse. With `SeqCst` at
+        // least one of the two sees the other's write, so no wake-up is lost.
         self.revision.fetch_max(revision.get(), Ordering::SeqCst);
         if !self.has_waiters() {
             return;
         }
+
         let mut waiters = self.waiters.lock();
-        let further = waiters.split_off(&(revision.next(), 0));
-        let there = std::mem::replace(&mut *waiters, further);
+        let still_waiting = waiters.split_off(&(revision.next(), 0));
+        let satisfied = std::mem::replace(&mut *waiters, still_waiting);
         self.waiter_count.store(waiters.len(), Ordering::SeqCst);
         drop(waiters);
-        for waiter in there.into_values() {
+
+        for waiter in satisfied.into_values() {
             // The reader may have stopped waiting.
             let _ = waiter.send(());
         }
@@ -70,6 +74,7 @@ impl SyncedRevision {
         if self.get() >= revision {
             return true;
         }
+
         let (sender, receiver) = oneshot::channel();
         let waiter = Waiter { synced: self, key: (revision, self.next.fetch_add(1, Ordering::Relaxed)) };
         {
@@ -77,10 +82,12 @@ impl SyncedRevision {
             waiters.insert(waiter.key, sender);
             self.waiter_count.store(waiters.len(), Ordering::SeqCst);
         }
+
         // The revision may have advanced before the entry was visible.
         if self.get() >= revision {
             return true;
         }
+
         self.waiter_added.notify_one();
         matches!(timeout_at(deadline, receiver).await, Ok(Ok(())))
     }

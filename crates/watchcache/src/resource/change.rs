@@ -108,15 +108,15 @@ impl Change {
         self.current.as_deref().is_some_and(Entry::is_opaque)
     }
 
-    /// Values of the indexed fields, read on first use. A change is always asked with the same fields.
+    /// Values of the indexed fields, read on first use. `indexed` must be the same in every call for one change.
     pub(crate) fn fields(&self, indexed: &[IndexedField]) -> &[FieldValues] {
         self.fields.get_or_init(|| {
-            let of = |entry: &Option<Arc<Entry>>, field: &IndexedField| {
+            let value_of = |entry: &Option<Arc<Entry>>, field: &IndexedField| {
                 entry.as_ref().map(|entry| field.value(entry))
             };
             let values = |field| FieldValues {
-                previous: of(&self.previous, field),
-                current: of(&self.current, field),
+                previous: value_of(&self.previous, field),
+                current: value_of(&self.current, field),
             };
             indexed.iter().map(values).collect()
         })
@@ -126,6 +126,7 @@ impl Change {
     /// the resource is not cached.
     pub(crate) fn size(&self, cached: bool) -> usize {
         let size = |entry: &Option<Arc<Entry>>| entry.as_ref().map_or(0, |entry| entry.size());
-        OVERHEAD + size(&self.previous) + if cached { 0 } else { size(&self.current) }
+        let current = if cached { 0 } else { size(&self.current) };
+        OVERHEAD + size(&self.previous) + current
     }
 }

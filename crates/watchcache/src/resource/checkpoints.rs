@@ -12,16 +12,16 @@ use super::entry_map::EntryMap;
 use super::spare_capacity;
 
 /// A checkpoint is made after this number of changes...
-const EVERY_CHANGES: usize = 256;
+const INTERVAL_CHANGES: usize = 256;
 
 /// ...or after this time, whichever comes first.
-const EVERY: Duration = Duration::from_millis(100);
+const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Most bytes of map nodes that one change copies, estimated.
-const NODES_OF_A_CHANGE: usize = 1024;
+const NODE_BYTES_PER_CHANGE: usize = 1024;
 
 /// Bytes of map nodes per entry, estimated.
-const NODES_OF_AN_ENTRY: usize = 40;
+const NODE_BYTES_PER_ENTRY: usize = 40;
 
 #[derive(Debug)]
 pub(crate) struct Checkpoints {
@@ -55,21 +55,21 @@ impl Checkpoints {
 
     /// Whether a checkpoint must be made before the next change.
     pub(crate) fn is_due(&self, now: Instant) -> bool {
-        self.changes > 0 && (self.changes >= EVERY_CHANGES || now.duration_since(self.last) >= EVERY)
+        self.changes > 0 && (self.changes >= INTERVAL_CHANGES || now.duration_since(self.last) >= INTERVAL)
     }
 
     /// Counts a change.
-    pub(crate) fn count(&mut self) {
+    pub(crate) fn count_change(&mut self) {
         self.changes += 1;
     }
 
     /// Adds a checkpoint of the map as of `revision`.
-    pub(crate) fn keep(&mut self, revision: Revision, map: &EntryMap, now: Instant) {
+    pub(crate) fn add(&mut self, revision: Revision, map: &EntryMap, now: Instant) {
         let labels = map.label_index_stats();
         let label_writes = labels.writes.saturating_sub(self.label_writes);
         let bytes = copied_bytes(self.changes, map.len())
             + copied_bytes(label_writes, labels.keys)
-            + NODES_OF_A_CHANGE;
+            + NODE_BYTES_PER_CHANGE;
 
         self.checkpoints.push_back(Checkpoint { revision, map: map.clone(), bytes });
         self.bytes += bytes;
@@ -80,9 +80,8 @@ impl Checkpoints {
 
     /// The oldest checkpoint at or after `revision`.
     pub(crate) fn at_or_above(&self, revision: Revision) -> Option<(Revision, &EntryMap)> {
-        let found = self
-            .checkpoints
-            .get(self.checkpoints.partition_point(|checkpoint| checkpoint.revision < revision))?;
+        let index = self.checkpoints.partition_point(|checkpoint| checkpoint.revision < revision);
+        let found = self.checkpoints.get(index)?;
         Some((found.revision, &found.map))
     }
 
@@ -121,7 +120,7 @@ impl Checkpoints {
 
 /// Bytes of nodes that `changes` copy in a tree with this number of entries, estimated.
 fn copied_bytes(changes: usize, entries: usize) -> usize {
-    (changes * NODES_OF_A_CHANGE).min(entries * NODES_OF_AN_ENTRY)
+    (changes * NODE_BYTES_PER_CHANGE).min(entries * NODE_BYTES_PER_ENTRY)
 }
 
 #[cfg(test)]
@@ -130,13 +129,13 @@ mod tests {
 
     #[test]
     fn dropped_checkpoints_release_their_slots() {
-        let mut all = Checkpoints::new();
+        let mut checkpoints = Checkpoints::new();
         for revision in 1..=1000 {
-            all.keep(Revision::new(revision), &EntryMap::default(), Instant::now());
+            checkpoints.add(Revision::new(revision), &EntryMap::default(), Instant::now());
         }
 
-        all.drop_below(Revision::new(901));
-        assert_eq!(all.len(), 100);
-        assert!(all.checkpoints.capacity() <= 400, "{}", all.checkpoints.capacity());
+        checkpoints.drop_below(Revision::new(901));
+        assert_eq!(checkpoints.len(), 100);
+        assert!(checkpoints.checkpoints.capacity() <= 400, "{}", checkpoints.checkpoints.capacity());
     }
 }

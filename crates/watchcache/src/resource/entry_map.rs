@@ -52,25 +52,33 @@ impl EntryMap {
     /// Returns the replaced entry.
     pub(crate) fn insert(&mut self, entry: Arc<Entry>) -> Option<Arc<Entry>> {
         self.count(&entry, usize::wrapping_add);
-        let before = self.entries.insert(Arc::clone(entry.shared_key()), Arc::clone(&entry));
-        self.index.replace(before.as_deref(), Some(&entry));
-        self.labels.replace(before.as_deref(), Some(&entry));
-        before.inspect(|before| self.count(before, usize::wrapping_sub))
+        let previous = self.entries.insert(Arc::clone(entry.shared_key()), Arc::clone(&entry));
+        if let Some(previous) = &previous {
+            self.count(previous, usize::wrapping_sub);
+        }
+
+        self.index.replace(previous.as_deref(), Some(&entry));
+        self.labels.replace(previous.as_deref(), Some(&entry));
+        previous
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<Arc<Entry>> {
-        let before = self.entries.remove(key);
-        self.index.replace(before.as_deref(), None);
-        self.labels.replace(before.as_deref(), None);
-        before.inspect(|before| self.count(before, usize::wrapping_sub))
+        let previous = self.entries.remove(key);
+        if let Some(previous) = &previous {
+            self.count(previous, usize::wrapping_sub);
+        }
+
+        self.index.replace(previous.as_deref(), None);
+        self.labels.replace(previous.as_deref(), None);
+        previous
     }
 
-    fn count(&mut self, entry: &Entry, change: fn(usize, usize) -> usize) {
-        self.bytes = change(self.bytes, entry.size());
+    fn count(&mut self, entry: &Entry, add_or_sub: fn(usize, usize) -> usize) {
+        self.bytes = add_or_sub(self.bytes, entry.size());
         if !entry.is_loaded() {
-            self.not_loaded = change(self.not_loaded, 1);
+            self.not_loaded = add_or_sub(self.not_loaded, 1);
         } else if entry.is_opaque() {
-            self.unreadable = change(self.unreadable, 1);
+            self.unreadable = add_or_sub(self.unreadable, 1);
         }
     }
 
@@ -123,7 +131,7 @@ impl EntryMap {
         self.labels.stats()
     }
 
-    /// Number of entries in a range. Takes time proportional to it, unless the range has all.
+    /// Number of entries in a range. Takes time proportional to that number, unless the range contains all entries.
     pub(super) fn count_in(&self, range: &KeyRange) -> usize {
         let ends = [self.entries.get_min(), self.entries.get_max()];
         if ends.into_iter().flatten().all(|(key, _)| range.contains(key)) {

@@ -19,8 +19,8 @@ impl Index {
     pub(super) const COUNT: usize = Index::Label as usize + 1;
 }
 
-/// Key of a group: an index, and the hash of a value in it. Values with the same hash share a group. That only wakes
-/// watchers in vain, because each one checks its own scope and filter.
+/// Key of a group: an index, and the hash of a value in it. Values with the same hash share a group. That only causes
+/// spurious wake-ups, because each watcher checks its own scope and filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct GroupKey {
     pub(super) index: Index,

@@ -61,6 +61,7 @@ impl ValueHash {
     const ANY: ValueHash = ValueHash(0);
 
     fn of(value: &str) -> ValueHash {
+        // 0 is `ANY`.
         ValueHash(FixedState::default().hash_one(value).max(1))
     }
 }
@@ -104,15 +105,17 @@ impl LabelIndex {
         }
     }
 
-    /// Notes that lookup `number` asks for the labels of `hint`. Returns whether some of them can be added or completed.
+    /// Notes that lookup `number` asks for the labels of `hint`. Returns whether any of them can be added or completed.
     pub(super) fn note_lookup(&self, hint: &LabelHint, number: u64) -> bool {
         let mut is_absent = false;
         let mut is_incomplete = false;
-        for name in names(hint) {
+        for name in label_names(hint) {
             match self.find(name) {
                 Some((_, label)) => {
                     label.last_lookup.fetch_max(number, Ordering::Relaxed);
-                    is_incomplete |= label.missing_from.is_some();
+                    if label.missing_from.is_some() {
+                        is_incomplete = true;
+                    }
                 }
                 None => is_absent = true,
             }
@@ -126,7 +129,7 @@ impl LabelIndex {
     /// Adds the labels of `hint` as far as there is room. Returns one of them that is incomplete, and the key from
     /// which [`extend`](Self::extend) has to be called for it.
     pub(super) fn add_labels(&mut self, hint: &LabelHint, number: u64) -> Option<(usize, Key)> {
-        for name in names(hint) {
+        for name in label_names(hint) {
             if self.find(name).is_some() {
                 continue;
             }
@@ -144,7 +147,7 @@ impl LabelIndex {
             }
         }
 
-        let mut labels = names(hint).filter_map(|name| self.find(name));
+        let mut labels = label_names(hint).filter_map(|name| self.find(name));
         labels.find_map(|(position, label)| Some((position, label.missing_from.clone()?)))
     }
 
@@ -167,6 +170,7 @@ impl LabelIndex {
                 break;
             }
         }
+
         label.missing_from = entries.next().map(|entry| Arc::clone(entry.shared_key()));
     }
 
@@ -184,6 +188,7 @@ impl LabelIndex {
 
         let mut lookups = Vec::new();
         for required in &hint.required {
+            // An incomplete index would miss objects. Any one requirement is enough, as selected objects meet all.
             let Some(label) = self.complete(&required.key) else { continue };
             let values = match &required.values {
                 Some(values) if values.len() <= VALUES_MAX => {
@@ -199,7 +204,7 @@ impl LabelIndex {
         lookups.into_iter().nth(shortest)
     }
 
-    /// Position of the lookup whose keys end first. All are counted in step, so that long ones cost no more.
+    /// Position of the lookup with the fewest keys. All advance in lockstep, so that long ones are not read to the end.
     fn shortest(&self, lookups: &[LabelLookup], range: &KeyRange) -> usize {
         if lookups.len() < 2 {
             return 0;
@@ -274,7 +279,7 @@ impl IndexedLabel {
 }
 
 /// Names of the labels that `hint` can use.
-fn names(hint: &LabelHint) -> impl Iterator<Item = &str> {
+fn label_names(hint: &LabelHint) -> impl Iterator<Item = &str> {
     let unlabeled = if hint.includes_unlabeled { Some(UNLABELED) } else { None };
     unlabeled.into_iter().chain(hint.required.iter().map(|required| required.key.as_str()))
 }
@@ -288,9 +293,9 @@ fn value_of<'a>(labels: Labels<'a>, name: &str) -> Option<&'a str> {
 
 /// The keys of sorted parts, in order and each once.
 fn merged<'a>(mut parts: Vec<impl Iterator<Item = &'a Key>>) -> impl Iterator<Item = &'a Key> {
-    let firsts = parts.iter_mut().enumerate().filter_map(|(part, keys)| Some(Reverse((keys.next()?, part))));
-    let mut heads: BinaryHeap<_> = firsts.collect();
-    let mut last = None;
+    let mut heads: BinaryHeap<_> =
+        parts.iter_mut().enumerate().filter_map(|(part, keys)| Some(Reverse((keys.next()?, part)))).collect();
+    let mut last: Option<&'a Key> = None;
 
     std::iter::from_fn(move || {
         loop {
@@ -298,7 +303,9 @@ fn merged<'a>(mut parts: Vec<impl Iterator<Item = &'a Key>>) -> impl Iterator<It
             if let Some(next) = parts[part].next() {
                 heads.push(Reverse((next, part)));
             }
-            if last.replace(key) != Some(key) {
+
+            if last != Some(key) {
+                last = Some(key);
                 return Some(key);
             }
         }

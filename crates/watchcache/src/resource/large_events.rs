@@ -1,5 +1,5 @@
 //! Large encoded events that responses may still hold. A stalled client keeps its event long after the ring buffer
-//! has dropped it, and is not charged for a shared one. So later watchers must get the same bytes, and no copy each.
+//! has dropped it, and is not charged for a shared one. So later watchers must get the same bytes, not a copy each.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -44,6 +44,7 @@ impl LargeEvents {
         events.retain(|event| event.bytes.strong_count() > 0);
         events.reserve_exact(1);
         events.push(LargeEvent { kind, format: format.clone(), bytes: Arc::downgrade(&bytes) });
+
         Bytes::from_owner(Holder(bytes))
     }
 

@@ -19,6 +19,8 @@ impl ResourceCache {
     pub(crate) fn publish(&self, events: impl IntoIterator<Item = Event>) {
         let now = Instant::now();
         let mut received = 0;
+
+        // One update for all events, so that no reader sees only a part of a revision.
         self.update(|state, woken| {
             for event in events {
                 received += 1;
@@ -29,15 +31,16 @@ impl ResourceCache {
                 }
             }
         });
-        self.received(received);
+
+        self.count_received(received);
     }
 
     /// Applies an event to the map and the ring buffer. The previous entry comes from the map.
     fn apply(&self, state: &mut State, event: Event, now: Instant, woken: &mut Vec<Arc<WatcherState>>) {
         let revision = event.revision();
-        // Only between revisions, as a checkpoint contains complete ones.
+        // Only between two revisions, because a checkpoint must not contain a part of one.
         if revision > state.applied && state.checkpoints.is_due(now) {
-            state.checkpoints.keep(state.applied, &state.map, now);
+            state.checkpoints.add(state.applied, &state.map, now);
         }
 
         let (current, previous) = match event {
@@ -55,10 +58,11 @@ impl ResourceCache {
             return;
         }
 
-        state.checkpoints.count();
+        state.checkpoints.count_change();
         if previous.as_ref().is_none_or(|previous| previous.is_loaded()) {
             state.append(Change::new(revision, current, previous), woken);
         } else {
+            // The previous value was dropped, so neither a watch nor a list at a past revision can cross this change.
             state.reset_ring(revision, woken);
         }
     }
@@ -68,8 +72,9 @@ impl ResourceCache {
     fn apply_uncached(&self, state: &mut State, event: Event, woken: &mut Vec<Arc<WatcherState>>) {
         let revision = event.revision();
         state.applied = revision;
-        let make = |kv| Entry::cached(kv, None, self.prefix.len(), self.retention.buffers);
-        match change_of(event, make) {
+
+        let new_entry = |kv| Entry::cached(kv, None, self.prefix.len(), self.retention.buffers);
+        match change_of(event, new_entry) {
             Some(change) => state.append(change, woken),
             None => state.reset_ring(revision, woken),
         }
@@ -77,14 +82,14 @@ impl ResourceCache {
 
     /// Creates the entry of a new value. It shares its key with the previous entry.
     fn entry(&self, state: &State, kv: KeyValue) -> Arc<Entry> {
-        let key = state.map.get(&kv.key).map(|known| Arc::clone(known.shared_key()));
+        let key = state.map.get(&kv.key).map(|previous| Arc::clone(previous.shared_key()));
         Entry::cached(kv, key, self.prefix.len(), self.retention.buffers)
     }
 
     /// Adds an entry, without its value if the memory limit is exceeded. Returns the replaced entry.
     pub(super) fn insert_within_limit(&self, map: &mut EntryMap, entry: Arc<Entry>) -> Option<Arc<Entry>> {
-        let complete = map.bytes() + entry.size() <= self.retention.max_bytes;
-        map.insert(if complete { entry } else { entry.without_value() })
+        let is_within_limit = map.bytes() + entry.size() <= self.retention.max_bytes;
+        map.insert(if is_within_limit { entry } else { entry.without_value() })
     }
 
     /// Keeps an event of the change with this number for other watchers. Returns the bytes to send.
@@ -110,13 +115,15 @@ impl State {
 }
 
 /// Converts an event to a change. Returns `None` if the previous value is compacted.
-pub(super) fn change_of(event: Event, mut make: impl FnMut(KeyValue) -> Arc<Entry>) -> Option<Change> {
+pub(super) fn change_of(event: Event, mut new_entry: impl FnMut(KeyValue) -> Arc<Entry>) -> Option<Change> {
     let revision = event.revision();
     let (current, previous) = match event {
+        // An update, whose previous value storage no longer has.
         Event::Put { kv, prev: None } if kv.create_revision != kv.mod_revision => return None,
         Event::Put { kv, prev } => (Some(kv), prev),
         Event::Delete { prev, .. } => (None, Some(prev?)),
     };
-    let previous = previous.map(&mut make);
-    Some(Change::new(revision, current.map(make), previous))
+
+    let previous = previous.map(&mut new_entry);
+    Some(Change::new(revision, current.map(new_entry), previous))
 }

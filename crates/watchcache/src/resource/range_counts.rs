@@ -25,11 +25,11 @@ impl RangeCounts {
     pub(crate) fn take(&self, revision: Revision, range: &KeyRange) -> Option<u64> {
         let mut counts = self.0.lock();
         let position =
-            counts.iter().rposition(|known| known.revision == revision && known.range == *range)?;
-        counts.remove(position).map(|known| known.count)
+            counts.iter().rposition(|cached| cached.revision == revision && cached.range == *range)?;
+        counts.remove(position).map(|cached| cached.count)
     }
 
-    pub(crate) fn keep(&self, revision: Revision, range: KeyRange, count: u64) {
+    pub(crate) fn insert(&self, revision: Revision, range: KeyRange, count: u64) {
         let mut counts = self.0.lock();
         if counts.len() == LISTS_MAX {
             counts.pop_front();

@@ -30,6 +30,7 @@ impl ResourceCache {
         after: Option<Revision>,
     ) -> Result<Registration, Revision> {
         let watcher = Arc::new(WatcherState::new());
+        // Under one lock, so that no change is published between finding the position and joining the group.
         self.update(|state, _| {
             let after = after.unwrap_or(state.applied);
             let position = state.ring.first_after(after).ok_or(state.ring.floor())?;
@@ -37,6 +38,7 @@ impl ResourceCache {
             let next = state.ring.next();
             let fields = state.map.fields();
             let group = state.watchers.add(key(fields), next, state.epoch, fields);
+
             if position == next {
                 group.set_idle(&watcher);
             } else {
@@ -48,6 +50,7 @@ impl ResourceCache {
 
     pub(crate) fn remove_watcher(&self, registration: &Registration) {
         self.update(|state, _| {
+            // The groups of earlier epochs were removed with all their watchers.
             if state.epoch == registration.group.epoch {
                 state.watchers.remove(&registration.group, &registration.state);
             }

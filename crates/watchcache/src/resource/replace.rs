@@ -26,14 +26,15 @@ pub(crate) struct LoadedResource {
 }
 
 impl ResourceCache {
-    /// Replaces all objects; unchanged ones keep their entries. All watches expire, even if the objects are the same: one
-    /// may have been created and deleted in the revisions that the cache has missed.
+    /// Replaces all objects; unchanged ones keep their entries. All watches expire, even if the objects are the same:
+    /// one may have been created and deleted in the revisions that the cache has missed.
     pub(crate) fn replace(&self, loaded: LoadedResource) {
-        let known = self.read(|state| state.map.clone());
-        let mut map = EntryMap::indexed(Arc::clone(known.fields()));
+        // The new map is built without the lock, so that readers are served from the old one meanwhile.
+        let old_map = self.read(|state| state.map.clone());
+        let mut map = EntryMap::indexed(Arc::clone(old_map.fields()));
         for kv in loaded.entries.into_iter().flatten() {
-            let entry = self.loaded_entry(&known, kv);
-            drop(self.insert_within_limit(&mut map, entry));
+            let entry = self.loaded_entry(&old_map, kv);
+            self.insert_within_limit(&mut map, entry);
         }
         let (changes, floor) = self.history(loaded.history, &map, loaded.floor);
 
@@ -42,22 +43,24 @@ impl ResourceCache {
             if state.map.fields() != map.fields() {
                 map.index_by(Arc::clone(state.map.fields()));
             }
+
             state.map = map;
             state.applied = loaded.revision;
             state.checkpoints.clear();
             state.reset_ring(floor, woken);
             state.ring.extend(changes);
         });
+
         // Storage may have been restored, and its revisions may have other objects now.
         self.range_counts.clear();
         self.all_loaded.send_replace(true);
     }
 
-    fn loaded_entry(&self, known: &EntryMap, kv: KeyValue) -> Arc<Entry> {
-        match known.get(&kv.key) {
-            Some(known) if known.mod_revision() == kv.mod_revision && known.is_loaded() => Arc::clone(known),
-            known => {
-                let key = known.map(|known| Arc::clone(known.shared_key()));
+    fn loaded_entry(&self, old_map: &EntryMap, kv: KeyValue) -> Arc<Entry> {
+        match old_map.get(&kv.key) {
+            Some(old) if old.mod_revision() == kv.mod_revision && old.is_loaded() => Arc::clone(old),
+            old => {
+                let key = old.map(|old| Arc::clone(old.shared_key()));
                 Entry::cached(kv, key, self.prefix.len(), ValueBuffers::Shared)
             }
         }
@@ -77,19 +80,25 @@ impl ResourceCache {
         for event in events {
             let revision = event.revision();
             let change = change_of(event, |kv| {
-                let is_it =
-                    |known: &&Arc<Entry>| known.mod_revision() == kv.mod_revision && known.is_loaded();
-                let known = last.get(&kv.key).filter(is_it).or_else(|| loaded.get(&kv.key).filter(is_it));
-                let entry = known.cloned().unwrap_or_else(|| {
-                    let key = loaded.get(&kv.key).map(|known| Arc::clone(known.shared_key()));
+                let is_same_version = |existing: &&Arc<Entry>| {
+                    existing.mod_revision() == kv.mod_revision && existing.is_loaded()
+                };
+                let existing = last
+                    .get(&kv.key)
+                    .filter(is_same_version)
+                    .or_else(|| loaded.get(&kv.key).filter(is_same_version));
+                let entry = existing.cloned().unwrap_or_else(|| {
+                    let key = loaded.get(&kv.key).map(|existing| Arc::clone(existing.shared_key()));
                     Entry::cached(kv.clone(), key, self.prefix.len(), self.retention.buffers)
                 });
                 last.insert(kv.key, Arc::clone(&entry));
                 entry
             });
+
             match change {
                 Some(change) => changes.push(Arc::new(change)),
                 None => {
+                    // A history with a gap is of no use, so it starts after this change.
                     changes.clear();
                     floor = revision;
                 }
@@ -106,8 +115,9 @@ impl ResourceCache {
             (map, changes, state.ring.floor(), state.applied)
         });
         let history_dropped_at = self.read(|state| state.history_dropped_at);
-        let complete = map.not_loaded() == 0;
-        registered.all_loaded.send_replace(complete);
+
+        let has_all_values = map.not_loaded() == 0;
+        registered.all_loaded.send_replace(has_all_values);
         registered.update(|state, _| {
             state.map = map;
             state.applied = applied;
@@ -115,7 +125,7 @@ impl ResourceCache {
             state.ring.reset(floor);
             state.ring.extend(changes);
         });
-        complete
+        has_all_values
     }
 
     /// Notes in the unregistered keys that an empty resource is removed, and its history with it.
@@ -126,17 +136,19 @@ impl ResourceCache {
 
     /// Adds missing values, read from storage at a revision that the cache has reached since. Entries that were changed
     /// after that revision have a value already.
-    pub(crate) fn set_missing_values(&self, read: Vec<KeyValue>) {
+    pub(crate) fn set_missing_values(&self, kvs: Vec<KeyValue>) {
         self.update(|state, _| {
-            for kv in read {
-                let waiting =
-                    |known: &&Arc<Entry>| !known.is_loaded() && known.mod_revision() == kv.mod_revision;
-                if let Some(known) = state.map.get(&kv.key).filter(waiting) {
-                    let key = Arc::clone(known.shared_key());
+            for kv in kvs {
+                let lacks_this_value = |existing: &&Arc<Entry>| {
+                    !existing.is_loaded() && existing.mod_revision() == kv.mod_revision
+                };
+                if let Some(existing) = state.map.get(&kv.key).filter(lacks_this_value) {
+                    let key = Arc::clone(existing.shared_key());
                     state.map.insert(Entry::cached(kv, Some(key), self.prefix.len(), ValueBuffers::Shared));
                 }
             }
-            // They were made while values were missing.
+
+            // Checkpoints from before still lack these values.
             state.checkpoints.clear();
         });
         self.all_loaded.send_replace(true);
@@ -148,22 +160,29 @@ impl ResourceCache {
             if **state.map.fields() == *fields {
                 return;
             }
+
             state.map.index_by(fields.into());
-            // They have the old fields.
+            // Checkpoints are still indexed by the old fields.
             state.checkpoints.clear();
+
+            // Groups of watchers refer to fields by their position.
             state.end_watchers(EndReason::Stopped, woken);
+
             // Changes cache the values of the old fields.
-            let renewed =
+            let without_cached_fields =
                 |change: Arc<Change>| change.with_entries(change.current.clone(), change.previous.clone());
             let changes = state.ring.drain();
-            state.ring.extend(changes.into_iter().map(|change| Arc::new(renewed(change))));
+            state.ring.extend(changes.into_iter().map(|change| Arc::new(without_cached_fields(change))));
         });
     }
 }
 
 impl State {
+    /// Removes the entries and changes of `registered`, and returns them with the prefix of that resource.
     fn extract(&mut self, registered: &ResourceCache) -> (EntryMap, Vec<Arc<Change>>) {
         let range = KeyRange::prefix(registered.prefix.to_vec());
+
+        // Each version of an object gets one new entry, which the map and the changes share.
         let mut moved: HashMap<(Arc<[u8]>, Revision), Arc<Entry>> = HashMap::new();
         let mut map = EntryMap::indexed(registered.read(|state| Arc::clone(state.map.fields())));
         let taken: Vec<_> = self.map.range(&range).cloned().collect();
@@ -175,21 +194,25 @@ impl State {
             }
             map.insert(entry);
         }
+
+        // Checkpoints still contain the moved keys.
         self.checkpoints.clear();
+
         let mut changes = Vec::new();
         for change in self.ring.drain() {
             if !range.contains(change.either().key()) {
                 self.ring.push(change);
                 continue;
             }
-            let mut under = |entry: &Option<Arc<Entry>>| {
+
+            let mut move_entry = |entry: &Option<Arc<Entry>>| {
                 let entry = entry.as_ref()?;
-                let name = (Arc::clone(entry.shared_key()), entry.mod_revision());
-                let make = || entry.with_prefix(registered.prefix.len());
-                Some(Arc::clone(moved.entry(name).or_insert_with(make)))
+                let version = (Arc::clone(entry.shared_key()), entry.mod_revision());
+                let new_entry = || entry.with_prefix(registered.prefix.len());
+                Some(Arc::clone(moved.entry(version).or_insert_with(new_entry)))
             };
-            let current = under(&change.current);
-            let previous = under(&change.previous);
+            let current = move_entry(&change.current);
+            let previous = move_entry(&change.previous);
             changes.push(Arc::new(change.with_entries(current, previous)));
         }
         (map, changes)

@@ -116,10 +116,12 @@ impl ResourceCache {
         let result = {
             let mut state = self.state.write();
             let result = update(&mut state, &mut woken);
+            // Under the lock, because the updates of one resource's usage must not overlap.
             self.set_usage(state.ring.change_bytes(), state.ring.encoded_bytes(), state.checkpoints.bytes());
             result
         };
 
+        // After the lock is released, because a woken watcher takes it next.
         self.wakeups.fetch_add(woken.len() as u64, Ordering::Relaxed);
         for watcher in &woken {
             watcher.wake_task();
@@ -130,6 +132,7 @@ impl ResourceCache {
     /// Drops a list that is still being read when the ring buffer no longer covers its revision.
     pub(crate) fn revoke_when_expired(&self, revision: Revision, list: &Arc<RevocableSnapshot>) {
         self.update(|state, _| {
+            // Finished lists are removed only when the vector is full, which takes constant time on average.
             if state.open_lists.len() == state.open_lists.capacity() {
                 state.open_lists.retain(|(_, list)| list.strong_count() > 0);
                 state.open_lists.reserve(state.open_lists.len().max(16));
@@ -151,6 +154,7 @@ impl ResourceCache {
     /// Ends all watches after the changes that are published.
     pub(crate) fn close_watchers(&self) {
         self.update(|state, woken| {
+            // First, because ending the watches removes their groups.
             state.watchers.close(woken);
             state.end_watchers(EndReason::Stopped, woken);
         });
@@ -210,7 +214,7 @@ impl ResourceCache {
     }
 
     /// Counts events that storage sent.
-    pub(super) fn received(&self, events: u64) {
+    pub(super) fn count_received(&self, events: u64) {
         self.events_received.fetch_add(events, Ordering::Relaxed);
     }
 
@@ -260,6 +264,7 @@ impl State {
         if revision < self.ring.floor() {
             return None;
         }
+
         let (from, map) = self.checkpoints.at_or_above(revision).unwrap_or((self.applied, &self.map));
         Some((map.clone(), self.ring.newest_first(from, revision).cloned().collect()))
     }
@@ -268,12 +273,14 @@ impl State {
     pub(super) fn drop_expired(&mut self) {
         let floor = self.ring.floor();
         self.checkpoints.drop_below(floor);
+
         self.open_lists.retain(|(revision, list)| {
             let Some(list) = list.upgrade() else { return false };
-            if *revision < floor {
+            let is_expired = *revision < floor;
+            if is_expired {
                 list.revoke();
             }
-            *revision >= floor
+            !is_expired
         });
     }
 
@@ -295,8 +302,8 @@ impl State {
 pub(crate) fn undo(map: &mut EntryMap, changes: &[Arc<Change>]) {
     for change in changes {
         match &change.previous {
-            Some(previous) => drop(map.insert(Arc::clone(previous))),
-            None => drop(map.remove(change.either().key())),
-        }
+            Some(previous) => map.insert(Arc::clone(previous)),
+            None => map.remove(change.either().key()),
+        };
     }
 }

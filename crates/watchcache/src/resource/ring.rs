@@ -78,6 +78,7 @@ impl Ring {
 
     /// Drops all changes. Changes after `floor` follow.
     pub(crate) fn reset(&mut self, floor: Revision) {
+        // Sequence numbers continue, so that an old position counts as dropped and never refers to a new change.
         *self = Ring { first: self.next(), floor, ..Ring::new(self.cached) };
     }
 
@@ -87,6 +88,7 @@ impl Ring {
         if change.revision <= self.floor {
             return None;
         }
+
         let last = self.slots.back().map_or(self.floor, |last| last.change.revision);
         assert!(change.revision >= last, "changes come in the order of revisions");
 
@@ -107,9 +109,11 @@ impl Ring {
     pub(crate) fn shrink(&mut self, bytes: usize) {
         let target = self.change_bytes.saturating_sub(bytes);
         while let Some(Slot { change, events }) = self.slots.front() {
+            // A change at `floor` is the rest of a revision that is partly dropped, and has to go too.
             if self.change_bytes <= target && change.revision > self.floor {
                 break;
             }
+
             self.floor = change.revision;
             self.change_bytes -= change.size(self.cached);
             self.encoded_bytes -= events.iter().map(Encoded::size).sum::<usize>();
@@ -153,12 +157,13 @@ impl Ring {
         now: Instant,
     ) -> Bytes {
         let Some(index) = self.index(seq) else { return bytes };
-        if let Some(known) = self.encoded(seq, kind, format) {
-            return known;
+        if let Some(existing) = self.encoded(seq, kind, format) {
+            return existing;
         }
 
         let bytes = self.large_events.track(seq, kind, format, bytes);
         let event = Encoded { kind, format: format.clone(), bytes: bytes.clone() };
+
         self.drop_old_encoded(now);
         while self.encoded_bytes > 0 && self.encoded_bytes + event.size() > ENCODED_BYTES_MAX {
             self.drop_first_encoded();
@@ -167,6 +172,7 @@ impl Ring {
         self.encoded_bytes += event.size();
         self.encoded_order.push_back((seq, now));
         let events = &mut self.slots[index].events;
+        // A plain `push` would allocate room for four events.
         events.reserve_exact(1);
         events.push(event);
         bytes
@@ -182,16 +188,17 @@ impl Ring {
 
     /// Drops the encoded events that no watcher is likely to need.
     pub(super) fn drop_old_encoded(&mut self, now: Instant) {
-        while self.encoded_order.front().is_some_and(|(_, made)| *made + ENCODED_AGE_MAX <= now) {
+        while self.encoded_order.front().is_some_and(|(_, created)| *created + ENCODED_AGE_MAX <= now) {
             self.drop_first_encoded();
         }
     }
 
     fn drop_first_encoded(&mut self) {
         let (seq, _) = self.encoded_order.pop_front().expect("every encoded event is in the order");
-        // It was dropped with its change.
+        // The event may have been dropped with its change.
         let Some(index) = self.index(seq) else { return };
 
+        // Both lists are in the order of encoding, so the oldest event of all is the first one of its change.
         let events = &mut self.slots[index].events;
         self.encoded_bytes -= events.remove(0).size();
         events.shrink_to_fit();
@@ -214,7 +221,9 @@ impl Ring {
     /// Changes after `low` up to `high`, newest first.
     pub(crate) fn newest_first(&self, high: Revision, low: Revision) -> impl Iterator<Item = &Arc<Change>> {
         let index = |revision| self.slots.partition_point(|slot| slot.change.revision <= revision);
-        self.slots.range(index(low)..index(high).max(index(low))).rev().map(|slot| &slot.change)
+        let start = index(low);
+        let end = index(high).max(start);
+        self.slots.range(start..end).rev().map(|slot| &slot.change)
     }
 
     /// Whether the change with this number was dropped.

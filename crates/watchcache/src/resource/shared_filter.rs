@@ -28,9 +28,10 @@ pub(crate) struct SharedFilters(Arc<Mutex<HashMap<Str, Weak<SharedFilter>>>>);
 /// A filter with its results for recent changes.
 pub(crate) struct SharedFilter {
     filter: Arc<dyn Filter>,
-    /// At the position of the change's number modulo [`RESULTS`].
+    /// At the position of the change's number modulo [`RESULTS`]. Each holds that number and the result in one word,
+    /// so relaxed loads and stores are enough.
     results: [AtomicU64; RESULTS],
-    /// Where other watchers find it.
+    /// Its place among the filters of the resource, if it is shared.
     listed: Option<(SharedFilters, Str)>,
 }
 
@@ -43,6 +44,7 @@ impl SharedFilters {
         if let Some(shared) = filters.get(&key).and_then(Weak::upgrade) {
             return shared;
         }
+
         let shared = SharedFilter::new(filter, Some((self.clone(), key.clone())));
         filters.insert(key, Arc::downgrade(&shared));
         shared

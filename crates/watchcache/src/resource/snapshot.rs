@@ -40,7 +40,7 @@ pub(crate) enum IndexLookup {
     Labels(LabelLookup),
 }
 
-/// Iterator over the objects of a snapshot. Those of indexes are large, and most readers use none.
+/// Iterator over the objects of a snapshot. The iterators of indexes are large and rarely used, so they are boxed.
 enum Within<'a, All> {
     All(All),
     Indexed(Box<dyn Iterator<Item = &'a Arc<Entry>> + Send + 'a>),
@@ -63,19 +63,19 @@ impl Snapshot {
     pub(crate) fn of_map(
         revision: Revision,
         range: KeyRange,
-        by: Option<IndexLookup>,
+        lookup: Option<IndexLookup>,
         map: EntryMap,
     ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Map(map, by), beyond: 0 }
+        Snapshot { revision, range, entries: Entries::Map(map, lookup), beyond: 0 }
     }
 
     pub(crate) fn of_read(
         revision: Revision,
         range: KeyRange,
-        read: Vec<Arc<Entry>>,
+        entries: Vec<Arc<Entry>>,
         beyond: u64,
     ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Read(read.into()), beyond }
+        Snapshot { revision, range, entries: Entries::Read(entries.into()), beyond }
     }
 
     /// Revision of the objects.
@@ -114,7 +114,7 @@ impl Snapshot {
             Entries::Map(map, Some(IndexLookup::Labels(lookup))) => {
                 Within::Indexed(Box::new(map.range_by_labels(lookup, range)))
             }
-            Entries::Read(read) => Within::Read(between(read, range).iter()),
+            Entries::Read(entries) => Within::Read(between(entries, range).iter()),
         }
     }
 
@@ -123,10 +123,11 @@ impl Snapshot {
         if !self.range.contains(key) {
             return None;
         }
+
         match &self.entries {
             Entries::Map(map, _) => map.get(key),
-            Entries::Read(read) => {
-                read.binary_search_by(|entry| entry.key().cmp(key)).ok().map(|at| &read[at])
+            Entries::Read(entries) => {
+                entries.binary_search_by(|entry| entry.key().cmp(key)).ok().map(|index| &entries[index])
             }
         }
     }
@@ -152,14 +153,15 @@ impl Snapshot {
         self.beyond
     }
 
-    /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that lack
-    /// the labels of `hint`, and includes those whose labels and fields are unknown.
+    /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that
+    /// lack the labels of `hint`, and includes those whose labels and fields are unknown.
     pub(crate) fn for_filter(mut self, hint: Option<&LabelHint>) -> Snapshot {
-        let Entries::Map(map, by) = &mut self.entries else { return self };
+        let Entries::Map(map, lookup) = &mut self.entries else { return self };
         if map.unreadable() > 0 {
-            *by = None;
-        } else if by.is_none() {
-            *by = hint.and_then(|hint| map.label_lookup(hint, &self.range)).map(IndexLookup::Labels);
+            // Every filter selects an opaque object, but no index finds it.
+            *lookup = None;
+        } else if lookup.is_none() {
+            *lookup = hint.and_then(|hint| map.label_lookup(hint, &self.range)).map(IndexLookup::Labels);
         }
         self
     }
@@ -208,17 +210,19 @@ pub(crate) fn starting_at(range: &KeyRange, start: Bytes) -> KeyRange {
     }
 }
 
-fn between<'a>(read: &'a [Arc<Entry>], range: &KeyRange) -> &'a [Arc<Entry>] {
+fn between<'a>(entries: &'a [Arc<Entry>], range: &KeyRange) -> &'a [Arc<Entry>] {
     let Some((start, end)) = range.bounds() else { return &[] };
-    let first = read.partition_point(|entry| match start {
+
+    let first = entries.partition_point(|entry| match start {
         Bound::Unbounded => false,
         Bound::Included(key) => entry.key() < key,
         Bound::Excluded(key) => entry.key() <= key,
     });
-    let after_last = read.partition_point(|entry| match end {
+    let after_last = entries.partition_point(|entry| match end {
         Bound::Unbounded => true,
         Bound::Included(key) => entry.key() <= key,
         Bound::Excluded(key) => entry.key() < key,
     });
-    &read[first..after_last]
+
+    &entries[first..after_last]
 }

@@ -1,5 +1,5 @@
-//! Spare capacity of the queues of a resource. It counts against no budget, and after a year every resource has had
-//! its burst of changes.
+//! Spare capacity of the queues of a resource. It counts against no budget, and in a long-running server every resource
+//! has a burst of changes at some point.
 
 use std::collections::VecDeque;
 

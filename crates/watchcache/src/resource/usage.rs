@@ -24,6 +24,7 @@ impl ByteCount {
         let before = self.get();
         if bytes != before {
             self.0.store(bytes, Ordering::Relaxed);
+            // For a smaller count, the difference wraps around and the addition subtracts it.
             total.0.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         }
     }

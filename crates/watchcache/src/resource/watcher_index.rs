@@ -54,6 +54,7 @@ impl WatcherIndex {
                 key,
                 epoch,
                 fields: Arc::clone(fields),
+                // Earlier changes were not checked for this group, so any of them may concern it.
                 end: AtomicU64::new(next),
                 idle: Mutex::default(),
                 members: AtomicUsize::new(0),
@@ -116,6 +117,7 @@ impl WatcherIndex {
     pub(crate) fn close(&self, woken: &mut Vec<Arc<WatcherState>>) {
         for group in self.groups.values() {
             group.is_closed.store(true, Ordering::Relaxed);
+            // An idle watcher has nothing left to deliver, and stops at once.
             group.wake_idle(group.end(), woken);
         }
     }
@@ -123,6 +125,7 @@ impl WatcherIndex {
     /// Removes all watchers, and adds the idle ones to `woken`.
     pub(crate) fn clear(&mut self, woken: &mut Vec<Arc<WatcherState>>) {
         for group in self.groups.values() {
+            // Any position will do: with one, the watcher takes the lock and finds that its epoch has ended.
             group.wake_idle(0, woken);
         }
         *self = WatcherIndex::default();
@@ -148,13 +151,15 @@ impl WatcherIndex {
 
     fn each_field_key(&self, change: &Change, fields: &[IndexedField], mut visit: impl FnMut(GroupKey)) {
         if change.is_opaque() {
-            return self.each_key(Index::Field, visit);
+            self.each_key(Index::Field, visit);
+            return;
         }
 
         for (position, values) in change.fields(fields).iter().enumerate() {
             if let Some(current) = &values.current {
                 visit(GroupKey::field(position, current));
             }
+            // The watchers of the old value get the change as a deletion.
             if let Some(previous) = &values.previous
                 && values.previous != values.current
             {
@@ -167,7 +172,8 @@ impl WatcherIndex {
         for entry in change.current.iter().chain(&change.previous) {
             // Every filter selects it.
             if entry.is_opaque() {
-                return self.each_key(Index::Label, visit);
+                self.each_key(Index::Label, visit);
+                return;
             }
 
             for (key, value) in entry.labels().iter() {
@@ -218,6 +224,7 @@ impl WatcherGroup {
         let mut idle = self.idle.lock();
         let index = watcher.index_in_group.load(Ordering::Relaxed);
         assert!(std::ptr::eq(&*idle[index], watcher), "an idle watcher knows its index");
+
         idle.swap_remove(index);
         if let Some(moved) = idle.get(index) {
             moved.index_in_group.store(index, Ordering::Relaxed);

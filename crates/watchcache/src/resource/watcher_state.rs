@@ -23,7 +23,7 @@ pub(crate) struct WatcherState {
     pub(super) index_in_group: AtomicUsize,
     /// Whether the interrupts have to be polled.
     has_interrupt: AtomicBool,
-    /// It stays after a wake-up, because the same task mostly waits again.
+    /// Kept after a wake-up, because usually the same task waits again.
     task: Mutex<Option<Waker>>,
 }
 
@@ -51,7 +51,7 @@ impl WatcherState {
         self.has_interrupt.load(Ordering::Acquire)
     }
 
-    /// Returns the value before.
+    /// Returns the previous value.
     pub(crate) fn replace_interrupt(&self, has_interrupt: bool) -> bool {
         self.has_interrupt.swap(has_interrupt, Ordering::AcqRel)
     }
@@ -66,7 +66,7 @@ impl WatcherState {
     /// Call it before the last check of the position or of the interrupts.
     pub(crate) fn set_task(&self, task: Waker) {
         // Dropped after the lock is released.
-        let _before = self.task.lock().replace(task);
+        let _previous = self.task.lock().replace(task);
     }
 }
 

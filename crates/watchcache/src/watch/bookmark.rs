@@ -14,23 +14,26 @@ impl Watcher {
         if self.initial.is_some() || self.ended.is_some() {
             return None;
         }
+
         // Read before the lock is taken: then the ring buffer holds every change up to this revision.
-        let reached = self.reflector.synced.get();
-        let safe = self.resource.read(|state| {
+        let synced = self.reflector.synced.get();
+        let delivered = self.resource.read(|state| {
             if self.end_reason(state).is_some() {
                 return None;
             }
             // The watch has started at a revision that may not exist yet.
-            if reached.max(state.applied) < self.registration.after {
+            if synced.max(state.applied) < self.registration.after {
                 return None;
             }
-            match self.registration.state.position() {
-                None => Some(reached.max(state.applied)),
-                Some(position) => {
-                    state.ring.get(position).map(|change| Revision::new(change.revision.get() - 1))
-                }
-            }
+
+            let Some(position) = self.registration.state.position() else {
+                // An idle watcher has delivered everything that the cache has.
+                return Some(synced.max(state.applied));
+            };
+            let next_change = state.ring.get(position)?;
+            Some(Revision::new(next_change.revision.get() - 1))
         })?;
-        Some(safe.max(self.registration.after))
+
+        Some(delivered.max(self.registration.after))
     }
 }

@@ -39,6 +39,7 @@ impl Watcher {
 
         let scan = self.scan(CHANGES_MAX, |ring, seq, change, mut selected| {
             if let Some(filter) = &self.filter {
+                // The lock of the resource is held, so the filter must not run. Only a remembered result counts.
                 let Some(filtered) = filter.known(seq) else { return Visit::Stop };
                 selected = selected.and(filtered);
             }
@@ -71,6 +72,7 @@ impl Watcher {
             return Ok(bytes);
         }
 
+        // Without the lock. If two watchers encode at once, both send the bytes of the first.
         let bytes = encode()?;
         Ok(self.resource.keep_encoded(seq, event.kind, format, bytes))
     }

@@ -58,12 +58,17 @@ pub(crate) struct InitialEventsFilter {
 
 impl Filter for InitialEventsFilter {
     fn matches(&self, entry: &Entry) -> bool {
-        self.scope.matches_key(entry)
-            && self
-                .scope
-                .field_of(&self.fields)
-                .is_none_or(|(field, value)| entry.is_opaque() || self.fields[field].value(entry) == *value)
-            && self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
+        if !self.scope.matches_key(entry) {
+            return false;
+        }
+        if let Some((field, value)) = self.scope.field_of(&self.fields)
+            && !entry.is_opaque()
+            && self.fields[field].value(entry) != *value
+        {
+            return false;
+        }
+
+        self.filter.as_deref().is_none_or(|filter| passes(filter, entry))
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

@@ -70,6 +70,7 @@ impl WatchRequest {
     /// The narrowest group of watchers that gets every change of the watch.
     pub(crate) fn group(&self, fields: &[IndexedField]) -> GroupKey {
         let namespace = self.scope.namespace.as_ref().map(|namespace| namespace.as_bytes());
+
         if let Some(name) = &self.scope.name {
             return match namespace {
                 Some(namespace) => GroupKey::object(namespace, name.as_bytes()),
@@ -84,6 +85,7 @@ impl WatchRequest {
         {
             return GroupKey::label(namespace.unwrap_or_default(), key, value);
         }
+
         namespace.map_or(GroupKey::ALL, GroupKey::namespace)
     }
 }
@@ -109,7 +111,8 @@ impl WatchScope {
     /// Position of the field among the indexed ones, and its value.
     pub(crate) fn field_of(&self, fields: &[IndexedField]) -> Option<(usize, &Str)> {
         let (name, value) = self.field.as_ref()?;
-        Some((fields.iter().position(|field| field.name == *name)?, value))
+        let position = fields.iter().position(|field| field.name == *name)?;
+        Some((position, value))
     }
 
     /// Keys below `prefix` that may be in scope.
@@ -147,6 +150,7 @@ impl WatchScope {
         let (Some(field), Some((_, value))) = (field, &self.field) else {
             return Selected { previous: change.previous.is_some(), current: change.current.is_some() };
         };
+
         let values = &change.fields(fields)[field];
         Selected {
             previous: values.previous.as_ref() == Some(value),

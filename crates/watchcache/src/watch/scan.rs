@@ -42,6 +42,7 @@ impl Watcher {
             if let Some(reason) = self.abort_reason(state, position) {
                 return Scan::Ended(reason);
             }
+
             let end = group.end().min(state.ring.next());
             if group.is_closed() && position >= end {
                 return Scan::Ended(EndReason::Stopped);
@@ -51,6 +52,7 @@ impl Watcher {
                 let change =
                     state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
                 let selected = self.scope.select(change, self.field, &group.fields);
+                // A watch that starts at a future revision skips the changes up to it.
                 if change.revision <= *after || selected.kind().is_none() {
                     continue;
                 }
@@ -67,7 +69,9 @@ impl Watcher {
                     }
                 }
             }
-            if self.advance_to(position + limit, end) { Scan::Continue } else { Scan::Idle }
+
+            let is_active = self.advance_to(position + limit, end);
+            if is_active { Scan::Continue } else { Scan::Idle }
         })
     }
 
@@ -87,12 +91,14 @@ impl Watcher {
     /// Why the watcher can't deliver the changes from `position` on.
     pub(super) fn abort_reason(&self, state: &State, position: Seq) -> Option<EndReason> {
         let group = &self.registration.group;
+        // The watchers of a closed group deliver their remaining changes, although their epoch has ended.
         if let Some(reason) = self.end_reason(state)
             && !group.is_closed()
         {
             return Some(reason);
         }
 
+        // No change from the end of the group on concerns the watcher, so dropping those does not expire it.
         let has_missed = position < group.end() && state.ring.has_dropped(position);
         if has_missed { Some(EndReason::Expired) } else { None }
     }

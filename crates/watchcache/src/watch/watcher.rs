@@ -89,6 +89,7 @@ impl Watcher {
         }
 
         for _ in 0..SCANS_PER_POLL {
+            // The scan only takes a candidate, because the filter must not run under the lock of the resource.
             let scan = self.scan(CHANGES_PER_SCAN, |_, seq, change, selected| {
                 Visit::Take(Candidate { seq, change: Arc::clone(change), selected })
             });
@@ -107,20 +108,21 @@ impl Watcher {
             }
         }
 
+        // There is more to scan, so the task yields and is polled again.
         context.waker().wake_by_ref();
         Poll::Pending
     }
 
-    /// Whether the watcher stands between two changes of one transaction. A client that resumes a watch from the revision
-    /// of its last event would miss the second, so this is no place to end the watch.
+    /// Whether the watcher is between two changes of one transaction. A client that resumes a watch from the revision
+    /// of its last event would miss the second, so the watch must not end here.
     pub fn is_within_revision(&self) -> bool {
         if self.initial.is_some() {
             return false;
         }
 
         let Some(position) = self.registration.state.position() else { return false };
-        let Some(before) = position.checked_sub(1) else { return false };
-        self.resource.read(|state| match (state.ring.get(before), state.ring.get(position)) {
+        let Some(previous_position) = position.checked_sub(1) else { return false };
+        self.resource.read(|state| match (state.ring.get(previous_position), state.ring.get(position)) {
             (Some(last), Some(next)) => last.revision == next.revision,
             _ => false,
         })
@@ -132,6 +134,7 @@ impl Watcher {
             Some(position) => self.resource.read(|state| self.abort_reason(state, position)),
             None => None,
         };
+
         let delivery = match (aborted, &mut self.initial) {
             (Some(reason), _) => Delivery::Ended(reason),
             (None, Some(initial)) => ready!(initial.poll_next(context)),
@@ -148,12 +151,13 @@ impl Watcher {
 
     /// Waits until the publisher gives the watcher a position.
     pub(super) fn poll_active(&mut self, context: &Context<'_>) -> Poll<()> {
+        // Before the check, so that a position that is set in between still wakes the task.
         self.set_task(context.waker());
         if self.registration.state.position().is_some() { Poll::Ready(()) } else { Poll::Pending }
     }
 
     pub(super) fn set_task(&mut self, task: &Waker) {
-        if !self.task.as_ref().is_some_and(|known| known.will_wake(task)) {
+        if !self.task.as_ref().is_some_and(|current| current.will_wake(task)) {
             self.registration.state.set_task(task.clone());
             self.task = Some(task.clone());
         }
