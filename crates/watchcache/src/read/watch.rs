@@ -58,13 +58,14 @@ impl ResourceView {
             .add_watcher(|fields| request.group(fields), after)
             .map_err(|oldest| Error::Expired { oldest })?;
 
-        Ok(Watcher::new(
-            Arc::clone(&self.resource),
-            Arc::clone(&self.reflector),
-            request,
-            registration,
-            initial,
-        ))
+        let resource = Arc::clone(&self.resource);
+        let watcher = Watcher::new(resource, Arc::clone(&self.reflector), request, registration, initial);
+
+        // A disconnect during the waits above has ended only the earlier watchers. This one would stay silent.
+        if *self.reflector.status().borrow() == ReflectorStatus::Lost {
+            return Err(Error::NotReady);
+        }
+        Ok(watcher)
     }
 
     /// Fails for a revision that only another storage had: the one before a restore, or the cluster from which

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use pintle_storage::Revision;
+use futures_util::FutureExt;
+use pintle_storage::{ClusterIndex, Revision};
 use pintle_watchcache::{
     Config, Delivery, EndReason, Error, EventKind, Freshness, ListRequest, Start, WatchRequest,
 };
@@ -265,6 +266,23 @@ async fn stop_ends_all_watches_and_tasks() {
     assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
     let found = fixture.pods().get(b"/registry/pods/ns/p", Freshness::Latest).await;
     assert!(matches!(found, Err(Error::Storage(_))), "{found:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_that_starts_during_a_reload_is_rejected() {
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    let next = fixture.put("/registry/pods/ns/p", pod("a", "n")).await.next();
+    let request = WatchRequest::new(Start::Live(Freshness::NotOlderThan(next)));
+    let mut starting = Box::pin(pods.watch(request));
+    assert!((&mut starting).now_or_never().is_none());
+
+    fixture.put("/registry/pods/ns/p", pod("b", "n")).await;
+    settle(&pods).await;
+    fixture.cache.reload(ClusterIndex::MAIN);
+    sleep(Duration::from_millis(1)).await;
+
+    assert!(matches!(starting.await, Err(Error::NotReady)));
 }
 
 #[tokio::test(start_paused = true)]
