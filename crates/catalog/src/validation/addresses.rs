@@ -7,29 +7,29 @@ use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::net::IpAddr;
 
-/// IP address by the rules of [`legacy_ip_errors`]. Values in `kept`, those of the old object, are always valid.
+/// IP address by the rules of [`legacy_ip_errors`]. The addresses of the old object, `valid_old_ips`, are always valid.
 /// Returns whether this one is.
 ///
 /// Upstream: core.IsValidIPForLegacyField
 pub(in crate::validation) fn legacy_ip(
     address: &FieldValue<'_>,
-    kept: &Lookup<&str>,
+    valid_old_ips: &Lookup<&str>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) -> bool {
-    legacy(address, legacy_ip_errors(address.text(), gates), kept, errors)
+    report_unless_ratcheted(address, legacy_ip_errors(address.text(), gates), valid_old_ips, errors)
 }
 
 /// CIDR by the rules of [`legacy_ip`].
 ///
 /// Upstream: core.IsValidCIDRForLegacyField
 pub(in crate::validation) fn legacy_cidr(
-    range: &FieldValue<'_>,
-    kept: &Lookup<&str>,
+    cidr: &FieldValue<'_>,
+    valid_old_cidrs: &Lookup<&str>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) -> bool {
-    legacy(range, legacy_cidr_errors(range.text(), gates), kept, errors)
+    report_unless_ratcheted(cidr, legacy_cidr_errors(cidr.text(), gates), valid_old_cidrs, errors)
 }
 
 /// Errors of an IP address that need not be canonical. Leading zeros and IPv4-mapped IPv6 are ambiguous, and only valid
@@ -49,36 +49,36 @@ pub(in crate::validation) fn legacy_cidr_errors(text: &str, gates: FeatureGates)
     names::legacy_cidr(text)
 }
 
-fn legacy(
+fn report_unless_ratcheted(
     field: &FieldValue<'_>,
     messages: Vec<String>,
-    kept: &Lookup<&str>,
+    valid_old_values: &Lookup<&str>,
     errors: &mut ErrorList,
 ) -> bool {
-    let taken = messages.is_empty() || kept.has(field.text());
-    if !taken {
+    let is_valid = messages.is_empty() || valid_old_values.has(field.text());
+    if !is_valid {
         errors.extend(field.each_invalid(messages));
     }
-    taken
+    is_valid
 }
 
 /// Warning about an IP address that is not in canonical form.
 pub(in crate::validation) fn ip_warning(address: &FieldValue<'_>) -> Option<String> {
-    let is_usual = names::ip_address(address.text()).is_empty();
-    if is_usual { None } else { names::ip_address_warning(&address.path(), address.text()) }
+    let is_canonical = names::ip_address(address.text()).is_empty();
+    if is_canonical { None } else { names::ip_address_warning(&address.path(), address.text()) }
 }
 
 /// [`ip_warning`] for the addresses of the load balancer in the status of a Service or an Ingress.
 pub(in crate::validation) fn balancer_warnings(object: &FieldValue<'_>) -> Vec<String> {
-    let points = object.get("status.loadBalancer.ingress");
+    let ingresses = object.get("status.loadBalancer.ingress");
     // kube-apiserver reports the item, not its `ip`.
-    points.items().filter_map(|point| ip_warning(&point.with_value(&point.value()["ip"]))).collect()
+    ingresses.items().filter_map(|ingress| ip_warning(&ingress.with_value(&ingress.value()["ip"]))).collect()
 }
 
 /// Warnings about a CIDR that is not in canonical form.
-pub(in crate::validation) fn cidr_warnings(range: &FieldValue<'_>) -> Vec<String> {
-    let is_usual = names::cidr(range.text()).is_empty();
-    if is_usual { Vec::new() } else { names::cidr_warnings(&range.path(), range.text()) }
+pub(in crate::validation) fn cidr_warnings(cidr: &FieldValue<'_>) -> Vec<String> {
+    let is_canonical = names::cidr(cidr.text()).is_empty();
+    if is_canonical { Vec::new() } else { names::cidr_warnings(&cidr.path(), cidr.text()) }
 }
 
 /// IP address of an endpoint: not unspecified, loopback or link-local.
@@ -87,13 +87,18 @@ pub(in crate::validation) fn cidr_warnings(range: &FieldValue<'_>) -> Vec<String
 pub(in crate::validation) fn endpoint_ip(address: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = address.text();
     let Some(ip) = parse_ip(text).map(|ip| ip.to_canonical()) else {
-        return errors.push(address.invalid("must be a valid IP address"));
+        errors.push(address.invalid("must be a valid IP address"));
+        return;
     };
+
     if ip.is_unspecified() {
         errors.push(address.invalid(format!("may not be unspecified ({text})")));
     }
-    let wrong = special_ranges(ip).into_iter().filter(|(is_in, _)| *is_in);
-    errors.extend(wrong.map(|(_, range)| address.invalid(format!("may not be in the {range}"))));
+    for (is_in_range, range) in special_ranges(ip) {
+        if is_in_range {
+            errors.push(address.invalid(format!("may not be in the {range}")));
+        }
+    }
 }
 
 /// Whether the address of an endpoint may be `ip`.

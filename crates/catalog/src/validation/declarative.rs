@@ -7,17 +7,19 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Exactly one of `members` is set.
 pub(super) fn one_member(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
-    let set: Vec<&str> = members.iter().filter(|member| union.get(member).is_set()).copied().collect();
+    let set_members: Vec<&str> =
+        members.iter().filter(|member| union.get(member).is_set()).copied().collect();
     let detail = |quantifier: &str| {
         let quoted: Vec<String> = members.iter().map(|member| format!("`{member}`")).collect();
         format!("must specify {quantifier}: {}", quoted.join(", "))
     };
-    match set.len() {
+
+    match set_members.len() {
         0 => errors.push(FieldError::invalid(union.path(), &"".into(), detail("one of"))),
         1 => {}
         _ => {
-            let shown = format!("{{{}}}", set.join(", "));
-            errors.push(FieldError::invalid(union.path(), &shown.into(), detail("exactly one of")));
+            let bad_value = format!("{{{}}}", set_members.join(", "));
+            errors.push(FieldError::invalid(union.path(), &bad_value.into(), detail("exactly one of")));
         }
     }
 }
@@ -69,8 +71,8 @@ pub(super) fn fits(list: &FieldValue<'_>, max: usize, errors: &mut ErrorList) ->
 
 /// Items that differ in their field `key`. The list must be short.
 pub(super) fn unique(list: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
-    for (at, item) in list.items().enumerate() {
-        if list.list()[..at].iter().any(|earlier| earlier[key] == item.value()[key]) {
+    for (index, item) in list.items().enumerate() {
+        if list.list()[..index].iter().any(|earlier| earlier[key] == item.value()[key]) {
             errors.push(FieldError::duplicate(item.path(), item.value()));
         }
     }

@@ -43,7 +43,7 @@ use pintle_schema::{MetadataValidation, Validation};
 
 /// Validation of a kind.
 pub fn of(group: &str, kind: &str) -> Box<dyn Validation> {
-    let found = match group {
+    let validation = match group {
         "admissionregistration.k8s.io" => admissionregistration::of(kind),
         "apiextensions.k8s.io" => apiextensions::of(kind),
         "apiregistration.k8s.io" => apiregistration::of(kind),
@@ -68,5 +68,5 @@ pub fn of(group: &str, kind: &str) -> Box<dyn Validation> {
         "storagemigration.k8s.io" => storagemigration::of(kind),
         _ => None,
     };
-    found.unwrap_or_else(|| Box::new(MetadataValidation))
+    validation.unwrap_or_else(|| Box::new(MetadataValidation))
 }

@@ -50,6 +50,7 @@ pub(super) fn expression_warnings(expressions: &FieldValue<'_>) -> impl Iterator
 pub(super) fn selector_warnings(selector: &FieldValue<'_>) -> Vec<String> {
     let expressions = selector.get("matchExpressions");
     let labels = selector.get("matchLabels");
+
     let mut warnings: Vec<String> = expression_warnings(&expressions).collect();
     let warning = |label: &str| Some(format!("{}.{label}: {}", labels.path(), deprecation(label)?));
     warnings.extend(labels.entries().filter_map(|(label, _)| warning(label)));

@@ -22,36 +22,38 @@ pub(crate) fn check_create_with(ctx: ValidationContext<'_>, kind: &str, object: 
 
 /// Errors of a create.
 pub(crate) fn create_errors(ctx: ValidationContext<'_>, kind: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find(kind);
-    let object = prepared(resource, version, object, &ctx);
+    let (resource, version) = find_resource(kind);
+    let object = decode_and_prepare(resource, version, object, &ctx);
+
     let mut errors = ErrorList::new();
     let field = FieldValue::root(&object, &storage(resource).schema);
     resource.validation.validate(&field, &context_of(resource, ctx), &mut errors);
-    texts(&errors)
+    error_messages(&errors)
 }
 
 /// Compares the errors of an update from `old` to `object` with `wanted`.
 #[track_caller]
 pub(crate) fn check_update(kind: &str, subresource: &str, old: &str, object: &str, wanted: &[&str]) {
-    let (resource, version) = find(kind);
+    let (resource, version) = find_resource(kind);
     let ctx = ValidationContext { subresource, ..ValidationContext::default() };
-    let prepare = |object: &str| prepared(resource, version, object, &ctx);
+    let prepare = |object: &str| decode_and_prepare(resource, version, object, &ctx);
     check_prepared_update(resource, ctx, &prepare(old), &prepare(object), (kind, wanted));
 }
 
 /// Errors of an update from `old` to `object`.
 pub(crate) fn update_errors(kind: &str, old: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find(kind);
-    let prepare = |object: &str| prepared(resource, version, object, &ValidationContext::default());
+    let (resource, version) = find_resource(kind);
+    let prepare = |object: &str| decode_and_prepare(resource, version, object, &ValidationContext::default());
     prepared_update_errors(resource, ValidationContext::default(), &prepare(old), &prepare(object))
 }
 
 /// [`check_update`] for objects that have a status: they are not prepared like on create.
 #[track_caller]
 pub(crate) fn check_update_with_status(kind: &str, old: &str, object: &str, wanted: &[&str]) {
-    let (resource, version) = find(kind);
-    let as_part = ValidationContext { subresource: "status", ..ValidationContext::default() };
-    let prepare = |object: &str| prepared(resource, version, object, &as_part);
+    let (resource, version) = find_resource(kind);
+    let status_ctx = ValidationContext { subresource: "status", ..ValidationContext::default() };
+    let prepare = |object: &str| decode_and_prepare(resource, version, object, &status_ctx);
+
     check_prepared_update(
         resource,
         ValidationContext::default(),
@@ -79,27 +81,28 @@ fn prepared_update_errors(
     object: &Value,
 ) -> Vec<String> {
     let schema = &storage(resource).schema;
+
     let mut errors = ErrorList::new();
     let field = FieldValue::root(object, schema);
-    let before = FieldValue::root(old, schema);
-    resource.validation.validate_update(&field, &before, &context_of(resource, ctx), &mut errors);
-    texts(&errors)
+    let old_field = FieldValue::root(old, schema);
+    resource.validation.validate_update(&field, &old_field, &context_of(resource, ctx), &mut errors);
+    error_messages(&errors)
 }
 
 /// Warnings of a create.
 pub(crate) fn create_warnings(kind: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find(kind);
-    let object = prepared(resource, version, object, &ValidationContext::default());
+    let (resource, version) = find_resource(kind);
+    let object = decode_and_prepare(resource, version, object, &ValidationContext::default());
     resource.validation.warnings(&FieldValue::root(&object, &storage(resource).schema), None)
 }
 
-fn find(kind: &str) -> (&'static Resource, &'static Version) {
+fn find_resource(kind: &str) -> (&'static Resource, &'static Version) {
     let (group_version, kind) = kind.rsplit_once('/').expect("a version and a kind");
     let found = catalog().resources().iter().find_map(|resource| {
-        let is_it = |version: &&Version| {
+        let is_wanted = |version: &&Version| {
             version.kind.kind == kind && version.group_version().to_string() == group_version
         };
-        Some((&**resource, resource.versions.iter().find(is_it)?))
+        Some((&**resource, resource.versions.iter().find(is_wanted)?))
     });
     found.unwrap_or_else(|| panic!("no resource of {kind}"))
 }
@@ -109,9 +112,15 @@ fn storage(resource: &Resource) -> &Storage {
 }
 
 /// Object after decoding, defaulting and preparation.
-fn prepared(resource: &Resource, version: &Version, object: &str, ctx: &ValidationContext<'_>) -> Value {
+fn decode_and_prepare(
+    resource: &Resource,
+    version: &Version,
+    object: &str,
+    ctx: &ValidationContext<'_>,
+) -> Value {
     let mut object = parse(object.as_bytes()).expect("objects in tests are JSON");
     object.set_group_version_kind(&version.kind);
+
     if object.name().is_empty() {
         object.set_meta("name", "a");
     }
@@ -119,9 +128,11 @@ fn prepared(resource: &Resource, version: &Version, object: &str, ctx: &Validati
     if resource.scope == Scope::Namespaced && object.namespace().is_empty() {
         object.set_meta("namespace", "b");
     }
+
     let decoded = decode::value(object, &version.schema).expect("objects in tests have the right types");
     assert!(decoded.strict.is_empty(), "{:?}", decoded.strict);
     let mut object = decoded.value;
+
     form::default(resource, version, &mut object);
     if ctx.subresource.is_empty() {
         resource.strategy.prepare_for_create(&mut object, ctx);
@@ -133,6 +144,6 @@ fn context_of<'a>(resource: &Resource, ctx: ValidationContext<'a>) -> Validation
     ValidationContext { namespaced: resource.scope == Scope::Namespaced, ..ctx }
 }
 
-fn texts(errors: &[FieldError]) -> Vec<String> {
+fn error_messages(errors: &[FieldError]) -> Vec<String> {
     errors.iter().map(ToString::to_string).collect()
 }

@@ -19,6 +19,7 @@ pub(super) fn review_versions(versions: &FieldValue<'_>, requires_known: bool, e
             errors.push(version.invalid("duplicate version"));
         }
     }
+
     if requires_known && !has_known_review(versions.value()) {
         errors.push(versions.invalid(format!("must include at least one of {}", REVIEW_VERSIONS.join(", "))));
     }
@@ -33,21 +34,26 @@ pub(super) fn has_known_review(versions: &Value) -> bool {
 /// Client configuration: exactly one of `url` and `service`.
 pub(super) fn client_config(config: &FieldValue<'_>, errors: &mut ErrorList) {
     let url = config.get("url");
-    let via = config.get("service");
-    match (url.is_set(), via.is_set()) {
-        (true, false) => webhook_url(&url, errors),
-        (false, true) => webhook_service(&via, errors),
+    let service = config.get("service");
+    match (url.is_set(), service.is_set()) {
+        (true, false) => validate_webhook_url(&url, errors),
+        (false, true) => validate_webhook_service(&service, errors),
         _ => errors.push(config.required("exactly one of url or service is required")),
     }
 }
 
-fn webhook_url(field: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_webhook_url(field: &FieldValue<'_>, errors: &mut ErrorList) {
     const FORM: &str = "; desired format: https://host[/path]";
     let url = match Url::parse(field.text()) {
         Ok(url) => url,
-        Err(error) => return errors.push(field.required(format!("url must be a valid URL: {error}{FORM}"))),
+        Err(error) => {
+            errors.push(field.required(format!("url must be a valid URL: {error}{FORM}")));
+            return;
+        }
     };
-    let mut reject = |part: &str, why: String| errors.push(field.with_value(&Value::from(part)).invalid(why));
+
+    let mut reject =
+        |part: &str, detail: String| errors.push(field.with_value(&Value::from(part)).invalid(detail));
     if url.scheme != "https" {
         reject(&url.scheme, format!("'https' is the only allowed URL scheme{FORM}"));
     }
@@ -65,39 +71,46 @@ fn webhook_url(field: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn webhook_service(service: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_webhook_service(service: &FieldValue<'_>, errors: &mut ErrorList) {
     // kube-apiserver reports a missing namespace as a missing name, and the other way round.
     for (missing, reported) in [("namespace", "name"), ("name", "namespace")] {
         if service.get(missing).is_empty() {
             errors.push(service.get(reported).required(""));
         }
     }
+
     let port = service.get("port");
     if !names::port_number(port.int()).is_empty() {
         errors.push(port.invalid("port is not valid: must be between 1 and 65535, inclusive"));
     }
-    url_path(&service.get("path"), errors);
+
+    validate_url_path(&service.get("path"), errors);
 }
 
 /// URL path whose segments are DNS subdomains.
-fn url_path(field: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_url_path(field: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = field.text();
     if matches!(text, "" | "/") {
         return;
     }
     if text == "//" {
-        return errors.push(field.invalid("segment[0] may not be empty"));
+        errors.push(field.invalid("segment[0] may not be empty"));
+        return;
     }
+
     if !text.starts_with('/') {
         errors.push(field.invalid("must start with a '/'"));
     }
-    let behind = text.char_indices().nth(1).map_or("", |(at, _)| &text[at..]);
-    for (index, step) in behind.strip_suffix('/').unwrap_or(behind).split('/').enumerate() {
-        if step.is_empty() {
+
+    // kube-apiserver skips the first character even if it is not a slash.
+    let rest = text.char_indices().nth(1).map_or("", |(at, _)| &text[at..]);
+    let segments = rest.strip_suffix('/').unwrap_or(rest).split('/');
+    for (index, segment) in segments.enumerate() {
+        if segment.is_empty() {
             errors.push(field.invalid(format!("segment[{index}] may not be empty")));
             continue;
         }
-        let messages = names::dns1123_subdomain(step).into_iter();
+        let messages = names::dns1123_subdomain(segment).into_iter();
         errors.extend(messages.map(|message| field.invalid(format!("segment[{index}]: {message}"))));
     }
 }
