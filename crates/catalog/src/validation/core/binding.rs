@@ -12,6 +12,7 @@ impl Validation for Binding {
         let target = object.get("target");
         let kind = target.get("kind");
         let name = target.get("name");
+
         if !matches!(kind.text(), "" | "Node") {
             errors.push(kind.not_supported(&["Node", "<empty>"]));
         }

@@ -1,5 +1,6 @@
 //! Spec of a PersistentVolumeClaim or of a claim template.
 
+use crate::validation::selectors;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive_quantity};
 
@@ -18,90 +19,93 @@ pub(in crate::validation) fn claim_spec(
     if modes.is_empty() {
         errors.push(modes.required("at least 1 access mode is required"));
     }
-    selector(&spec.get("selector"), old, errors);
-    access_modes(&modes, errors);
-    size(spec, errors);
-    class(&spec.get("storageClassName"), errors);
-    let mode = spec.get("volumeMode");
-    if mode.is_set() && !matches!(mode.text(), "Block" | "Filesystem") {
-        errors.push(mode.not_supported(&["Block", "Filesystem"]));
+
+    validate_selector(&spec.get("selector"), old, errors);
+    validate_access_modes(&modes, errors);
+    validate_storage_request(spec, errors);
+    validate_class_name(&spec.get("storageClassName"), errors);
+
+    let volume_mode = spec.get("volumeMode");
+    if volume_mode.is_set() && !matches!(volume_mode.text(), "Block" | "Filesystem") {
+        errors.push(volume_mode.not_supported(&["Block", "Filesystem"]));
     }
-    data_sources(spec, old, errors);
-    class(&spec.get("volumeAttributesClassName"), errors);
+
+    validate_data_sources(spec, old, errors);
+    validate_class_name(&spec.get("volumeAttributesClassName"), errors);
 }
 
 /// Label selector; `old` may have values that are invalid today.
-fn selector(selector: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    let before = errors.len();
+fn validate_selector(selector: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+    let error_count = errors.len();
     label_selector(selector, false, errors);
-    let had = |old: &FieldValue<'_>| {
-        let mut errors = ErrorList::new();
-        label_selector(&old.get("selector"), false, &mut errors);
-        !errors.is_empty()
-    };
-    if errors.len() > before && old.is_some_and(had) {
-        errors.truncate(before);
+
+    let was_invalid = |old: &FieldValue<'_>| selectors::is_invalid(&old.get("selector"));
+    if errors.len() > error_count && old.is_some_and(was_invalid) {
+        errors.truncate(error_count);
         label_selector(selector, true, errors);
     }
 }
 
 /// Known access modes. ReadWriteOncePod excludes others.
-pub(in crate::validation) fn access_modes(modes: &FieldValue<'_>, errors: &mut ErrorList) {
-    let mut alone = false;
-    let mut shared = false;
+pub(in crate::validation) fn validate_access_modes(modes: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut has_once_pod = false;
+    let mut has_other_mode = false;
     for mode in modes.list() {
         match mode.as_str().unwrap_or_default() {
-            "ReadWriteOncePod" => alone = true,
-            other if ACCESS_MODES.contains(&other) => shared = true,
+            "ReadWriteOncePod" => has_once_pod = true,
+            other if ACCESS_MODES.contains(&other) => has_other_mode = true,
             _ => errors.push(modes.with_value(mode).not_supported(&ACCESS_MODES)),
         }
     }
-    if alone && shared {
+
+    if has_once_pod && has_other_mode {
         errors.push(modes.forbidden("may not use ReadWriteOncePod with other access modes"));
     }
 }
 
-fn size(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_storage_request(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let requests = spec.get("resources.requests");
     let resources = spec.get("resources");
     // kube-apiserver reports the path without `requests`.
     let size = requests.key("storage");
-    let field = resources.key("storage");
+    let error_path = resources.key("storage");
     if size.is_set() {
-        positive_quantity(&size.reported_at(&field), errors);
+        positive_quantity(&size.reported_at(&error_path), errors);
     } else {
-        errors.push(field.required(""));
+        errors.push(error_path.required(""));
     }
 }
 
-fn class(class: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_class_name(class: &FieldValue<'_>, errors: &mut ErrorList) {
     if !class.text().is_empty() {
         errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
     }
 }
 
 /// `dataSource` and `dataSourceRef`, which must agree.
-fn data_sources(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_data_sources(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let source = spec.get("dataSource");
-    let reference = spec.get("dataSourceRef");
-    for field in [&source, &reference].into_iter().filter(|field| field.is_set()) {
-        data_source(field, old, errors);
+    let source_ref = spec.get("dataSourceRef");
+    for field in [&source, &source_ref].into_iter().filter(|field| field.is_set()) {
+        validate_data_source(field, old, errors);
     }
-    if !source.is_set() || !reference.is_set() {
+
+    if !source.is_set() || !source_ref.is_set() {
         return;
     }
+
     // kube-apiserver shows a field.Path here, which prints as an empty object.
-    let differ = |detail: &str| FieldError::invalid(spec.path(), &Value::map(), detail);
-    let same = |member: &str| source.get(member).value() == reference.get(member).value();
-    if !reference.get("namespace").is_empty() {
-        errors.push(differ("may not be specified when dataSourceRef.namespace is specified"));
-    } else if !["apiGroup", "kind", "name"].into_iter().all(same) {
-        errors.push(differ("must match dataSourceRef"));
+    let mismatch = |detail: &str| FieldError::invalid(spec.path(), &Value::map(), detail);
+    let is_same = |member: &str| source.get(member).value() == source_ref.get(member).value();
+    if !source_ref.get("namespace").is_empty() {
+        errors.push(mismatch("may not be specified when dataSourceRef.namespace is specified"));
+    } else if !["apiGroup", "kind", "name"].into_iter().all(is_same) {
+        errors.push(mismatch("must match dataSourceRef"));
     }
 }
 
 /// Upstream: core.validateDataSource, core.validateDataSourceRef
-fn data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let kind = source.get("kind");
     let group = source.get("apiGroup");
     for member in [&source.get("name"), &kind] {
@@ -109,6 +113,7 @@ fn data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &m
             errors.push(member.required(""));
         }
     }
+
     if group.text().is_empty() {
         if kind.text() != "PersistentVolumeClaim" {
             let detail = "must be 'PersistentVolumeClaim' when referencing the default apiGroup";
@@ -117,6 +122,7 @@ fn data_source(source: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &m
     } else if !old.is_some_and(has_api_group) {
         errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
     }
+
     let namespace = source.try_get("namespace");
     if !namespace.text().is_empty() {
         errors.extend(namespace.each_invalid(names::dns1123_label(namespace.text())));

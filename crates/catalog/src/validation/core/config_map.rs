@@ -16,22 +16,24 @@ impl Validation for ConfigMap {
     /// Upstream: core.ValidateConfigMap
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let data = object.get("data");
-        let binary = object.get("binaryData");
-        let mut size = 0;
+        let binary_data = object.get("binaryData");
+        let mut total_size = 0;
         for (key, value) in data.entries() {
             errors.extend(value.with_value(&key.into()).each_invalid(names::config_map_key(key)));
-            if binary.key(key).is_set() {
+            if binary_data.key(key).is_set() {
                 let detail = "duplicate of key present in binaryData";
                 errors.push(value.with_value(&key.into()).invalid(detail));
             }
-            size += value.byte_len();
+            total_size += value.byte_len();
         }
-        for (key, value) in binary.entries() {
+        for (key, value) in binary_data.entries() {
             errors.extend(value.with_value(&key.into()).each_invalid(names::config_map_key(key)));
-            size += base64::decoded_len(value.text());
+            total_size += base64::decoded_len(value.text());
         }
-        if size > SIZE_MAX {
+
+        if total_size > SIZE_MAX {
             errors.push(object.too_long(SIZE_MAX));
         }
     }
@@ -45,6 +47,7 @@ impl Validation for ConfigMap {
         errors: &mut ErrorList,
     ) {
         metadata_update(object, old, errors);
+
         if old.get("immutable").flag() {
             let detail = "field is immutable when `immutable` is set";
             if !object.get("immutable").flag() {
@@ -56,6 +59,7 @@ impl Validation for ConfigMap {
                 }
             }
         }
+
         self.validate(object, ctx, errors);
     }
 }
@@ -81,18 +85,20 @@ mod tests {
 
     #[test]
     fn immutable_config_map_rejects_changes() {
-        let fixed = r#"{"immutable":true,"data":{"a":"x"}}"#;
-        check_update(KIND, "", fixed, fixed, &[]);
+        let immutable = r#"{"immutable":true,"data":{"a":"x"}}"#;
+        check_update(KIND, "", immutable, immutable, &[]);
+
         check_update(
             KIND,
             "",
-            fixed,
+            immutable,
             r#"{"data":{"a":"y"}}"#,
             &[
                 "immutable: Forbidden: field is immutable when `immutable` is set",
                 "data: Forbidden: field is immutable when `immutable` is set",
             ],
         );
+
         // For Go's reflect.DeepEqual an empty map differs from nil, and stored maps are never empty.
         check_update(
             KIND,

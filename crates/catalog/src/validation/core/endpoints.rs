@@ -16,7 +16,7 @@ impl Validation for Endpoints {
     /// Upstream: core.ValidateEndpoints, core.ValidateEndpointsCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        object.get("subsets").items().for_each(|item| subset(&item, ctx.gates, errors));
+        object.get("subsets").items().for_each(|subset| validate_endpoint_subset(&subset, ctx.gates, errors));
     }
 
     /// Upstream: core.ValidateEndpointsUpdate
@@ -29,12 +29,13 @@ impl Validation for Endpoints {
     ) {
         metadata_update(object, old, errors);
         metadata(object, ctx, errors);
+
         let subsets = object.get("subsets");
-        let mut found = ErrorList::new();
-        subsets.items().for_each(|item| subset(&item, ctx.gates, &mut found));
+        let mut subset_errors = ErrorList::new();
+        subsets.items().for_each(|subset| validate_endpoint_subset(&subset, ctx.gates, &mut subset_errors));
         // Unchanged subsets may keep errors that older servers accepted.
-        if !found.is_empty() && subsets.value() != old.get("subsets").value() {
-            errors.extend(found);
+        if !subset_errors.is_empty() && subsets.value() != old.get("subsets").value() {
+            errors.extend(subset_errors);
         }
     }
 
@@ -44,6 +45,7 @@ impl Validation for Endpoints {
         if object.value().text_at(&MANAGED_BY) == "endpoint-controller" {
             return Vec::new();
         }
+
         let mut warnings = Vec::new();
         for subset in object.get("subsets").items() {
             for list in ["addresses", "notReadyAddresses"] {
@@ -56,52 +58,57 @@ impl Validation for Endpoints {
 }
 
 /// Upstream: core.validateEndpointSubsets
-fn subset(subset: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+fn validate_endpoint_subset(subset: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let ready = subset.get("addresses");
     let not_ready = subset.get("notReadyAddresses");
     if ready.is_empty() && not_ready.is_empty() {
         errors.push(subset.required("must specify `addresses` or `notReadyAddresses`"));
     }
-    ready.items().for_each(|item| address(&item, gates, errors));
-    not_ready.items().for_each(|item| address(&item, gates, errors));
+
+    ready.items().for_each(|address| validate_endpoint_address(&address, gates, errors));
+    not_ready.items().for_each(|address| validate_endpoint_address(&address, gates, errors));
+
     let ports = subset.get("ports");
-    ports.items().for_each(|item| port(&item, ports.len() > 1, errors));
+    ports.items().for_each(|port| validate_endpoint_port(&port, ports.len() > 1, errors));
 }
 
 /// Upstream: core.validateEndpointAddress
-fn address(address: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+fn validate_endpoint_address(address: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let ip = address.get("ip");
     let hostname = address.get("hostname");
-    let node = address.get("nodeName");
+    let node_name = address.get("nodeName");
+
     legacy_ip(&ip, &Lookup::new(), gates, errors);
     if !hostname.text().is_empty() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
     }
-    if node.is_set() {
-        errors.extend(node.each_invalid(names::dns1123_subdomain(node.text())));
+    if node_name.is_set() {
+        errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
     }
     endpoint_ip(&ip, errors);
 }
 
 /// Upstream: core.validateEndpointPort
-fn port(port: &FieldValue<'_>, needs_name: bool, errors: &mut ErrorList) {
+fn validate_endpoint_port(port: &FieldValue<'_>, require_name: bool, errors: &mut ErrorList) {
     let name = port.get("name");
     let number = port.get("port");
     if !name.text().is_empty() {
         errors.extend(name.each_invalid(names::dns1123_label(name.text())));
-    } else if needs_name {
+    } else if require_name {
         errors.push(name.required(""));
     }
+
     errors.extend(number.each_invalid(names::port_number(number.int())));
-    protocol(&port.get("protocol"), errors);
-    let application = port.get("appProtocol");
-    if application.is_set() {
-        errors.extend(application.each_invalid(names::qualified_name(application.text())));
+    validate_protocol(&port.get("protocol"), errors);
+
+    let app_protocol = port.get("appProtocol");
+    if app_protocol.is_set() {
+        errors.extend(app_protocol.each_invalid(names::qualified_name(app_protocol.text())));
     }
 }
 
 /// Protocol of a port.
-pub(super) fn protocol(protocol: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_protocol(protocol: &FieldValue<'_>, errors: &mut ErrorList) {
     match protocol.text() {
         "TCP" | "UDP" | "SCTP" => {}
         "" => errors.push(protocol.required("")),
@@ -151,14 +158,14 @@ mod tests {
 
     #[test]
     fn update_keeps_invalid_subsets_that_did_not_change() {
-        let bad = r#"{"subsets":[{"addresses":[{"ip":"127.0.0.1"}]}]}"#;
-        check_update(KIND, "", bad, bad, &[]);
+        let invalid = r#"{"subsets":[{"addresses":[{"ip":"127.0.0.1"}]}]}"#;
+        check_update(KIND, "", invalid, invalid, &[]);
     }
 
     #[test]
     fn warns_about_non_canonical_addresses() {
-        let found = create_warnings(KIND, r#"{"subsets":[{"addresses":[{"ip":"FD00::1"}]}]}"#);
+        let warnings = create_warnings(KIND, r#"{"subsets":[{"addresses":[{"ip":"FD00::1"}]}]}"#);
         let wanted = "subsets[0].addresses[0].ip: IPv6 address \"FD00::1\" should be in RFC 5952 canonical format (\"fd00::1\")";
-        assert_eq!(found, [wanted]);
+        assert_eq!(warnings, [wanted]);
     }
 }

@@ -6,7 +6,7 @@ use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationCon
 /// Bytes of a message.
 const MESSAGE_MAX: usize = 1024;
 /// Bytes of the action, the reason and the reporting instance.
-const WORD_MAX: usize = 128;
+const FIELD_MAX: usize = 128;
 
 /// core Event.
 #[derive(Debug)]
@@ -35,27 +35,30 @@ impl Validation for Event {
 /// Upstream: core.legacyValidateEvent
 pub(in crate::validation) fn any_event(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList) {
     let namespace = event.get("metadata.namespace");
-    let about = event.get("involvedObject.namespace");
-    let may_differ = if event.get("eventTime").is_set() {
-        let of_cluster = matches!(namespace.text(), "default" | "kube-system");
-        !about.text().is_empty() || of_cluster
+    let object_namespace = event.get("involvedObject.namespace");
+    let is_namespace_valid = if event.get("eventTime").is_set() {
+        let is_system_namespace = matches!(namespace.text(), "default" | "kube-system");
+        !object_namespace.text().is_empty() || is_system_namespace
     } else {
         // Events of cluster-scoped objects are in the default namespace.
-        about.text() == namespace.text() || (about.text().is_empty() && namespace.text() == "default")
+        object_namespace.text() == namespace.text()
+            || (object_namespace.text().is_empty() && namespace.text() == "default")
     };
-    if !may_differ {
-        errors.push(about.invalid("does not match event.namespace"));
+    if !is_namespace_valid {
+        errors.push(object_namespace.invalid("does not match event.namespace"));
     }
+
     if event.get("eventTime").is_set() {
-        series_fields(event, reporter, errors);
+        validate_series_fields(event, reporter, errors);
     }
+
     let error_path = event.error_path("namespace");
-    errors
-        .extend(namespace.reported_at(&error_path).each_invalid(names::dns1123_subdomain(namespace.text())));
+    let messages = names::dns1123_subdomain(namespace.text());
+    errors.extend(namespace.reported_at(&error_path).each_invalid(messages));
 }
 
 /// Fields that an event with an `eventTime` needs.
-fn series_fields(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList) {
+fn validate_series_fields(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList) {
     let controller = event.get("reportingComponent");
     let error_path = event.error_path(reporter);
     let controller = controller.reported_at(&error_path);
@@ -63,17 +66,18 @@ fn series_fields(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList)
         errors.push(controller.required(""));
     }
     errors.extend(controller.each_invalid(names::qualified_name(controller.text())));
+
     for name in ["reportingInstance", "action", "reason"] {
-        let word = event.get(name);
-        if word.text().is_empty() {
-            errors.push(word.required(""));
+        let field = event.get(name);
+        if field.text().is_empty() {
+            errors.push(field.required(""));
         }
-        at_most(&word, WORD_MAX, errors);
+        validate_max_length(&field, FIELD_MAX, errors);
     }
-    at_most(&event.get("message"), MESSAGE_MAX, errors);
+    validate_max_length(&event.get("message"), MESSAGE_MAX, errors);
 }
 
-fn at_most(text: &FieldValue<'_>, max: usize, errors: &mut ErrorList) {
+fn validate_max_length(text: &FieldValue<'_>, max: usize, errors: &mut ErrorList) {
     if text.byte_len() > max {
         errors.push(text.with_value(&Value::from("")).invalid(format!("can have at most {max} characters")));
     }

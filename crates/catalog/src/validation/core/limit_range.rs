@@ -1,6 +1,6 @@
 //! LimitRange.
 
-use crate::validation::pod::{container_resource_name, may_be_overcommitted, resource_name};
+use crate::validation::pod::{container_resource_name, is_overcommit_allowed, validate_resource_name};
 use pintle_meta::quantity::Format;
 use pintle_meta::{Quantity, names};
 use pintle_schema::Lookup;
@@ -14,15 +14,16 @@ impl Validation for LimitRange {
     /// Upstream: core.ValidateLimitRange
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let limits = object.get("spec.limits");
         let mut seen = Lookup::new();
         for limit in limits.items() {
-            let ty = limit.get("type");
-            limit_type(&ty, errors);
+            let limit_type = limit.get("type");
+            validate_limit_range_type_name(&limit_type, errors);
             if !seen.add(limit.value().text_at(&["type"])) {
-                errors.push(ty.duplicate());
+                errors.push(limit_type.duplicate());
             }
-            item(&limit, ty.text(), errors);
+            validate_limit_range_item(&limit, limit_type.text(), errors);
         }
     }
 
@@ -39,57 +40,63 @@ impl Validation for LimitRange {
 }
 
 /// Upstream: core.validateLimitRangeTypeName
-fn limit_type(ty: &FieldValue<'_>, errors: &mut ErrorList) {
-    let messages = names::qualified_name(ty.text());
-    let is_known = matches!(ty.text(), "Pod" | "Container" | "PersistentVolumeClaim");
+fn validate_limit_range_type_name(limit_type: &FieldValue<'_>, errors: &mut ErrorList) {
+    let messages = names::qualified_name(limit_type.text());
+    let is_known = matches!(limit_type.text(), "Pod" | "Container" | "PersistentVolumeClaim");
     if !messages.is_empty() {
-        errors.extend(ty.each_invalid(messages));
-    } else if !ty.text().contains('/') && !is_known {
-        errors.push(ty.invalid("must be a standard limit type or fully qualified"));
+        errors.extend(limit_type.each_invalid(messages));
+    } else if !limit_type.text().contains('/') && !is_known {
+        errors.push(limit_type.invalid("must be a standard limit type or fully qualified"));
     }
 }
 
 /// Limits of one type.
 ///
 /// Upstream: core.validateLimitRangeResourceName
-fn item(limit: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
-    let rule = |name: &str, entry: &FieldValue<'_>, errors: &mut ErrorList| {
-        if matches!(ty, "Pod" | "Container") {
+fn validate_limit_range_item(limit: &FieldValue<'_>, limit_type: &str, errors: &mut ErrorList) {
+    let validate_name = |name: &str, entry: &FieldValue<'_>, errors: &mut ErrorList| {
+        if matches!(limit_type, "Pod" | "Container") {
             container_resource_name(name, entry, errors);
         } else {
-            resource_name(name, entry, errors);
+            validate_resource_name(name, entry, errors);
         }
     };
-    let mut names = |member: &str| {
-        limit.get(member).entries().for_each(|(name, entry)| rule(name, &entry, errors));
+
+    let mut validate_names = |member: &str| {
+        limit.get(member).entries().for_each(|(name, entry)| validate_name(name, &entry, errors));
     };
-    names("max");
-    names("min");
-    if ty != "Pod" {
-        names("default");
-        names("defaultRequest");
+    validate_names("max");
+    validate_names("min");
+    if limit_type != "Pod" {
+        validate_names("default");
+        validate_names("defaultRequest");
     } else {
-        let given = ["default", "defaultRequest"].into_iter().filter(|member| !limit.get(member).is_empty());
+        let specified =
+            ["default", "defaultRequest"].into_iter().filter(|member| !limit.get(member).is_empty());
         let forbidden = |member| limit.get(member).forbidden("may not be specified when `type` is 'Pod'");
-        errors.extend(given.map(forbidden));
+        errors.extend(specified.map(forbidden));
     }
+
     let has_storage = |member: &str| limit.value().at(&[member, "storage"]).is_some();
-    if ty == "PersistentVolumeClaim" && !has_storage("min") && !has_storage("max") {
+    if limit_type == "PersistentVolumeClaim" && !has_storage("min") && !has_storage("max") {
         let detail = "either minimum or maximum storage value is required, but neither was provided";
         errors.push(limit.error_path("limits").required(detail));
     }
+
     let ratios = limit.get("maxLimitRequestRatio");
-    ratios.entries().for_each(|(name, entry)| rule(name, &entry, errors));
-    each_name(limit, ty == "Pod", |name| Limits::of(limit, name, ty == "Pod").check(limit, name, errors));
+    ratios.entries().for_each(|(name, entry)| validate_name(name, &entry, errors));
+
+    let is_pod = limit_type == "Pod";
+    visit_resource_names(limit, is_pod, |name| Limits::of(limit, name, is_pod).check(limit, name, errors));
 }
 
 /// Calls `visit` once for each resource that has a limit.
-fn each_name(limit: &FieldValue<'_>, is_pod: bool, mut visit: impl FnMut(&str)) {
+fn visit_resource_names(limit: &FieldValue<'_>, is_pod: bool, mut visit: impl FnMut(&str)) {
     const ALL: [&str; 5] = ["max", "min", "maxLimitRequestRatio", "default", "defaultRequest"];
     let members = if is_pod { &ALL[..3] } else { &ALL };
     for (index, member) in members.iter().enumerate() {
         let is_new =
-            |name: &str| members[..index].iter().all(|before| limit.value().at(&[before, name]).is_none());
+            |name: &str| members[..index].iter().all(|earlier| limit.value().at(&[earlier, name]).is_none());
         limit.get(member).entries().map(|(name, _)| name).filter(|name| is_new(name)).for_each(&mut visit);
     }
 }
@@ -106,9 +113,11 @@ struct Limits {
 impl Limits {
     fn of(limit: &FieldValue<'_>, name: &str, is_pod: bool) -> Limits {
         let amount = |member: &str| {
-            limit.value().at(&[member, name]).is_some().then(|| quantity(&limit.get(member).key(name)))
+            limit.value().at(&[member, name])?;
+            Some(quantity(&limit.get(member).key(name)))
         };
         let unless_pod = |member: &str| if is_pod { None } else { amount(member) };
+
         Limits {
             min: amount("min"),
             max: amount("max"),
@@ -121,7 +130,7 @@ impl Limits {
     /// Compares the limits with each other. Some errors show the other value, as in kube-apiserver.
     fn check(&self, limit: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
         let Limits { min, max, default, request, .. } = self;
-        for (low, low_name, high, high_name, member, shown) in [
+        for (low, low_name, high, high_name, member, bad_value) in [
             (min, "min value", max, "max value", "min", min),
             (min, "min value", request, "default request value", "defaultRequest", request),
             (request, "default request value", max, "max value", "defaultRequest", request),
@@ -129,16 +138,18 @@ impl Limits {
             (min, "min value", default, "default value", "default", min),
             (default, "default value", max, "max value", "default", max),
         ] {
-            let (Some(low), Some(high), Some(shown)) = (low, high, shown) else { continue };
+            let (Some(low), Some(high), Some(bad_value)) = (low, high, bad_value) else { continue };
             if low > high {
                 let detail = format!("{low_name} {low} is greater than {high_name} {high}");
-                errors.push(limit.get(member).key(name).with_value(&shown.to_value()).invalid(detail));
+                errors.push(limit.get(member).key(name).with_value(&bad_value.to_value()).invalid(detail));
             }
         }
+
         self.check_ratio(&limit.get("maxLimitRequestRatio").key(name), errors);
+
         if let (Some(default), Some(request)) = (default, request)
             && default != request
-            && !may_be_overcommitted(name)
+            && !is_overcommit_allowed(name)
         {
             let detail =
                 format!("default value {default} must equal to defaultRequest value {request} in {name}");
@@ -152,25 +163,22 @@ impl Limits {
         if *ratio < Quantity::new(1, Format::DecimalSi) {
             errors.push(field.invalid(format!("ratio {ratio} is less than 1")));
         }
+
         let (Some(min), Some(max)) = (&self.min, &self.max) else { return };
-        let most = as_float(max, [ratio, min, max]) / as_float(min, [ratio, min, max]);
-        let requested = match is_small([ratio, min, max]) {
-            true => ratio.milli_value() as f64 / 1000.0,
-            false => ratio.value() as f64,
+        let (ratio_value, ratio_limit) = if fit_in_thousandths([ratio, min, max]) {
+            (ratio.milli_value() as f64 / 1000.0, max.milli_value() as f64 / min.milli_value() as f64)
+        } else {
+            (ratio.value() as f64, max.value() as f64 / min.value() as f64)
         };
-        if requested > most {
-            errors.push(field.invalid(format!("ratio {ratio} is greater than max/min = {most:.6}")));
+        if ratio_value > ratio_limit {
+            errors.push(field.invalid(format!("ratio {ratio} is greater than max/min = {ratio_limit:.6}")));
         }
     }
 }
 
-/// Quantity in thousandths if all of them fit, in units otherwise.
-fn as_float(quantity: &Quantity, all: [&Quantity; 3]) -> f64 {
-    if is_small(all) { quantity.milli_value() as f64 } else { quantity.value() as f64 }
-}
-
-fn is_small(all: [&Quantity; 3]) -> bool {
-    all.iter().all(|quantity| quantity.value() < i64::MAX / 1000)
+/// Whether all quantities can be compared in thousandths without an overflow.
+fn fit_in_thousandths(quantities: [&Quantity; 3]) -> bool {
+    quantities.iter().all(|quantity| quantity.value() < i64::MAX / 1000)
 }
 
 #[cfg(test)]
@@ -189,6 +197,7 @@ mod tests {
             r#"{"type":"Container","max":{"cpu":"2"},"min":{"cpu":"1"},"maxLimitRequestRatio":{"cpu":"2"}}"#,
             &[],
         );
+
         check(
             r#"{"type":"Container","max":{"cpu":"1"},"min":{"cpu":"2"},"default":{"cpu":"1"},"defaultRequest":{"cpu":"1"}}"#,
             &[
@@ -197,12 +206,14 @@ mod tests {
                 "spec.limits[0].default[cpu]: Invalid value: \"2\": min value 2 is greater than default value 1",
             ],
         );
+
         check(
             r#"{"type":"Pod","max":{"cpu":"2"},"min":{"cpu":"1"},"maxLimitRequestRatio":{"cpu":"3"}}"#,
             &[
                 "spec.limits[0].maxLimitRequestRatio[cpu]: Invalid value: \"3\": ratio 3 is greater than max/min = 2.000000",
             ],
         );
+
         check(
             r#"{"type":"Container","default":{"a.b/c":"2"},"defaultRequest":{"a.b/c":"1"}}"#,
             &[
@@ -219,6 +230,7 @@ mod tests {
                 "spec.limits[0].limits: Required value: either minimum or maximum storage value is required, but neither was provided",
             ],
         );
+
         check(
             r#"{"type":"Pod","max":{"pods":"1"}},{"type":"Pod"},{"type":"x"}"#,
             &[

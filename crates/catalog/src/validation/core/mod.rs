@@ -21,7 +21,6 @@ mod service_account;
 
 pub(super) use claim_spec::claim_spec;
 pub(super) use event::any_event;
-
 pub(super) use persistent_volume::inline_spec;
 pub(super) use persistent_volume_claim::spec_warnings as claim_warnings;
 pub(crate) use service::cluster_ips;

@@ -13,9 +13,12 @@ impl Validation for Namespace {
     /// Upstream: core.ValidateNamespace
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         // Errors name the list, not the item.
         let finalizers = object.get("spec.finalizers");
-        finalizers.list().iter().for_each(|name| finalizer(&finalizers.with_value(name), errors));
+        for name in finalizers.list() {
+            validate_finalizer_name(&finalizers.with_value(name), errors);
+        }
     }
 
     /// An update of the whole object is validated as a new one too.
@@ -32,11 +35,12 @@ impl Validation for Namespace {
         if ctx.subresource.is_empty() {
             self.validate(object, ctx, errors);
         }
+
         metadata_update(object, old, errors);
         match ctx.subresource {
-            "status" => phase(object, errors),
+            "status" => validate_phase(object, errors),
             "finalize" => {
-                object.get("spec.finalizers").items().for_each(|name| finalizer(&name, errors));
+                object.get("spec.finalizers").items().for_each(|name| validate_finalizer_name(&name, errors));
             }
             _ => {}
         }
@@ -44,7 +48,7 @@ impl Validation for Namespace {
 }
 
 /// Upstream: core.validateFinalizerName, core.validateKubeFinalizerName
-fn finalizer(name: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_finalizer_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = name.text();
     errors.extend(name.each_invalid(names::qualified_name(text)));
     if !text.contains('/') && !matches!(text, "kubernetes" | "orphan" | "foregroundDeletion") {
@@ -52,14 +56,15 @@ fn finalizer(name: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn phase(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_phase(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let status = object.get("status");
     let phase = status.get("phase");
     let error_path = status.error_path("Phase");
+
     let is_deleted = object.get("metadata.deletionTimestamp").is_set();
-    let (wanted, deletion) = if is_deleted { ("Terminating", "not empty") } else { ("Active", "empty") };
-    if phase.text() != wanted {
-        let detail = format!("may only be '{wanted}' if `deletionTimestamp` is {deletion}");
+    let (expected, deletion) = if is_deleted { ("Terminating", "not empty") } else { ("Active", "empty") };
+    if phase.text() != expected {
+        let detail = format!("may only be '{expected}' if `deletionTimestamp` is {deletion}");
         errors.push(phase.reported_at(&error_path).invalid(detail));
     }
 }
@@ -73,12 +78,14 @@ mod tests {
     #[test]
     fn finalizer_is_standard_or_qualified() {
         check_create(KIND, r#"{"spec":{"finalizers":["a/b","kubernetes"]}}"#, &[]);
+
         let unknown = "name is neither a standard finalizer name nor is it fully qualified";
         check_create(
             KIND,
             r#"{"spec":{"finalizers":["a/b","a"]}}"#,
             &[&format!("spec.finalizers: Invalid value: \"a\": {unknown}")],
         );
+
         check_update(
             KIND,
             "finalize",
@@ -91,6 +98,7 @@ mod tests {
     #[test]
     fn phase_matches_deletion_timestamp() {
         check_update(KIND, "status", "{}", r#"{"status":{"phase":"Active"}}"#, &[]);
+
         check_update(
             KIND,
             "status",
@@ -100,6 +108,7 @@ mod tests {
                 "status.Phase: Invalid value: \"Terminating\": may only be 'Active' if `deletionTimestamp` is empty",
             ],
         );
+
         let deleted =
             r#"{"metadata":{"deletionTimestamp":"2020-01-01T00:00:00Z"},"status":{"phase":"Active"}}"#;
         check_update(

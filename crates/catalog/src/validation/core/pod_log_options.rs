@@ -13,23 +13,28 @@ impl Validation for PodLogOptions {
     /// Upstream: core.ValidatePodLogOptions
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         non_negative(&object.get("tailLines"), errors);
+
         let limit = object.get("limitBytes");
         let since = object.get("sinceSeconds");
         if limit.is_set() && limit.int() < 1 {
             errors.push(limit.invalid("must be greater than 0"));
         }
+
         if since.is_set() && object.get("sinceTime").is_set() {
             errors.push(object.forbidden("at most one of `sinceTime` or `sinceSeconds` may be specified"));
         } else if since.is_set() && since.int() < 1 {
             errors.push(since.invalid("must be greater than 0"));
         }
+
         let stream = object.get("stream");
         if !stream.is_set() {
             return;
         }
         if !ctx.gates.is_enabled(Gate::PodLogsQuerySplitStreams) {
-            return errors.push(stream.forbidden("may not be specified"));
+            errors.push(stream.forbidden("may not be specified"));
+            return;
         }
+
         if !STREAMS.contains(&stream.text()) {
             errors.push(stream.not_supported(&STREAMS));
         }

@@ -26,8 +26,8 @@ impl Validation for PodTemplate {
         errors: &mut ErrorList,
     ) {
         metadata_update(object, old, errors);
-        let before = old.get("template.spec");
-        template(&object.get("template"), &PodOptions::new(ctx, Some(&before)), errors);
+        let old_spec = old.get("template.spec");
+        template(&object.get("template"), &PodOptions::new(ctx, Some(&old_spec)), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -20,7 +20,7 @@ impl Validation for ReplicationController {
     /// Upstream: core.ValidateReplicationController
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_generated_name(object, ctx, errors);
-        spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
+        validate_replication_controller_spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: core.ValidateReplicationControllerUpdate, core.ValidateReplicationControllerStatusUpdate
@@ -33,13 +33,18 @@ impl Validation for ReplicationController {
     ) {
         if ctx.subresource == "status" {
             metadata_update(object, old, errors);
-            status(&object.get("status"), errors);
+            validate_replication_controller_status(&object.get("status"), errors);
             return;
         }
-        let before = old.get("spec.template.spec");
+
+        let old_spec = old.get("spec.template.spec");
         metadata_update(object, old, errors);
-        spec(&object.get("spec"), &PodOptions::new(ctx, Some(&before)), errors);
-        non_convertible(object, old, errors);
+        validate_replication_controller_spec(
+            &object.get("spec"),
+            &PodOptions::new(ctx, Some(&old_spec)),
+            errors,
+        );
+        validate_non_convertible_fields(object, old, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -52,8 +57,13 @@ impl Validation for ReplicationController {
 }
 
 /// Upstream: core.ValidateReplicationControllerSpec, core.ValidateNonEmptySelector, core.ValidatePodTemplateSpecForRC
-fn spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_replication_controller_spec(
+    spec: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     non_negative(&spec.get("minReadySeconds"), errors);
+
     let selector = spec.get("selector");
     let replicas = spec.get("replicas");
     if selector.is_empty() {
@@ -64,38 +74,44 @@ fn spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList)
     } else {
         errors.push(replicas.required(""));
     }
-    let pods = spec.get("template");
-    if !pods.is_set() {
-        errors.push(pods.required(""));
+
+    let pod_template = spec.get("template");
+    if !pod_template.is_set() {
+        errors.push(pod_template.required(""));
         return;
     }
-    let labels = pods.get("metadata.labels");
+
+    let labels = pod_template.get("metadata.labels");
     if !selector.entries().all(|(key, value)| labels.key(key).value() == value.value()) {
         errors.push(labels.invalid("`selector` does not match template `labels`"));
     }
-    template(&pods, options, errors);
-    let policy = pods.get("spec.restartPolicy");
+    template(&pod_template, options, errors);
+
+    let policy = pod_template.get("spec.restartPolicy");
     if policy.text() != "Always" {
         errors.push(policy.not_supported(&["Always"]));
     }
-    let deadline = pods.get("spec.activeDeadlineSeconds");
+
+    let deadline = pod_template.get("spec.activeDeadlineSeconds");
     if deadline.is_set() {
         errors.push(deadline.forbidden("activeDeadlineSeconds in ReplicationController is not Supported"));
     }
 }
 
 /// Upstream: core.ValidateReplicationControllerStatus
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
-    const ALL: &str = "cannot be greater than status.replicas";
+fn validate_replication_controller_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    const ABOVE_REPLICAS: &str = "cannot be greater than status.replicas";
+
     let members =
         ["replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration"];
     let members = members.map(|member| status.get(member));
     members.iter().for_each(|member| non_negative(member, errors));
+
     let [replicas, labeled, ready, available, _] = &members;
     for (part, whole, detail) in [
-        (labeled, replicas, ALL),
-        (ready, replicas, ALL),
-        (available, replicas, ALL),
+        (labeled, replicas, ABOVE_REPLICAS),
+        (ready, replicas, ABOVE_REPLICAS),
+        (available, replicas, ABOVE_REPLICAS),
         (available, ready, "cannot be greater than readyReplicas"),
     ] {
         if part.int() > whole.int() {
@@ -105,19 +121,20 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Fields that annotations keep are immutable.
-fn non_convertible(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_non_convertible_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     let selector = object.get("spec.selector");
-    let before = old.get("spec.selector");
+    let old_selector = old.get("spec.selector");
     let annotations = old.get("metadata.annotations");
+
     for (key, value) in annotations.entries().filter(|(key, _)| key.starts_with(NON_CONVERTIBLE)) {
         let Some((_, member)) = key.split_once('/').filter(|(_, member)| !member.contains('/')) else {
             continue;
         };
         if !member.contains("selector") {
-            let shown = Value::from(value.text());
+            let bad_value = Value::from(value.text());
             let detail = "unknown non-convertible field";
-            errors.push(FieldError::new(FieldErrorKind::NotFound, member, detail).showing(&shown));
-        } else if selector.value() != before.value() {
+            errors.push(FieldError::new(FieldErrorKind::NotFound, member, detail).showing(&bad_value));
+        } else if selector.value() != old_selector.value() {
             errors.push(selector.invalid("cannot update non-convertible selector"));
         }
     }
@@ -139,6 +156,7 @@ mod tests {
     #[test]
     fn template_needs_labels_and_restart_policy_always() {
         check_create(KIND, &controller(""), &[]);
+
         check_create(
             KIND,
             r#"{"spec":{"replicas":-1,"minReadySeconds":-1,"selector":{"a":"b"},"template":{"metadata":{"labels":{"a":"c"}},
@@ -151,6 +169,7 @@ mod tests {
                 "spec.template.spec.activeDeadlineSeconds: Forbidden: activeDeadlineSeconds in ReplicationController is not Supported",
             ],
         );
+
         check_create(KIND, "{}", &["spec.selector: Required value", "spec.template: Required value"]);
     }
 
@@ -169,6 +188,7 @@ mod tests {
     fn update_validates_spec_or_status() {
         let negative = "spec.replicas: Invalid value: -1: must be greater than or equal to 0";
         check_update(KIND, "", &controller(""), &controller(r#""replicas":-1,"#), &[negative]);
+
         check_update(
             KIND,
             "status",

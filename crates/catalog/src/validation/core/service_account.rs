@@ -5,7 +5,7 @@ use pintle_schema::validation::{
 };
 
 /// Annotation that limits pods to the secrets that the account lists.
-const ONLY_LISTED: &str = "kubernetes.io/enforce-mountable-secrets";
+const ENFORCE_MOUNTABLE_SECRETS: &str = "kubernetes.io/enforce-mountable-secrets";
 
 /// core ServiceAccount.
 #[derive(Debug)]
@@ -25,13 +25,15 @@ impl Validation for ServiceAccount {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        let is_annotated =
-            |object: &FieldValue<'_>| object.get("metadata.annotations").key(ONLY_LISTED).is_set();
+        let is_annotated = |object: &FieldValue<'_>| {
+            object.get("metadata.annotations").key(ENFORCE_MOUNTABLE_SECRETS).is_set()
+        };
         if !is_annotated(object) || old.is_some_and(is_annotated) {
             return Vec::new();
         }
+
         vec![format!(
-            "metadata.annotations[{ONLY_LISTED}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"
+            "metadata.annotations[{ENFORCE_MOUNTABLE_SECRETS}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"
         )]
     }
 }

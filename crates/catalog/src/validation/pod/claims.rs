@@ -10,7 +10,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// Names that containers can refer to.
-pub(super) fn claim_names<'a>(spec: &FieldValue<'a>) -> Claims<'a> {
+pub(super) fn gather_pod_resource_claim_names<'a>(spec: &FieldValue<'a>) -> Claims<'a> {
     let names = spec.value().items_at(&["resourceClaims"]).iter().map(|claim| claim.text_at(&["name"]));
     Lookup::of(names.filter(|name| !name.is_empty()))
 }
@@ -18,20 +18,27 @@ pub(super) fn claim_names<'a>(spec: &FieldValue<'a>) -> Claims<'a> {
 /// Resource claims with unique names; `metadata` is that of the pod.
 ///
 /// Upstream: core.validatePodResourceClaims, core.validatePodResourceClaim
-pub(super) fn resource_claims(claims: &FieldValue<'_>, metadata: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_resource_claims(
+    claims: &FieldValue<'_>,
+    metadata: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     let is_mirror = !claims.is_empty() && metadata.get("annotations").key(MIRROR).is_set();
-    let mut taken = Lookup::new();
+    let mut seen = Lookup::new();
+
     for (claim, value) in claims.items().zip(claims.list()) {
         if is_mirror {
             errors.push(FieldError::forbidden("", "static pods do not support resource claims"));
             continue;
         }
+
         let name = claim.get("name");
-        if name.text().is_empty() || taken.add(value.text_at(&["name"])) {
+        if name.text().is_empty() || seen.add(value.text_at(&["name"])) {
             required_name(&name, names::dns1123_label, errors);
         } else {
             errors.push(name.duplicate());
         }
+
         let sources = ["resourceClaimName", "resourceClaimTemplateName"].map(|member| claim.get(member));
         match sources.iter().filter(|source| source.is_set()).count() {
             0 => errors

@@ -18,7 +18,7 @@ pub(in crate::validation) struct PodOptions<'a> {
     pub(in crate::validation) gates: FeatureGates,
     old: Option<FieldValue<'a>>,
     /// Results of the checks of the old spec, by the address of the function.
-    found: RefCell<Vec<(usize, bool)>>,
+    results: RefCell<Vec<(usize, bool)>>,
 }
 
 impl<'a> PodOptions<'a> {
@@ -36,33 +36,35 @@ impl<'a> PodOptions<'a> {
         PodOptions { is_pod: true, ..self }
     }
 
-    /// Whether `what` is true of the old spec. Call it last: it may examine the whole spec.
-    pub(in crate::validation) fn had(&self, what: fn(&FieldValue<'_>) -> bool) -> bool {
-        self.find(what as usize, what)
+    /// Whether `predicate` is true of the old spec. Call it last: it may examine the whole spec.
+    pub(in crate::validation) fn old_matches(&self, predicate: fn(&FieldValue<'_>) -> bool) -> bool {
+        self.check_old_once(predicate as usize, predicate)
     }
 
     /// Whether the spec may use a feature: its gate is on, or `is_in_use` is true of the old spec.
     pub(in crate::validation) fn allows(&self, gate: Gate, is_in_use: fn(&FieldValue<'_>) -> bool) -> bool {
-        self.gates.is_enabled(gate) || self.had(is_in_use)
+        self.gates.is_enabled(gate) || self.old_matches(is_in_use)
     }
 
     /// Whether `rule` fails for the old spec.
     pub(in crate::validation) fn old_fails(&self, rule: fn(&FieldValue<'_>, &mut ErrorList)) -> bool {
-        self.find(rule as usize, |old| {
+        self.check_old_once(rule as usize, |old| {
             let mut errors = ErrorList::new();
             rule(old, &mut errors);
             !errors.is_empty()
         })
     }
 
-    /// Functions are identified by their addresses. Those with the same address are identical.
-    fn find(&self, who: usize, what: impl FnOnce(&FieldValue<'_>) -> bool) -> bool {
+    /// Caches the result by the `address` of the function. Functions with the same address are identical.
+    fn check_old_once(&self, address: usize, check: impl FnOnce(&FieldValue<'_>) -> bool) -> bool {
         let Some(old) = &self.old else { return false };
-        let found = self.found.borrow().iter().find(|(other, _)| *other == who).map(|(_, is_so)| *is_so);
-        found.unwrap_or_else(|| {
-            let is_so = what(old);
-            self.found.borrow_mut().push((who, is_so));
-            is_so
-        })
+        let cached = self.results.borrow().iter().find(|(other, _)| *other == address).copied();
+        if let Some((_, result)) = cached {
+            return result;
+        }
+
+        let result = check(old);
+        self.results.borrow_mut().push((address, result));
+        result
     }
 }

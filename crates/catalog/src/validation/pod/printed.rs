@@ -11,11 +11,12 @@ pub(crate) fn with_host_in_context(spec: &Value) -> Value {
         ("shareProcessNamespace", "ShareProcessNamespace"),
         ("hostUsers", "HostUsers"),
     ];
+
     let mut result = spec.clone();
-    for (member, name) in MOVED {
+    for (member, go_name) in MOVED {
         let Some(value) = spec.get(member).filter(|value| !value.is_null()) else { continue };
         if let Some(context) = result.entry_at(&["securityContext"]).and_then(Value::as_map_mut) {
-            context.insert(name, value.clone());
+            context.insert(go_name, value.clone());
         }
     }
     result

@@ -12,7 +12,7 @@ pub(super) const REPEATED_MAX: usize = 10;
 pub(super) type Rule = fn(&str) -> Vec<String>;
 
 /// Text, list or map that is not empty.
-pub(super) fn required(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn required(field: &FieldValue<'_>, errors: &mut ErrorList) {
     if field.is_empty() {
         errors.push(field.required(""));
     }
@@ -31,7 +31,7 @@ pub(super) fn optional_name(field: &FieldValue<'_>, rule: Rule, errors: &mut Err
 }
 
 /// Text that is not empty and that a rule accepts.
-pub(super) fn required_name(field: &FieldValue<'_>, rule: Rule, errors: &mut ErrorList) {
+pub(in crate::validation) fn required_name(field: &FieldValue<'_>, rule: Rule, errors: &mut ErrorList) {
     if field.text().is_empty() {
         errors.push(field.required(""));
     } else {
@@ -39,24 +39,24 @@ pub(super) fn required_name(field: &FieldValue<'_>, rule: Rule, errors: &mut Err
     }
 }
 
-/// Required value out of `words`.
-pub(super) fn required_enum(field: &FieldValue<'_>, words: &[&str], errors: &mut ErrorList) {
+/// Required value out of `allowed`.
+pub(super) fn required_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
     if field.text().is_empty() {
         errors.push(field.required(""));
     } else {
-        optional_enum(field, words, errors);
+        optional_enum(field, allowed, errors);
     }
 }
 
-/// Optional value out of `words`.
-pub(super) fn optional_enum(field: &FieldValue<'_>, words: &[&str], errors: &mut ErrorList) {
-    if field.is_set() && !words.contains(&field.text()) {
-        errors.push(field.not_supported(words));
+/// Optional value out of `allowed`.
+pub(super) fn optional_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
+    if field.is_set() && !allowed.contains(&field.text()) {
+        errors.push(field.not_supported(allowed));
     }
 }
 
 /// Optional user or group id.
-pub(super) fn id(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_id(field: &FieldValue<'_>, errors: &mut ErrorList) {
     const MAX: i64 = i32::MAX as i64;
     if field.is_set() && !(0..=MAX).contains(&field.int()) {
         errors.push(field.invalid(names::range_message(0, MAX)));
@@ -66,7 +66,7 @@ pub(super) fn id(field: &FieldValue<'_>, errors: &mut ErrorList) {
 /// When images are pulled.
 ///
 /// Upstream: core.validatePullPolicy
-pub(super) fn pull_policy(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pull_policy(field: &FieldValue<'_>, errors: &mut ErrorList) {
     required_enum(field, &["Always", "IfNotPresent", "Never"], errors);
 }
 
@@ -74,8 +74,12 @@ pub(super) fn pull_policy(field: &FieldValue<'_>, errors: &mut ErrorList) {
 pub(super) const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
 /// Calls `visit` for each container of a pod spec.
-pub(super) fn each_container(spec: &FieldValue<'_>, mut visit: impl FnMut(&FieldValue<'_>)) {
-    CONTAINERS.iter().for_each(|list| spec.get(list).items().for_each(|container| visit(&container)));
+pub(super) fn visit_containers(spec: &FieldValue<'_>, mut visit: impl FnMut(&FieldValue<'_>)) {
+    for list in CONTAINERS {
+        for container in spec.get(list).items() {
+            visit(&container);
+        }
+    }
 }
 
 /// Names of the containers in these lists of a pod spec.

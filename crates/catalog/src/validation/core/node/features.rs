@@ -7,29 +7,29 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// The features a node declares.
 ///
 /// Upstream: core.validateNodeDeclaredFeatures
-pub(super) fn declared_features(features: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_node_declared_features(features: &FieldValue<'_>, errors: &mut ErrorList) {
     for (index, feature) in features.items().enumerate() {
         // An item is compared with the previous one after that was validated itself.
-        if let Some(before) = index.checked_sub(1).map(|before| features.item(before)) {
-            order(before.text(), &feature, errors);
+        if index > 0 {
+            validate_order(features.item(index - 1).text(), &feature, errors);
         }
-        name(&feature, errors);
+        validate_node_declared_feature_name(&feature, errors);
     }
 }
 
-fn order(before: &str, feature: &FieldValue<'_>, errors: &mut ErrorList) {
-    if before == feature.text() {
+fn validate_order(previous: &str, feature: &FieldValue<'_>, errors: &mut ErrorList) {
+    if previous == feature.text() {
         errors.push(feature.duplicate());
-    } else if before > feature.text() {
+    } else if previous > feature.text() {
         errors.push(feature.invalid("list must be sorted alphabetically"));
     }
 }
 
-fn name(feature: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_node_declared_feature_name(feature: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = feature.text();
     let rule = if text.len() > SUBDOMAIN_MAX {
         format!("must be no more than {SUBDOMAIN_MAX} characters")
-    } else if !is_name(text) {
+    } else if !is_feature_name(text) {
         "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes".to_owned()
     } else {
         return;
@@ -37,10 +37,10 @@ fn name(feature: &FieldValue<'_>, errors: &mut ErrorList) {
     errors.push(feature.invalid(format!("invalid feature name {}: {rule}", go_quote(text))));
 }
 
-fn is_name(text: &str) -> bool {
-    let is_part = |part: &str| {
-        part.starts_with(|c: char| c.is_ascii_alphabetic())
-            && part.bytes().all(|byte| byte.is_ascii_alphanumeric())
+fn is_feature_name(text: &str) -> bool {
+    let is_segment = |segment: &str| {
+        segment.starts_with(|c: char| c.is_ascii_alphabetic())
+            && segment.bytes().all(|byte| byte.is_ascii_alphanumeric())
     };
-    text.starts_with(|c: char| c.is_ascii_uppercase()) && text.split('/').all(is_part)
+    text.starts_with(|c: char| c.is_ascii_uppercase()) && text.split('/').all(is_segment)
 }

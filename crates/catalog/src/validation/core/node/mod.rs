@@ -7,7 +7,7 @@ mod taints;
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{cidr_warnings, legacy_cidr};
-use crate::validation::pod::resource_quantity;
+use crate::validation::pod::validate_resource_quantity_value;
 use pintle_meta::net::Cidr;
 use pintle_meta::{FieldError, FieldErrorKind, Value};
 use pintle_schema::Lookup;
@@ -23,15 +23,18 @@ impl Validation for Node {
     /// Upstream: core.ValidateNode, core.validateNodeSwapStatus
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        annotations::annotations(object, errors);
-        taints::of_spec(object, errors);
-        resources(object, errors);
-        let swap = object.get("status.nodeInfo.swap.capacity");
-        if swap.is_set() {
-            positive(&swap.reported_at(&object.error_path("metadata.nodeSwapStatus.capacity")), errors);
+        annotations::validate_node_specific_annotations(object, errors);
+        taints::validate_spec_taints(object, errors);
+        validate_node_resources(object, errors);
+
+        let swap_capacity = object.get("status.nodeInfo.swap.capacity");
+        if swap_capacity.is_set() {
+            let error_path = object.error_path("metadata.nodeSwapStatus.capacity");
+            positive(&swap_capacity.reported_at(&error_path), errors);
         }
-        features::declared_features(&object.get("status.declaredFeatures"), errors);
-        pod_cidrs(&object.get("spec.podCIDRs"), ctx.gates, errors);
+
+        features::validate_node_declared_features(&object.get("status.declaredFeatures"), errors);
+        validate_pod_cidrs(&object.get("spec.podCIDRs"), ctx.gates, errors);
     }
 
     /// An update of the whole object is validated as a new one too.
@@ -47,15 +50,18 @@ impl Validation for Node {
         if ctx.subresource.is_empty() {
             self.validate(object, ctx, errors);
         }
+
         metadata_update(object, old, errors);
-        annotations::annotations(object, errors);
-        resources(object, errors);
-        features::declared_features(&object.get("status.declaredFeatures"), errors);
-        addresses(&object.get("status.addresses"), errors);
-        set_once(object, old, errors);
-        config_source::of_spec(&object.get("spec.configSource"), errors);
-        config_source::of_status(&object.get("status.config"), errors);
-        taints::of_spec(object, errors);
+        annotations::validate_node_specific_annotations(object, errors);
+        validate_node_resources(object, errors);
+        features::validate_node_declared_features(&object.get("status.declaredFeatures"), errors);
+        validate_addresses(&object.get("status.addresses"), errors);
+
+        validate_set_once_fields(object, old, errors);
+        config_source::validate_node_config_source_spec(&object.get("spec.configSource"), errors);
+        config_source::validate_node_config_status(&object.get("status.config"), errors);
+        taints::validate_spec_taints(object, errors);
+
         if object.get("spec.externalID").value() != old.get("spec.externalID").value() {
             errors.push(object.get("spec.externalID").forbidden("may not be updated"));
         }
@@ -70,7 +76,8 @@ impl Validation for Node {
             warnings
                 .push("spec.externalID: this field is deprecated, and is unused by Kubernetes".to_owned());
         }
-        object.get("spec.podCIDRs").items().for_each(|range| warnings.extend(cidr_warnings(&range)));
+
+        object.get("spec.podCIDRs").items().for_each(|cidr| warnings.extend(cidr_warnings(&cidr)));
         warnings
     }
 
@@ -87,38 +94,43 @@ impl Validation for Node {
 /// Errors name a resource like a field, not like a map key.
 ///
 /// Upstream: core.ValidateNodeResources
-fn resources(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_node_resources(object: &FieldValue<'_>, errors: &mut ErrorList) {
     for list in ["status.capacity", "status.allocatable"] {
         let list = object.get(list);
         for (name, amount) in list.entries() {
-            resource_quantity(name, &amount.reported_at(&list.get(name)), errors);
+            validate_resource_quantity_value(name, &amount.reported_at(&list.get(name)), errors);
         }
     }
 }
 
 /// At most one CIDR of each IP family.
-fn pod_cidrs(ranges: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    for range in ranges.items() {
-        legacy_cidr(&range, &Lookup::new(), gates, errors);
+fn validate_pod_cidrs(pod_cidrs: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    for cidr in pod_cidrs.items() {
+        legacy_cidr(&cidr, &Lookup::new(), gates, errors);
     }
-    if ranges.len() < 2 {
+
+    if pod_cidrs.len() < 2 {
         return;
     }
-    let parsed = |range: &Value| Cidr::parse(range.as_str().unwrap_or_default());
-    if let Some((index, bad)) = ranges.list().iter().enumerate().find(|(_, range)| parsed(range).is_none()) {
-        let bad = bad.as_str().unwrap_or_default();
+
+    let parse_cidr = |cidr: &Value| Cidr::parse(cidr.as_str().unwrap_or_default());
+    let first_invalid = pod_cidrs.list().iter().enumerate().find(|(_, cidr)| parse_cidr(cidr).is_none());
+    if let Some((index, invalid)) = first_invalid {
+        let invalid = invalid.as_str().unwrap_or_default();
         let detail = format!(
-            "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{index}]: <nil> (invalid CIDR address: {bad})"
+            "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{index}]: <nil> (invalid CIDR address: {invalid})"
         );
-        errors.push(FieldError::new(FieldErrorKind::Internal, ranges.path(), detail));
+        errors.push(FieldError::new(FieldErrorKind::Internal, pod_cidrs.path(), detail));
     }
-    let families = ranges.list().iter().map(|range| parsed(range).map(Cidr::is_ipv6));
-    if ranges.len() > 2 || !matches!(families.collect::<Vec<_>>()[..], [Some(a), Some(b)] if a != b) {
-        errors.push(ranges.invalid("may specify no more than one CIDR for each IP family"));
+
+    let families: Vec<_> = pod_cidrs.list().iter().map(|cidr| parse_cidr(cidr).map(Cidr::is_ipv6)).collect();
+    let is_dual_stack = matches!(families[..], [Some(first), Some(second)] if first != second);
+    if !is_dual_stack {
+        errors.push(pod_cidrs.invalid("may specify no more than one CIDR for each IP family"));
     }
 }
 
-fn addresses(addresses: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_addresses(addresses: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for address in addresses.items() {
         if !seen.add(["type", "address"].map(|member| address.value().text_at(&[member]))) {
@@ -128,21 +140,24 @@ fn addresses(addresses: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// `podCIDRs` and `providerID` can be set once.
-fn set_once(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let ranges = object.get("spec.podCIDRs");
-    let before = old.get("spec.podCIDRs");
-    let changed = match before.len() {
+fn validate_set_once_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+    let pod_cidrs = object.get("spec.podCIDRs");
+    let old_pod_cidrs = old.get("spec.podCIDRs");
+    // kube-apiserver reports one error for another length, otherwise one for each changed CIDR.
+    let error_count = match old_pod_cidrs.len() {
         0 => 0,
-        len if len != ranges.len() => 1,
-        _ => before.list().iter().zip(ranges.list()).filter(|(before, now)| before != now).count(),
+        len if len != pod_cidrs.len() => 1,
+        _ => old_pod_cidrs.list().iter().zip(pod_cidrs.list()).filter(|(old, new)| old != new).count(),
     };
-    for _ in 0..changed {
-        errors.push(ranges.forbidden("node updates may not change podCIDR except from \"\" to valid"));
+    for _ in 0..error_count {
+        errors.push(pod_cidrs.forbidden("node updates may not change podCIDR except from \"\" to valid"));
     }
-    let provider = object.get("spec.providerID");
-    let before = old.get("spec.providerID");
-    if !before.text().is_empty() && before.text() != provider.text() {
-        errors.push(provider.forbidden("node updates may not change providerID except from \"\" to valid"));
+
+    let provider_id = object.get("spec.providerID");
+    let old_provider_id = old.get("spec.providerID");
+    if !old_provider_id.text().is_empty() && old_provider_id.text() != provider_id.text() {
+        let detail = "node updates may not change providerID except from \"\" to valid";
+        errors.push(provider_id.forbidden(detail));
     }
 }
 

@@ -11,21 +11,26 @@ fn taints_are_unique_by_key_and_effect() {
         r#"{"spec":{"taints":[{"key":"k","effect":"NoSchedule"},{"key":"k","effect":"NoExecute"}]}}"#,
         &[],
     );
-    let two = r#"[{"key":"k","effect":"Odd"},{"Key":"k","value":"a","effect":"Odd"}]"#;
+
+    let taints = r#"[{"key":"k","effect":"Odd"},{"Key":"k","value":"a","effect":"Odd"}]"#;
     let wanted = |path: &str| {
-        let odd = "Unsupported value: \"Odd\": supported values: \"NoSchedule\", \"PreferNoSchedule\", \"NoExecute\"";
+        let detail = "Unsupported value: \"Odd\": supported values: \"NoSchedule\", \"PreferNoSchedule\", \"NoExecute\"";
         [
-            format!("{path}[0].effect: {odd}"),
-            format!("{path}[1].effect: {odd}"),
+            format!("{path}[0].effect: {detail}"),
+            format!("{path}[1].effect: {detail}"),
             format!(
                 "{path}[1]: Duplicate value: {{\"Key\":\"k\",\"Value\":\"a\",\"Effect\":\"Odd\",\"TimeAdded\":null}}: taints must be unique by key and effect pair"
             ),
         ]
     };
-    let spec = format!(r#"{{"spec":{{"taints":{}}}}}"#, two.replace("Key", "key"));
+
+    let spec = format!(r#"{{"spec":{{"taints":{}}}}}"#, taints.replace("Key", "key"));
     check_create(KIND, &spec, &wanted("metadata.taints").each_ref().map(String::as_str));
-    let annotation =
-        format!(r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/taints":{:?}}}}}}}"#, two);
+
+    let annotation = format!(
+        r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/taints":{:?}}}}}}}"#,
+        taints
+    );
     let path = "metadata.annotations.scheduler.alpha.kubernetes.io/taints";
     check_create(KIND, &annotation, &wanted(path).each_ref().map(String::as_str));
 }
@@ -35,6 +40,7 @@ fn invalid_annotations_are_rejected() {
     let annotated = |name: &str, text: &str| {
         format!(r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/{name}":{text:?}}}}}}}"#)
     };
+
     check_create(
         KIND,
         &annotated("taints", "{}"),
@@ -42,6 +48,7 @@ fn invalid_annotations_are_rejected() {
             "metadata.annotations: Invalid value: \"scheduler.alpha.kubernetes.io/taints\": json: cannot unmarshal object into Go value of type []core.Taint",
         ],
     );
+
     let path = "metadata.annotations.scheduler.alpha.kubernetes.io/preferAvoidPods";
     check_create(
         KIND,
@@ -58,6 +65,7 @@ fn invalid_annotations_are_rejected() {
 #[test]
 fn pod_cidrs_have_different_families() {
     check_create(KIND, r#"{"spec":{"podCIDRs":["10.0.0.0/24","fd00::/64"]}}"#, &[]);
+
     check_create(
         KIND,
         r#"{"spec":{"podCIDRs":["10.0.0.0/24","x"]}}"#,
@@ -87,6 +95,7 @@ fn status_resources_and_features_need_valid_names() {
 fn set_fields_are_immutable() {
     let old = r#"{"spec":{"podCIDRs":["10.0.0.0/24"],"providerID":"p"}}"#;
     check_update(KIND, "", "{}", old, &[]);
+
     check_update(
         KIND,
         "",

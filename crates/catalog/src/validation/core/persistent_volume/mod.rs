@@ -7,8 +7,8 @@ mod spec;
 mod tests;
 mod warnings;
 
-pub(super) use spec::basic_resource;
 pub(in crate::validation) use spec::inline_spec;
+pub(super) use spec::validate_basic_resource;
 
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
@@ -24,8 +24,8 @@ pub(super) struct PersistentVolume;
 impl Validation for PersistentVolume {
     /// Upstream: core.ValidatePersistentVolume
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        volume(object, None, ctx, errors);
-        mount_options(object, errors);
+        validate_persistent_volume(object, None, ctx, errors);
+        validate_mount_options(object, errors);
     }
 
     /// kube-apiserver validates the object twice: as a new one, and as an update.
@@ -45,12 +45,15 @@ impl Validation for PersistentVolume {
             }
             return;
         }
-        let before = errors.len();
-        volume(object, Some(old), ctx, errors);
-        let found = errors[before..].to_vec();
-        mount_options(object, errors);
-        errors.extend(found);
-        changes::update(object, old, ctx.gates, errors);
+
+        let error_count = errors.len();
+        validate_persistent_volume(object, Some(old), ctx, errors);
+        let volume_errors = errors[error_count..].to_vec();
+        validate_mount_options(object, errors);
+        // Both of kube-apiserver's validations report these errors.
+        errors.extend(volume_errors);
+
+        changes::validate_persistent_volume_update(object, old, ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -67,19 +70,19 @@ impl Validation for PersistentVolume {
     }
 }
 
-fn volume(
+fn validate_persistent_volume(
     object: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
     metadata(object, ctx, errors);
-    let before = old.map(|old| old.get("spec"));
-    spec::spec(&object.get("spec"), before.as_ref(), errors);
+    let old_spec = old.map(|old| old.get("spec"));
+    spec::validate_persistent_volume_spec(&object.get("spec"), old_spec.as_ref(), errors);
 }
 
 /// Only some volume types have mount options.
-fn mount_options(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_mount_options(object: &FieldValue<'_>, errors: &mut ErrorList) {
     const MOUNTED: [&str; 13] = [
         "gcePersistentDisk",
         "awsElasticBlockStore",
@@ -95,10 +98,12 @@ fn mount_options(object: &FieldValue<'_>, errors: &mut ErrorList) {
         "azureDisk",
         "photonPersistentDisk",
     ];
+
     let annotations = object.get("metadata.annotations");
     if !annotations.key(MOUNT_OPTIONS).is_set() {
         return;
     }
+
     let spec = object.get("spec");
     if !MOUNTED.into_iter().any(|source| spec.get(source).is_set()) {
         let annotation = annotations.get(MOUNT_OPTIONS);

@@ -12,11 +12,13 @@ fn volume(more: &str) -> String {
 #[test]
 fn exactly_one_source_is_required() {
     check_create(KIND, &volume(r#""hostPath":{"path":"/a"}"#), &[]);
+
     check_create(
         KIND,
         &volume(r#""storageClassName":"""#),
         &["spec: Required value: must specify a volume type"],
     );
+
     check_create(
         KIND,
         &volume(r#""hostPath":{"path":"/a"},"cephfs":{"monitors":[]},"flexVolume":{}"#),
@@ -25,6 +27,7 @@ fn exactly_one_source_is_required() {
             "spec.flexVolume.driver: Required value",
         ],
     );
+
     check_create(
         KIND,
         &volume(r#""hostPath":{"path":"/a/.."},"persistentVolumeReclaimPolicy":"Recycle""#),
@@ -47,16 +50,19 @@ fn secret_references_need_namespaces() {
             "spec.volumeAttributesClassName: Required value: an empty string is disallowed",
         ],
     );
+
     check_create(
         KIND,
         &volume(r#""cinder":{"volumeID":"v","secretRef":{"name":"a"}}"#),
         &["spec.cinder.secretRef.namespace: Required value"],
     );
+
     check_create(
         KIND,
         &volume(r#""local":{"path":"/a"}"#),
         &["spec.nodeAffinity: Required value: Local volume requires node affinity"],
     );
+
     check_create(
         KIND,
         &volume(
@@ -98,6 +104,7 @@ fn source_is_immutable() {
     let csi = |more: &str| volume(&format!(r#""csi":{{"driver":"d","volumeHandle":"h"{more}}}"#));
     let secret = r#","controllerExpandSecretRef":{"name":"a","namespace":"b"}"#;
     check_update(KIND, "", &csi(""), &csi(secret), &[]);
+
     check_update(
         KIND,
         "",
@@ -113,24 +120,32 @@ fn source_is_immutable() {
 
 #[test]
 fn node_affinity_changes_only_beta_labels() {
-    let on = |key: &str| {
+    let with_affinity = |key: &str| {
         let term = format!(r#"{{"matchExpressions":[{{"key":"{key}","operator":"Exists"}}]}}"#);
         volume(&format!(
             r#""hostPath":{{"path":"/a"}},"nodeAffinity":{{"required":{{"nodeSelectorTerms":[{term}]}}}}"#
         ))
     };
-    check_update(KIND, "", &on("beta.kubernetes.io/arch"), &on("kubernetes.io/arch"), &[]);
+
     check_update(
         KIND,
         "",
-        &on("a"),
-        &on("b"),
+        &with_affinity("beta.kubernetes.io/arch"),
+        &with_affinity("kubernetes.io/arch"),
+        &[],
+    );
+    check_update(
+        KIND,
+        "",
+        &with_affinity("a"),
+        &with_affinity("b"),
         &[
             "nodeAffinity: Invalid value: {\"Required\":{\"NodeSelectorTerms\":[{\"MatchExpressions\":[{\"Key\":\"b\",\"Operator\":\"Exists\",\"Values\":null}],\"MatchFields\":null}]}}: field is immutable, except for updating from beta label to GA",
         ],
     );
+
     assert_eq!(
-        create_warnings(KIND, &on("beta.kubernetes.io/arch")),
+        create_warnings(KIND, &with_affinity("beta.kubernetes.io/arch")),
         [
             "spec.nodeAffinity.required.nodeSelectorTerms[0].matchExpressions[0].key: beta.kubernetes.io/arch is deprecated since v1.14; use \"kubernetes.io/arch\" instead"
         ]

@@ -22,15 +22,18 @@ pub(super) fn warnings(object: &FieldValue<'_>) -> Vec<String> {
             "metadata.annotations[{STORAGE_CLASS}]: deprecated since v1.8; use \"storageClassName\" attribute instead"
         ));
     }
+
     if object.get("spec.persistentVolumeReclaimPolicy").text() == "Recycle" {
         warnings.push(
             "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning."
                 .to_owned(),
         );
     }
+
     for term in object.get("spec.nodeAffinity.required.nodeSelectorTerms").items() {
         warnings.extend(expression_warnings(&term.get("matchExpressions")));
     }
+
     let spec = object.get("spec");
     let used = DEPRECATED.into_iter().filter(|(source, ..)| spec.get(source).is_set());
     warnings.extend(used.map(|(_, field, text)| format!("spec.{field}: {text}")));

@@ -20,7 +20,7 @@ pub(super) struct PersistentVolumeClaim;
 impl Validation for PersistentVolumeClaim {
     /// Upstream: core.ValidatePersistentVolumeClaim
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        claim(object, None, ctx, errors);
+        validate_persistent_volume_claim(object, None, ctx, errors);
     }
 
     /// Upstream: core.ValidatePersistentVolumeClaimUpdate
@@ -32,11 +32,13 @@ impl Validation for PersistentVolumeClaim {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            return status::status(object, old, errors);
+            status::validate_persistent_volume_claim_status_update(object, old, errors);
+            return;
         }
-        claim(object, Some(old), ctx, errors);
+
+        validate_persistent_volume_claim(object, Some(old), ctx, errors);
         metadata_update(object, old, errors);
-        changes::update(object, old, errors);
+        changes::validate_persistent_volume_claim_update(object, old, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -53,13 +55,13 @@ impl Validation for PersistentVolumeClaim {
     }
 }
 
-fn claim(
+fn validate_persistent_volume_claim(
     object: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
     metadata(object, ctx, errors);
-    let before = old.map(|old| old.get("spec"));
-    claim_spec(&object.get("spec"), before.as_ref(), errors);
+    let old_spec = old.map(|old| old.get("spec"));
+    claim_spec(&object.get("spec"), old_spec.as_ref(), errors);
 }

@@ -1,12 +1,12 @@
 //! Status of a PersistentVolumeClaim: capacity, and the progress of an expansion.
 
-use crate::validation::core::persistent_volume::basic_resource;
-use crate::validation::pod::{is_native, resource_quantity};
+use crate::validation::core::persistent_volume::validate_basic_resource;
+use crate::validation::pod::{is_native, validate_resource_quantity_value};
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, metadata_update};
 
 /// States of an expansion.
-const RESIZES: [&str; 5] = [
+const RESIZE_STATUSES: [&str; 5] = [
     "ControllerResizeInProgress",
     "ControllerResizeInfeasible",
     "NodeResizeInProgress",
@@ -14,10 +14,14 @@ const RESIZES: [&str; 5] = [
     "NodeResizePending",
 ];
 
-/// A change of status.
+/// Validates an update of the status.
 ///
 /// Upstream: core.ValidatePersistentVolumeClaimStatusUpdate
-pub(super) fn status(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_persistent_volume_claim_status_update(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     metadata_update(object, old, errors);
     if object.get("metadata.resourceVersion").is_empty() {
         errors.push(object.error_path("resourceVersion").required(""));
@@ -25,23 +29,27 @@ pub(super) fn status(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
     if object.get("spec.accessModes").is_empty() {
         errors.push(object.error_path("Spec.accessModes").required(""));
     }
-    object.get("status.capacity").entries().for_each(|(_, amount)| basic_resource(&amount, errors));
-    let resizes = object.get("status.allocatedResourceStatuses");
-    for (name, resize) in resizes.entries() {
-        resource_key(name, &resizes, errors);
-        if !RESIZES.contains(&resize.text()) {
-            errors.push(resizes.with_value(&name.into()).not_supported(&RESIZES));
+
+    object.get("status.capacity").entries().for_each(|(_, amount)| validate_basic_resource(&amount, errors));
+
+    let resize_statuses = object.get("status.allocatedResourceStatuses");
+    for (name, resize_status) in resize_statuses.entries() {
+        validate_resource_key(name, &resize_statuses, errors);
+        if !RESIZE_STATUSES.contains(&resize_status.text()) {
+            errors.push(resize_statuses.with_value(&name.into()).not_supported(&RESIZE_STATUSES));
         }
     }
+
     let allocated = object.get("status.allocatedResources");
     for (name, amount) in allocated.entries() {
-        if !resource_key(name, &allocated, errors) {
+        if !validate_resource_key(name, &allocated, errors) {
             continue;
         }
-        let before = errors.len();
-        basic_resource(&amount, errors);
-        if errors.len() == before {
-            resource_quantity("storage", &amount, errors);
+
+        let error_count = errors.len();
+        validate_basic_resource(&amount, errors);
+        if errors.len() == error_count {
+            validate_resource_quantity_value("storage", &amount, errors);
         }
     }
 }
@@ -49,11 +57,11 @@ pub(super) fn status(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
 /// Storage or an extended resource. Returns whether the name is valid.
 ///
 /// Upstream: core.validatePersistentVolumeClaimResourceKey
-fn resource_key(name: &str, list: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
-    let before = errors.len();
+fn validate_resource_key(name: &str, list: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
+    let error_count = errors.len();
     errors.extend(list.with_value(&name.into()).each_invalid(names::qualified_name(name)));
-    if errors.len() == before && is_native(name) && name != "storage" {
+    if errors.len() == error_count && is_native(name) && name != "storage" {
         errors.push(list.with_value(&name.into()).not_supported(&["storage"]));
     }
-    errors.len() == before
+    errors.len() == error_count
 }

@@ -22,6 +22,7 @@ fn immutable(difference: &str) -> String {
 fn volume_and_storage_class_are_set_once() {
     let bound = claim("1Gi", r#","volumeName":"v","storageClassName":"c""#, "");
     check_update(KIND, "", &claim("1Gi", "", ""), &bound, &[]);
+
     check_update(
         KIND,
         "",
@@ -37,6 +38,7 @@ fn volume_and_storage_class_are_set_once() {
 fn bound_claims_can_grow() {
     let status = r#""phase":"Bound","capacity":{"storage":"1Gi"}"#;
     let sized = |size: &str| claim(size, "", status);
+
     check_update_with_status(KIND, &sized("1Gi"), &sized("2Gi"), &[]);
     check_update_with_status(KIND, &sized("3Gi"), &sized("2Gi"), &[]);
     check_update_with_status(
@@ -50,11 +52,11 @@ fn bound_claims_can_grow() {
 #[test]
 fn volume_attributes_class_cannot_be_removed() {
     let status = r#""phase":"Bound","currentVolumeAttributesClassName":"a""#;
-    let of = |class: &str| claim("1Gi", class, status);
+    let with_class = |class: &str| claim("1Gi", class, status);
     check_update_with_status(
         KIND,
-        &of(r#","volumeAttributesClassName":"a""#),
-        &of(""),
+        &with_class(r#","volumeAttributesClassName":"a""#),
+        &with_class(""),
         &[
             "spec.volumeAttributesClassName: Forbidden: update to nil is forbidden when status.currentVolumeAttributesClassName is not nil",
         ],

@@ -12,6 +12,7 @@ pub(super) fn warnings(object: &FieldValue<'_>) -> Vec<String> {
             "metadata.annotations[{STORAGE_CLASS}]: deprecated since v1.8; use \"storageClassName\" attribute instead"
         ));
     }
+
     warnings.extend(spec_warnings(&object.get("spec")));
     warnings
 }
@@ -25,8 +26,8 @@ pub(in crate::validation) fn spec_warnings(spec: &FieldValue<'_>) -> Vec<String>
         let amount = quantity(&size);
         if amount.has_fraction() {
             let path = size.path();
-            let shown = go_quote(&amount.to_string());
-            warnings.push(format!("{path}: fractional byte value {shown} is invalid, must be an integer"));
+            let quoted = go_quote(&amount.to_string());
+            warnings.push(format!("{path}: fractional byte value {quoted} is invalid, must be an integer"));
         }
     }
     warnings

@@ -8,22 +8,32 @@ const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 /// Errors for changed annotations, then for new ones.
 ///
 /// Upstream: core.ValidatePodSpecificAnnotationUpdates
-pub(super) fn changed(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let now = pod.get("metadata.annotations");
-    let before = old.get("metadata.annotations");
-    if now.value() == before.value() {
+pub(super) fn validate_pod_specific_annotation_updates(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    let annotations = pod.get("metadata.annotations");
+    let old_annotations = old.get("metadata.annotations");
+    if annotations.value() == old_annotations.value() {
         return;
     }
-    for (key, value) in before.entries() {
-        let new = now.key(key);
-        if new.value() != value.value() {
-            errors.extend(
-                description(key).map(|what| new.forbidden(format!("may not remove or update {what}"))),
-            );
+
+    for (key, old_value) in old_annotations.entries() {
+        let value = annotations.key(key);
+        if value.value() != old_value.value()
+            && let Some(name) = description(key)
+        {
+            errors.push(value.forbidden(format!("may not remove or update {name}")));
         }
     }
-    for (key, value) in now.entries().filter(|(key, _)| !before.key(key).is_set()) {
-        errors.extend(description(key).map(|what| value.forbidden(format!("may not add {what}"))));
+
+    for (key, value) in annotations.entries() {
+        if !old_annotations.key(key).is_set()
+            && let Some(name) = description(key)
+        {
+            errors.push(value.forbidden(format!("may not add {name}")));
+        }
     }
 }
 
@@ -31,7 +41,9 @@ pub(super) fn changed(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut E
 fn description(key: &str) -> Option<&'static str> {
     if key.starts_with(APP_ARMOR) {
         Some("AppArmor annotations")
+    } else if key == MIRROR {
+        Some("mirror pod annotation")
     } else {
-        (key == MIRROR).then_some("mirror pod annotation")
+        None
     }
 }

@@ -4,22 +4,27 @@ use pintle_meta::field::go_quote;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// The ephemeral containers of a pod that was `old`.
+/// Validates an update of the ephemeral containers of the pod `old`.
 ///
 /// Upstream: core.ValidatePodEphemeralContainersUpdate
-pub(super) fn ephemeral_containers(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_ephemeral_containers_update(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     let containers = pod.get("spec.ephemeralContainers");
-    let before = old.get("spec.ephemeralContainers");
+    let old_containers = old.get("spec.ephemeralContainers");
     // Patches may reorder them. Of duplicate names the last one counts.
-    let places = Lookup::last(containers.list().iter().map(|container| container.text_at(&["name"])));
-    for old in before.items() {
-        let name = old.get("name");
+    let indexes = Lookup::last(containers.list().iter().map(|container| container.text_at(&["name"])));
+
+    for old_container in old_containers.items() {
+        let name = old_container.get("name");
         let quoted = go_quote(name.text());
-        let new = places.get(name.text()).map(|at| containers.item(at));
-        let detail = match new {
+        let container = indexes.get(name.text()).map(|index| containers.item(index));
+        let detail = match container {
             None => format!("existing ephemeral containers {quoted} may not be removed\n"),
-            Some(new) if !new.is_equal(&old) => {
-                let difference = new.difference(&old);
+            Some(container) if !container.is_equal(&old_container) => {
+                let difference = container.difference(&old_container);
                 format!("existing ephemeral containers {quoted} may not be changed\n{difference}")
             }
             Some(_) => continue,

@@ -1,73 +1,83 @@
 //! Pods with scheduling gates: node selector and node affinity can become stricter.
 
-use super::change::keep;
+use super::change::restore_field;
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 const TERMS: &str = "requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
 
-/// Validates the node selector and affinity, and restores both in `rest` from `old`.
-pub(super) fn update(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, errors: &mut ErrorList) {
+/// Validates the node selector and affinity, and restores both in `munged_spec` from `old`.
+pub(super) fn validate_gated_pod_update(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    munged_spec: &mut Value,
+    errors: &mut ErrorList,
+) {
     let selector = spec.get("nodeSelector");
-    let before = old.get("nodeSelector");
-    if !selector.is_equal(&before) {
-        if before.entries().any(|(key, value)| selector.key(key).value() != value.value()) {
+    let old_selector = old.get("nodeSelector");
+    if !selector.is_equal(&old_selector) {
+        if old_selector.entries().any(|(key, value)| selector.key(key).value() != value.value()) {
             let detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
             errors.push(selector.invalid(detail));
         }
-        keep(rest, old.value(), "nodeSelector");
+        restore_field(munged_spec, old.value(), "nodeSelector");
     }
-    let nodes = spec.get("affinity.nodeAffinity");
-    let before = old.get("affinity.nodeAffinity");
-    if !nodes.is_equal(&before) {
-        stricter_terms(&nodes.get(TERMS), &before.get(TERMS), errors);
-        restore_affinity(rest, old.value());
+
+    let node_affinity = spec.get("affinity.nodeAffinity");
+    let old_node_affinity = old.get("affinity.nodeAffinity");
+    if !node_affinity.is_equal(&old_node_affinity) {
+        validate_node_affinity_mutation(&node_affinity.get(TERMS), &old_node_affinity.get(TERMS), errors);
+        restore_affinity(munged_spec, old.value());
     }
 }
 
 /// Requirements can be added to terms, but no terms to a list that is not empty.
 ///
 /// Upstream: core.validateNodeSelectorMutation, core.validateNodeAffinityMutation
-fn stricter_terms(terms: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_node_affinity_mutation(terms: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     if !old.is_empty() && old.len() != terms.len() {
         errors.push(terms.invalid("no additions/deletions to non-empty NodeSelectorTerms list are allowed"));
         return;
     }
+
     for (term, old) in terms.items().zip(old.items()) {
-        if !only_adds(&term, &old) {
+        if !term_has_only_additions(&term, &old) {
             errors.push(term.invalid("only additions are allowed (no mutations or deletions)"));
         }
     }
 }
 
-fn only_adds(term: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
+fn term_has_only_additions(term: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
     const LISTS: [&str; 2] = ["matchExpressions", "matchFields"];
     // An empty term matches no node, so it cannot change.
     if LISTS.iter().all(|list| old.get(list).is_empty()) {
         return LISTS.iter().all(|list| term.get(list).is_empty());
     }
+
     LISTS.iter().all(|list| {
-        let now = term.get(list);
-        let before = old.get(list);
-        now.len() >= before.len()
-            && now.items().zip(before.items()).all(|(now, before)| now.is_equal(&before))
+        let new_list = term.get(list);
+        let old_list = old.get(list);
+        new_list.len() >= old_list.len()
+            && new_list.items().zip(old_list.items()).all(|(new, old)| new.is_equal(&old))
     })
 }
 
 /// Restores the node affinity. An affinity that has nothing else is removed if there was none.
-fn restore_affinity(rest: &mut Value, old: &Value) {
-    let before = old.at(&["affinity", "nodeAffinity"]).filter(|nodes| !nodes.is_null());
-    let to_pods = ["podAffinity", "podAntiAffinity"];
+fn restore_affinity(munged_spec: &mut Value, old: &Value) {
+    let old_node_affinity =
+        old.at(&["affinity", "nodeAffinity"]).filter(|node_affinity| !node_affinity.is_null());
+    let pod_affinities = ["podAffinity", "podAntiAffinity"];
     let is_set =
         |spec: &Value, member: &str| spec.at(&["affinity", member]).is_some_and(|value| !value.is_null());
     let had_affinity = old.get("affinity").is_some_and(|affinity| !affinity.is_null());
-    if !had_affinity && !to_pods.iter().any(|member| is_set(rest, member)) {
-        keep(rest, old, "affinity");
-    } else if let Some(nodes) = before {
-        if let Some(field) = rest.entry_at(&["affinity", "nodeAffinity"]) {
-            *field = nodes.clone();
+
+    if !had_affinity && !pod_affinities.iter().any(|member| is_set(munged_spec, member)) {
+        restore_field(munged_spec, old, "affinity");
+    } else if let Some(node_affinity) = old_node_affinity {
+        if let Some(field) = munged_spec.entry_at(&["affinity", "nodeAffinity"]) {
+            *field = node_affinity.clone();
         }
     } else {
-        rest.take_at(&["affinity", "nodeAffinity"]);
+        munged_spec.take_at(&["affinity", "nodeAffinity"]);
     }
 }

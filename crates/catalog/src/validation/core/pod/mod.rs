@@ -1,10 +1,10 @@
 //! Pod.
 //!
 //! ```text
-//! create                --> common, and no fields that are set later
-//! update                --> common --> change: images, deadline, tolerations, scheduling gates
-//! ephemeralcontainers   --> common --> ephemeral: added containers
-//! resize                --> common --> resize: cpu and memory
+//! create                --> metadata and spec, and no fields that are set later
+//! update                --> metadata and spec --> change: images, deadline, tolerations, scheduling gates
+//! ephemeralcontainers   --> metadata and spec --> ephemeral: added containers
+//! resize                --> metadata and spec --> resize: cpu and memory
 //! status                --> status
 //! ```
 
@@ -34,17 +34,19 @@ impl Validation for Pod {
     /// Upstream: core.validateAppArmorAnnotationsAndFieldsMatchOnCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let options = PodOptions::new(ctx, None).of_pod();
-        common(object, ctx, &options, errors);
+        validate_pod_metadata_and_spec(object, ctx, &options, errors);
+
         let spec = object.get("spec");
         let ephemeral = spec.get("ephemeralContainers");
-        let node = spec.get("nodeName");
+        let node_name = spec.get("nodeName");
         if !ephemeral.is_empty() {
             errors.push(ephemeral.forbidden("cannot be set on create"));
         }
-        if !node.text().is_empty() && !spec.get("schedulingGates").is_empty() {
-            errors.push(node.forbidden("cannot be set until all schedulingGates have been cleared"));
+        if !node_name.text().is_empty() && !spec.get("schedulingGates").is_empty() {
+            errors.push(node_name.forbidden("cannot be set until all schedulingGates have been cleared"));
         }
-        pod::profiles_match(&object.get("metadata"), &spec, errors);
+
+        pod::validate_profiles_match(&object.get("metadata"), &spec, errors);
     }
 
     fn validate_update(
@@ -58,28 +60,29 @@ impl Validation for Pod {
             errors.push(object.forbidden(reason));
             return;
         }
+
         let old_spec = old.get("spec");
         let options = PodOptions::new(ctx, Some(&old_spec)).of_pod();
         metadata_update(object, old, errors);
         if ctx.subresource != "status" {
-            common(object, ctx, &options, errors);
+            validate_pod_metadata_and_spec(object, ctx, &options, errors);
         }
         if ctx.subresource != "resize" {
-            annotations::changed(object, old, errors);
+            annotations::validate_pod_specific_annotation_updates(object, old, errors);
             let spec = object.get("spec");
             pod::annotations(&object.get("metadata").get("annotations"), &spec, &options, errors);
         }
+
         match ctx.subresource {
-            "status" => status::status(object, old, ctx.gates, errors),
-            "ephemeralcontainers" => ephemeral::ephemeral_containers(object, old, errors),
-            "resize" => resize::resize(object, old, ctx.gates, errors),
-            _ => change::update(&object.get("spec"), &old_spec, &options, errors),
+            "status" => status::validate_pod_status_update(object, old, ctx.gates, errors),
+            "ephemeralcontainers" => ephemeral::validate_pod_ephemeral_containers_update(object, old, errors),
+            "resize" => resize::validate_pod_resize(object, old, ctx.gates, errors),
+            _ => change::validate_pod_spec_update(&object.get("spec"), &old_spec, &options, errors),
         }
     }
 
     /// On create only: controllers update pods often.
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        // Changes are made by programs, and often.
         if old.is_some() { Vec::new() } else { pod::pod_warnings(object) }
     }
 
@@ -96,7 +99,7 @@ impl Validation for Pod {
 /// Rules for pods on create and update.
 ///
 /// Upstream: core.validatePodMetadataAndSpec
-fn common(
+fn validate_pod_metadata_and_spec(
     object: &FieldValue<'_>,
     ctx: &ValidationContext<'_>,
     options: &PodOptions<'_>,
@@ -106,17 +109,18 @@ fn common(
     let meta = object.get("metadata");
     let spec = object.get("spec");
     pod::annotations(&meta.get("annotations"), &spec, options, errors);
-    pod::spec(&spec, &meta, options, errors);
+    pod::validate_pod_spec(&spec, &meta, options, errors);
+
     if spec.get("serviceAccountName").text().is_empty() {
-        no_service_account_tokens(&spec, errors);
+        forbid_service_account_tokens(&spec, errors);
     }
     for list in ["containers", "initContainers"] {
-        spec.get(list).items().for_each(|container| pod::image_without_spaces(&container, errors));
+        spec.get(list).items().for_each(|container| pod::validate_container_only_for_pod(&container, errors));
     }
 }
 
 /// Pods without a service account cannot have tokens of one.
-fn no_service_account_tokens(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn forbid_service_account_tokens(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     for volume in spec.get("volumes").items() {
         for source in volume.get("projected").get("sources").items() {
             let token = source.get("serviceAccountToken");

@@ -1,6 +1,6 @@
 //! Resize of a pod: cpu and memory of containers and of the pod as a whole.
 
-use super::change::keep;
+use super::change::restore_field;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::{Map, Value};
@@ -9,83 +9,98 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// Resources that can be resized.
 const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 const LISTS: [&str; 2] = ["requests", "limits"];
-const OTHER: &str = "only cpu and memory resources are mutable";
+const ONLY_CPU_AND_MEMORY: &str = "only cpu and memory resources are mutable";
 
-/// The successor of the pod `old`.
+/// Validates a resize of the pod `old`.
 ///
 /// Upstream: core.ValidatePodResize
-pub(super) fn resize(
+pub(super) fn validate_pod_resize(
     pod: &FieldValue<'_>,
     old: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let spec = pod.get("spec");
-    let before = old.get("spec");
-    same_quality_of_service(pod, old, &spec, gates, errors);
+    let old_spec = old.get("spec");
+
+    validate_qos_class_unchanged(pod, old, &spec, gates, errors);
     if !node_supports_resize(old) {
         errors.push(spec.forbidden("Pod running on node without support for resize"));
     }
-    let mut rest = spec.value().clone();
-    if has_pod_resources(&spec) || has_pod_resources(&before) {
+
+    let mut munged_spec = spec.value().clone();
+    if has_pod_resources(&spec) || has_pod_resources(&old_spec) {
         if !gates.is_enabled(Gate::InPlacePodLevelResourcesVerticalScaling) {
             let detail = "resize of pods with pod-level resources is forbidden when \
                           InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled";
-            return errors.push(pod.forbidden(detail));
+            errors.push(pod.forbidden(detail));
+            return;
         }
-        pod_resources(&spec, &before, &mut rest, errors);
+        validate_pod_level_resources_resize(&spec, &old_spec, &mut munged_spec, errors);
     }
+
     if !old.get("status.nodeAllocatableResourceClaimStatuses").is_empty() {
         errors.push(spec.forbidden("pods with node allocatable resource claims cannot be resized"));
     }
-    if !same_containers(&spec, &before, errors) {
+
+    // The rules below compare containers by their index.
+    if !validate_pod_resize_container_ordering(&spec, &old_spec, errors) {
         return;
     }
+
     for list in ["initContainers", "containers"] {
-        let now = spec.get(list);
-        let old = before.get(list);
-        for (container, old) in now.items().zip(old.items()) {
+        let containers = spec.get(list);
+        let old_containers = old_spec.get(list);
+        for (container, old) in containers.items().zip(old_containers.items()) {
             if list == "initContainers" && !is_resizable(&old, gates) {
                 continue;
             }
             let resources = container.get("resources");
-            nothing_removed(&resources, &old.get("resources"), "resource", errors);
+            forbid_removed_resources(&resources, &old.get("resources"), "resource", errors);
         }
     }
-    for (container, old) in spec.get("containers").items().zip(before.get("containers").items()) {
-        if !container.with_value(&restore_sizes(container.value(), old.value())).is_equal(&old) {
-            errors.push(spec.forbidden(OTHER));
+
+    for (container, old) in spec.get("containers").items().zip(old_spec.get("containers").items()) {
+        let munged = drop_cpu_memory_updates(container.value(), old.value());
+        if !container.with_value(&munged).is_equal(&old) {
+            errors.push(spec.forbidden(ONLY_CPU_AND_MEMORY));
         }
     }
-    for (container, old) in spec.get("initContainers").items().zip(before.get("initContainers").items()) {
+
+    for (container, old) in spec.get("initContainers").items().zip(old_spec.get("initContainers").items()) {
         if is_resizable(&container, gates) {
-            init_container(&container, &old, errors);
+            validate_init_container_resize(&container, &old, errors);
         } else if !container.is_equal(&old) {
             errors.push(spec.forbidden("resources for non-sidecar init containers are immutable"));
         }
     }
+
+    // Without errors the changes of containers are allowed, so any difference that remains is in another field.
     if errors.is_empty() {
-        ["containers", "initContainers"].iter().for_each(|list| keep(&mut rest, before.value(), list));
-        if !spec.with_value(&rest).is_equal(&before) {
-            errors.push(spec.forbidden(OTHER));
+        for list in ["containers", "initContainers"] {
+            restore_field(&mut munged_spec, old_spec.value(), list);
+        }
+        if !spec.with_value(&munged_spec).is_equal(&old_spec) {
+            errors.push(spec.forbidden(ONLY_CPU_AND_MEMORY));
         }
     }
 }
 
 /// The quality of service class cannot change.
-fn same_quality_of_service(
+fn validate_qos_class_unchanged(
     pod: &FieldValue<'_>,
     old: &FieldValue<'_>,
     spec: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let known = old.get("status.qosClass").text();
-    let was = if known.is_empty() { quality_of_service(old.value(), gates) } else { known };
-    if was != quality_of_service(pod.value(), gates) {
-        let shown = pod.get("status.qosClass");
+    let stored_class = old.get("status.qosClass").text();
+    let old_class =
+        if stored_class.is_empty() { quality_of_service(old.value(), gates) } else { stored_class };
+    if old_class != quality_of_service(pod.value(), gates) {
+        let status_class = pod.get("status.qosClass");
         let detail = "Pod QOS Class may not change as a result of resizing";
-        errors.push(spec.with_value(&shown.text().into()).invalid(detail));
+        errors.push(spec.with_value(&status_class.text().into()).invalid(detail));
     }
 }
 
@@ -103,21 +118,29 @@ fn has_pod_resources(spec: &FieldValue<'_>) -> bool {
 /// Pod-level resources.
 ///
 /// Upstream: core.validatePodLevelResourcesResize
-fn pod_resources(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, errors: &mut ErrorList) {
+fn validate_pod_level_resources_resize(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    munged_spec: &mut Value,
+    errors: &mut ErrorList,
+) {
     let resources = spec.get("resources");
-    let before = old.get("resources");
-    if before.is_set() && !resources.is_set() {
+    let old_resources = old.get("resources");
+    if old_resources.is_set() && !resources.is_set() {
         errors.push(resources.forbidden("pod-level resources cannot be removed"));
         return;
     }
-    if before.is_set() {
-        nothing_removed(&resources, &before, "pod-level resource", errors);
+
+    if old_resources.is_set() {
+        forbid_removed_resources(&resources, &old_resources, "pod-level resource", errors);
     }
-    *rest = restore_sizes(rest, old.value());
-    if !before.is_set() && rest["resources"].as_map().is_some_and(|left| left.values().all(Value::is_empty)) {
-        keep(rest, old.value(), "resources");
+
+    *munged_spec = drop_cpu_memory_updates(munged_spec, old.value());
+    let is_empty = munged_spec["resources"].as_map().is_some_and(|lists| lists.values().all(Value::is_empty));
+    if !old_resources.is_set() && is_empty {
+        restore_field(munged_spec, old.value(), "resources");
     }
-    if !resources.with_value(&rest["resources"]).is_equal(&before) {
+    if !resources.with_value(&munged_spec["resources"]).is_equal(&old_resources) {
         errors.push(spec.forbidden("only cpu and memory resources are mutable at pod-level"));
     }
 }
@@ -125,32 +148,42 @@ fn pod_resources(spec: &FieldValue<'_>, old: &FieldValue<'_>, rest: &mut Value, 
 /// Containers cannot be added, removed, renamed or reordered.
 ///
 /// Upstream: core.validatePodResizeContainerOrdering
-fn same_containers(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
-    let begin = errors.len();
+fn validate_pod_resize_container_ordering(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) -> bool {
+    let error_count = errors.len();
     for list in ["containers", "initContainers"] {
-        let now = spec.get(list);
-        let before = old.get(list);
-        if now.len() != before.len() {
-            errors.push(now.forbidden(format!("{list} may not be added or removed on resize")));
+        let containers = spec.get(list);
+        let old_containers = old.get(list);
+        if containers.len() != old_containers.len() {
+            errors.push(containers.forbidden(format!("{list} may not be added or removed on resize")));
             continue;
         }
-        for (container, old) in now.items().zip(before.list()) {
+
+        for (container, old) in containers.items().zip(old_containers.list()) {
             let name = container.get("name");
             if name.text() != old.text_at(&["name"]) {
                 errors.push(name.forbidden(format!("{list} may not be renamed or reordered on resize")));
             }
         }
     }
-    errors.len() == begin
+    errors.len() == error_count
 }
 
 /// Requests and limits cannot be removed.
-fn nothing_removed(resources: &FieldValue<'_>, old: &FieldValue<'_>, what: &str, errors: &mut ErrorList) {
+fn forbid_removed_resources(
+    resources: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    kind: &str,
+    errors: &mut ErrorList,
+) {
     for list in LISTS {
-        let now = resources.get(list);
-        let before = old.get(list);
-        if before.entries().any(|(name, _)| !now.key(name).is_set()) {
-            errors.push(now.forbidden(format!("{what} {list} cannot be removed")));
+        let amounts = resources.get(list);
+        let old_amounts = old.get(list);
+        if old_amounts.entries().any(|(name, _)| !amounts.key(name).is_set()) {
+            errors.push(amounts.forbidden(format!("{kind} {list} cannot be removed")));
         }
     }
 }
@@ -162,11 +195,13 @@ fn is_resizable(init_container: &FieldValue<'_>, gates: FeatureGates) -> bool {
 }
 
 /// Upstream: core.validateContainerResize
-fn init_container(container: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    if !container.with_value(&restore_sizes(container.value(), old.value())).is_equal(old) {
+fn validate_init_container_resize(container: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+    let munged = drop_cpu_memory_updates(container.value(), old.value());
+    if !container.with_value(&munged).is_equal(old) {
         let detail = "only cpu and memory resources for init or sidecar containers are mutable";
         errors.push(container.forbidden(detail));
     }
+
     if container.get("restartPolicy").text() == "Always" || container.is_equal(old) {
         return;
     }
@@ -183,23 +218,23 @@ fn init_container(container: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
 ///
 /// Like kube-apiserver's dropCPUMemoryResourcesFromContainer it drops the claims too, so containers with claims cannot
 /// be resized.
-fn restore_sizes(holder: &Value, old: &Value) -> Value {
-    let mut rest = holder.clone();
-    rest.take_at(&["resources", "claims"]);
+fn drop_cpu_memory_updates(owner: &Value, old: &Value) -> Value {
+    let mut munged = owner.clone();
+    munged.take_at(&["resources", "claims"]);
+
     for list in LISTS {
-        let before = old.at(&["resources", list]);
-        if holder.at(&["resources", list]).is_none_or(Value::is_null) && before.is_none_or(Value::is_null) {
+        let old_list = old.at(&["resources", list]);
+        if owner.at(&["resources", list]).is_none_or(Value::is_null) && old_list.is_none_or(Value::is_null) {
             continue;
         }
-        let Some(field) = rest.entry_at(&["resources", list]) else { continue };
+
+        let Some(field) = munged.entry_at(&["resources", list]) else { continue };
         let mut amounts = field.as_map().cloned().unwrap_or_default();
         amounts.retain(|name, _| !RESIZABLE.contains(&name));
-        let kept = before.and_then(Value::as_map).into_iter().flat_map(Map::iter);
-        amounts.extend(
-            kept.filter(|(name, _)| RESIZABLE.contains(&name.as_str()))
-                .map(|(name, value)| (name.clone(), value.clone())),
-        );
+        let old_amounts = old_list.and_then(Value::as_map).into_iter().flat_map(Map::iter);
+        let restored = old_amounts.filter(|(name, _)| RESIZABLE.contains(&name.as_str()));
+        amounts.extend(restored.map(|(name, value)| (name.clone(), value.clone())));
         *field = amounts.into();
     }
-    rest
+    munged
 }

@@ -3,7 +3,7 @@
 use crate::validation::testing::{check_create, check_update};
 
 const KIND: &str = "v1/Pod";
-const CHANGEABLE: &str = "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)\n";
+const IMMUTABLE_SPEC: &str = "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)\n";
 
 fn pod(spec: &str) -> String {
     format!(r#"{{"spec":{{"containers":[{{"name":"c","image":"i"}}]{spec}}}}}"#)
@@ -26,6 +26,7 @@ fn check_status(spec: &str, old: &str, new: &str, wanted: &[&str]) {
 #[test]
 fn new_pods_cannot_have_ephemeral_containers() {
     check_create(KIND, &pod(""), &[]);
+
     check_create(
         KIND,
         &pod(
@@ -61,21 +62,23 @@ fn mirror_pod_annotation_is_immutable() {
             r#"{{"metadata":{{"annotations":{{{annotations}}}}},"spec":{{"nodeName":"n","containers":[{{"name":"c","image":"i"}}]}}}}"#
         )
     };
-    let at = "metadata.annotations[kubernetes.io/config.mirror]";
+    let path = "metadata.annotations[kubernetes.io/config.mirror]";
+
     check_update(
         KIND,
         "",
         &mirror("a"),
         &mirror("b"),
-        &[&format!("{at}: Forbidden: may not remove or update mirror pod annotation")],
+        &[&format!("{path}: Forbidden: may not remove or update mirror pod annotation")],
     );
     check_update(
         KIND,
         "",
         &mirror(""),
         &mirror("b"),
-        &[&format!("{at}: Forbidden: may not add mirror pod annotation")],
+        &[&format!("{path}: Forbidden: may not add mirror pod annotation")],
     );
+
     check_update(
         KIND,
         "ephemeralcontainers",
@@ -96,6 +99,7 @@ fn mirror_pod_annotation_is_immutable() {
 fn deadline_tolerations_and_gates_have_update_rules() {
     check_spec("", r#","activeDeadlineSeconds":5"#, &[]);
     check_spec(r#","terminationGracePeriodSeconds":-3"#, r#","terminationGracePeriodSeconds":1"#, &[]);
+
     check_spec(
         r#","activeDeadlineSeconds":5"#,
         r#","activeDeadlineSeconds":6"#,
@@ -108,17 +112,19 @@ fn deadline_tolerations_and_gates_have_update_rules() {
             "spec.activeDeadlineSeconds: Invalid value: null: must not update from a positive integer to nil value",
         ],
     );
+
     let tolerations = |items: &str| format!(r#","tolerations":[{items}]"#);
-    let one = r#"{"key":"a","operator":"Exists","effect":"NoExecute","tolerationSeconds":1}"#;
-    let longer = one.replace(":1}", ":2}");
-    check_spec(&tolerations(one), &tolerations(&format!(r#"{{"key":"b"}},{longer}"#)), &[]);
+    let toleration = r#"{"key":"a","operator":"Exists","effect":"NoExecute","tolerationSeconds":1}"#;
+    let longer = toleration.replace(":1}", ":2}");
+    check_spec(&tolerations(toleration), &tolerations(&format!(r#"{{"key":"b"}},{longer}"#)), &[]);
     check_spec(
-        &tolerations(one),
+        &tolerations(toleration),
         "",
         &[
             "spec.tolerations: Forbidden: existing toleration can not be modified except its tolerationSeconds",
         ],
     );
+
     check_spec(
         r#","schedulingGates":[{"name":"a"},{"name":"b"}]"#,
         r#","schedulingGates":[{"name":"b"},{"name":"c"}]"#,
@@ -135,14 +141,15 @@ fn other_spec_changes_are_rejected_with_diff() {
     check_spec(
         host,
         &format!(r#"{host},"automountServiceAccountToken":true"#),
-        &[&format!("{CHANGEABLE}{hunk}")],
+        &[&format!("{IMMUTABLE_SPEC}{hunk}")],
     );
-    let two = r#"{"spec":{"containers":[{"name":"c","image":"i"},{"name":"d","image":"i"}]}}"#;
+
+    let two_containers = r#"{"spec":{"containers":[{"name":"c","image":"i"},{"name":"d","image":"i"}]}}"#;
     check_update(
         KIND,
         "",
         &pod(""),
-        two,
+        two_containers,
         &["spec.containers: Forbidden: pod updates may not add or remove containers"],
     );
 }
@@ -159,6 +166,7 @@ fn gated_pods_can_add_node_requirements() {
             r#"spec.nodeSelector: Invalid value: {"b":"2"}: only additions to spec.nodeSelector are allowed (no mutations or deletions)"#,
         ],
     );
+
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
     let nodes = |terms: &str| {
         gated(&format!(
@@ -170,8 +178,10 @@ fn gated_pods_can_add_node_requirements() {
             keys.iter().map(|key| format!(r#"{{"key":"{key}","operator":"Exists"}}"#)).collect();
         format!(r#"{{"matchExpressions":[{}]}}"#, all.join(","))
     };
+
     check_spec(&gated(""), &nodes(&requiring(&["a"])), &[]);
     check_spec(&nodes(&requiring(&["a"])), &nodes(&requiring(&["a", "b"])), &[]);
+
     let path = format!("spec.affinity.nodeAffinity.{required}.nodeSelectorTerms");
     check_spec(
         &nodes(&requiring(&["a"])),
@@ -191,15 +201,22 @@ fn gated_pods_can_add_node_requirements() {
 
 #[test]
 fn ephemeral_containers_cannot_be_removed() {
-    let with = |containers: &str| pod(&format!(r#","ephemeralContainers":[{containers}]"#));
-    let one = r#"{"name":"e","image":"i"}"#;
-    let other = r#"{"name":"f","image":"i"}"#;
-    check_update(KIND, "ephemeralcontainers", &with(one), &with(&format!("{other},{one}")), &[]);
+    let with_ephemeral = |containers: &str| pod(&format!(r#","ephemeralContainers":[{containers}]"#));
+    let existing = r#"{"name":"e","image":"i"}"#;
+    let added = r#"{"name":"f","image":"i"}"#;
+
     check_update(
         KIND,
         "ephemeralcontainers",
-        &with(one),
-        &with(other),
+        &with_ephemeral(existing),
+        &with_ephemeral(&format!("{added},{existing}")),
+        &[],
+    );
+    check_update(
+        KIND,
+        "ephemeralcontainers",
+        &with_ephemeral(existing),
+        &with_ephemeral(added),
         &["spec.ephemeralContainers: Forbidden: existing ephemeral containers \"e\" may not be removed\n"],
     );
 }
@@ -213,6 +230,7 @@ fn resize_changes_only_cpu_and_memory() {
     };
     let check = |old: &str, new: &str, wanted: &[&str]| check_update(KIND, "resize", old, new, wanted);
     let old = sized(r#""cpu":"1","memory":"1Gi""#, "");
+
     check(&old, &sized(r#""cpu":"2","memory":"1073741824""#, ""), &[]);
     check(
         &old,
@@ -240,6 +258,7 @@ fn resize_changes_only_cpu_and_memory() {
         &old.replace(r#""name":"c""#, r#""name":"d""#),
         &["spec.containers[0].name: Forbidden: containers may not be renamed or reordered on resize"],
     );
+
     let claiming = |sizes: &str| {
         let claims = r#""resourceClaims":[{"name":"r","resourceClaimName":"x"}],"containers""#;
         let used = r#""resources":{"claims":[{"name":"r"}],"#;
@@ -260,6 +279,7 @@ fn invalid_status_is_rejected() {
         r#""qosClass":"BestEffort","phase":"Running""#,
         &["status.qosClass: Invalid value: \"BestEffort\": field is immutable"],
     );
+
     check_status(
         r#","nodeName":"n""#,
         "",
@@ -272,6 +292,7 @@ fn invalid_status_is_rejected() {
             "status.observedGeneration: Invalid value: -1: must be a non-negative integer",
         ],
     );
+
     check_status(
         "",
         "",
@@ -292,6 +313,7 @@ fn ips_have_different_families() {
         r#""podIPs":[{"ip":"1.2.3.4"},{"ip":"::1"}],"hostIP":"1.1.1.1","hostIPs":[{"ip":"1.1.1.1"}]"#,
         &[],
     );
+
     check_status(
         "",
         "",
@@ -313,15 +335,16 @@ fn terminated_containers_restart_by_policy() {
             r#""containerStatuses":[{{"name":"c","image":"i","imageID":"","ready":false,"restartCount":0,"state":{{{state}}}}}]"#
         )
     };
-    let ended = |code: u8| state(&format!(r#""terminated":{{"exitCode":{code}}}"#));
+    let terminated = |code: u8| state(&format!(r#""terminated":{{"exitCode":{code}}}"#));
     let running = state(r#""running":{}"#);
     let error =
         "status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state";
-    for (policy, code, may) in
+
+    for (policy, code, may_restart) in
         [("Always", 0, true), ("OnFailure", 1, true), ("OnFailure", 0, false), ("Never", 1, false)]
     {
-        let wanted = if may { &[][..] } else { &[error] };
-        check_status(&format!(r#","restartPolicy":"{policy}""#), &ended(code), &running, wanted);
+        let wanted = if may_restart { &[][..] } else { &[error] };
+        check_status(&format!(r#","restartPolicy":"{policy}""#), &terminated(code), &running, wanted);
     }
 }
 
@@ -332,6 +355,7 @@ fn user_and_allocated_resources_are_validated() {
             r#""containerStatuses":[{{"name":"c","image":"i","imageID":"","ready":false,"restartCount":0,{rest}}}]"#
         )
     };
+
     check_status(
         "",
         "",
@@ -363,22 +387,24 @@ fn diff_has_line_numbers_of_unversioned_type() {
         )
     };
     let old = admitted("", "");
+
     check_update(
         KIND,
         "",
         &old,
         &admitted(r#","command":["a"]"#, ""),
         &[&format!(
-            "{CHANGEABLE}@@ -93,7 +93,9 @@\n   {{\n    \"Name\": \"c\",\n    \"Image\": \"z:1\",\n-   \"Command\": null,\n+   \"Command\": [\n+    \"a\"\n+   ],\n    \"Args\": null,\n    \"WorkingDir\": \"\",\n    \"Ports\": null,\n"
+            "{IMMUTABLE_SPEC}@@ -93,7 +93,9 @@\n   {{\n    \"Name\": \"c\",\n    \"Image\": \"z:1\",\n-   \"Command\": null,\n+   \"Command\": [\n+    \"a\"\n+   ],\n    \"Args\": null,\n    \"WorkingDir\": \"\",\n    \"Ports\": null,\n"
         )],
     );
+
     check_update(
         KIND,
         "",
         &old,
         &admitted("", r#","restartPolicy":"Never""#),
         &[&format!(
-            "{CHANGEABLE}@@ -133,7 +133,7 @@\n   }}\n  ],\n  \"EphemeralContainers\": null,\n- \"RestartPolicy\": \"Always\",\n+ \"RestartPolicy\": \"Never\",\n  \"TerminationGracePeriodSeconds\": 30,\n  \"ActiveDeadlineSeconds\": null,\n  \"DNSPolicy\": \"ClusterFirst\",\n"
+            "{IMMUTABLE_SPEC}@@ -133,7 +133,7 @@\n   }}\n  ],\n  \"EphemeralContainers\": null,\n- \"RestartPolicy\": \"Always\",\n+ \"RestartPolicy\": \"Never\",\n  \"TerminationGracePeriodSeconds\": 30,\n  \"ActiveDeadlineSeconds\": null,\n  \"DNSPolicy\": \"ClusterFirst\",\n"
         )],
     );
 }

@@ -2,7 +2,7 @@
 
 mod scopes;
 
-use crate::validation::pod::{is_huge_page, resource_name, resource_quantity};
+use crate::validation::pod::{is_huge_page, validate_resource_name, validate_resource_quantity_value};
 use pintle_meta::Value;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
@@ -17,8 +17,8 @@ impl Validation for ResourceQuota {
     /// Upstream: core.ValidateResourceQuota
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), errors);
-        status(object, errors);
+        validate_resource_quota_spec(&object.get("spec"), errors);
+        validate_resource_quota_status(object, errors);
     }
 
     /// Upstream: core.ValidateResourceQuotaUpdate, core.ValidateResourceQuotaStatusUpdate
@@ -34,48 +34,51 @@ impl Validation for ResourceQuota {
             if object.get("metadata.resourceVersion").is_empty() {
                 errors.push(object.error_path("resourceVersion").required(""));
             }
-            return status(object, errors);
+            validate_resource_quota_status(object, errors);
+            return;
         }
-        spec(&object.get("spec"), errors);
+
+        validate_resource_quota_spec(&object.get("spec"), errors);
+
         let scopes = object.get("spec.scopes");
-        if set(&scopes) != set(&old.get("spec.scopes")) {
+        if scope_set(&scopes) != scope_set(&old.get("spec.scopes")) {
             errors.push(scopes.invalid("field is immutable"));
         }
     }
 }
 
 /// Scopes without order and duplicates.
-fn set<'a>(scopes: &FieldValue<'a>) -> BTreeSet<&'a str> {
+fn scope_set<'a>(scopes: &FieldValue<'a>) -> BTreeSet<&'a str> {
     scopes.list().iter().filter_map(Value::as_str).collect()
 }
 
 /// Upstream: core.ValidateResourceQuotaStatus
-fn status(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    amounts(&object.get("status.hard"), errors);
-    amounts(&object.get("status.used"), errors);
+fn validate_resource_quota_status(object: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_resource_list(&object.get("status.hard"), errors);
+    validate_resource_list(&object.get("status.used"), errors);
 }
 
 /// Upstream: core.ValidateResourceQuotaResourceName, core.ValidateResourceQuantityValue
-fn amounts(amounts: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_list(amounts: &FieldValue<'_>, errors: &mut ErrorList) {
     for (name, amount) in amounts.entries() {
-        resource_name(name, &amount, errors);
-        if !name.contains('/') && !is_countable(name) {
+        validate_resource_name(name, &amount, errors);
+        if !name.contains('/') && !is_standard_quota_resource(name) {
             errors.push(amount.with_value(&name.into()).invalid("must be a standard resource for quota"));
         }
-        resource_quantity(name, &amount, errors);
+        validate_resource_quantity_value(name, &amount, errors);
     }
 }
 
 /// Upstream: core.ValidateResourceQuotaSpec
-fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_quota_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let hard = spec.get("hard");
-    amounts(&hard, errors);
-    scopes::listed(&spec.get("scopes"), &hard, errors);
-    scopes::selected(spec, &hard, errors);
+    validate_resource_list(&hard, errors);
+    scopes::validate_resource_quota_scopes(&spec.get("scopes"), &hard, errors);
+    scopes::validate_scope_selector(spec, &hard, errors);
 }
 
 /// Whether the resource is a standard one for quota.
-fn is_countable(name: &str) -> bool {
+fn is_standard_quota_resource(name: &str) -> bool {
     is_huge_page(name.strip_prefix("requests.").unwrap_or(name))
         || matches!(
             name,

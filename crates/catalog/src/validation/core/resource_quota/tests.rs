@@ -11,6 +11,7 @@ fn only_countable_resources_are_allowed() {
         r#"{"spec":{"hard":{"pods":"1","a.b/c":"1","requests.a.b/c":"1","limits.cpu":"1500m"}}}"#,
         &[],
     );
+
     check_create(
         KIND,
         r#"{"spec":{"hard":{"pods":"1500m","storage":"1","cpu":"-1"}}}"#,
@@ -25,6 +26,7 @@ fn only_countable_resources_are_allowed() {
 #[test]
 fn conflicting_scopes_are_rejected() {
     check_create(KIND, r#"{"spec":{"hard":{"pods":"1"},"scopes":["BestEffort","Terminating"]}}"#, &[]);
+
     check_create(
         KIND,
         r#"{"spec":{"hard":{"cpu":"1"},"scopes":["BestEffort","NotBestEffort"]}}"#,
@@ -33,6 +35,7 @@ fn conflicting_scopes_are_rejected() {
             "spec.scopes: Invalid value: [\"BestEffort\",\"NotBestEffort\"]: conflicting scopes",
         ],
     );
+
     check_update(
         KIND,
         "",
@@ -50,6 +53,7 @@ fn scope_selectors_need_matching_operators() {
         )
     };
     let path = "spec.scopeSelector.matchExpressions";
+
     check_create(
         KIND,
         &select(r#"{"scopeName":"PriorityClass","operator":"In","values":["a"]}"#),
@@ -57,6 +61,7 @@ fn scope_selectors_need_matching_operators() {
             "{path}: Invalid value: {{\"MatchExpressions\":[{{\"ScopeName\":\"PriorityClass\",\"Operator\":\"In\",\"Values\":[\"a\"]}}]}}: unsupported scope applied to resource"
         )],
     );
+
     check_create(
         KIND,
         &select(r#"{"scopeName":"Odd","operator":"Near"}"#),

@@ -6,22 +6,22 @@ use std::mem::discriminant;
 
 /// Error of a certificate and its key in PEM.
 pub(super) fn mismatch(certificate: &[u8], key: &[u8]) -> Option<String> {
-    check(certificate, key).err()
+    check_key_pair(certificate, key).err()
 }
 
-fn check(certificate: &[u8], key: &[u8]) -> Result<(), String> {
+fn check_key_pair(certificate: &[u8], key: &[u8]) -> Result<(), String> {
     let certificate = first_certificate(certificate)?;
     let key = private_key(key)?;
     let expected = Certificate::parse(&certificate).map_err(|error| error.to_string())?.key;
-    let found = PrivateKey::parse(&key).ok_or("tls: failed to parse private key")?.public;
+    let actual = PrivateKey::parse(&key).ok_or("tls: failed to parse private key")?.public;
 
     if expected == PublicKey::Unsupported {
         return Err("tls: unknown public key algorithm".to_owned());
     }
-    if discriminant(&expected) != discriminant(&found) {
+    if discriminant(&expected) != discriminant(&actual) {
         return Err("tls: private key type does not match public key type".to_owned());
     }
-    if expected != found {
+    if expected != actual {
         return Err("tls: private key does not match public key".to_owned());
     }
     Ok(())
@@ -35,6 +35,7 @@ fn first_certificate(text: &[u8]) -> Result<Vec<u8>, String> {
         }
         skipped.push(block.label);
     }
+
     Err(match skipped.as_slice() {
         [] => "tls: failed to find any PEM data in certificate input".to_owned(),
         [only] if only.ends_with("PRIVATE KEY") => {
@@ -55,6 +56,7 @@ fn private_key(text: &[u8]) -> Result<Vec<u8>, String> {
         }
         skipped.push(block.label);
     }
+
     Err(match skipped.as_slice() {
         [] => "tls: failed to find any PEM data in key input".to_owned(),
         [only] if only == "CERTIFICATE" => {
@@ -83,6 +85,7 @@ mod tests {
             let certificate = CertificateParams::default().self_signed(&key).expect("a key signs for itself");
             (certificate.pem(), key.serialize_pem())
         });
+
         for (index, (certificate, _)) in pairs.iter().enumerate() {
             for (other, (_, key)) in pairs.iter().enumerate() {
                 let message = mismatch(certificate.as_bytes(), key.as_bytes());

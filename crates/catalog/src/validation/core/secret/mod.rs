@@ -22,16 +22,18 @@ impl Validation for Secret {
     /// Upstream: core.ValidateSecret
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let data = object.get("data");
-        let mut size = 0;
+        let mut total_size = 0;
         for (key, value) in data.entries() {
             errors.extend(value.with_value(&key.into()).each_invalid(names::config_map_key(key)));
-            size += base64::decoded_len(value.text());
+            total_size += base64::decoded_len(value.text());
         }
-        if size > SIZE_MAX {
+        if total_size > SIZE_MAX {
             errors.push(data.too_long(SIZE_MAX));
         }
-        required_keys(object, &data, errors);
+
+        validate_required_keys(object, &data, errors);
     }
 
     /// Upstream: core.ValidateSecretUpdate
@@ -44,6 +46,7 @@ impl Validation for Secret {
     ) {
         metadata_update(object, old, errors);
         immutable(&object.get("type"), &old.get("type"), errors);
+
         if old.get("immutable").flag() {
             let detail = "field is immutable when `immutable` is set";
             if !object.get("immutable").flag() {
@@ -53,6 +56,7 @@ impl Validation for Secret {
                 errors.push(object.get("data").forbidden(detail));
             }
         }
+
         self.validate(object, ctx, errors);
     }
 
@@ -60,6 +64,7 @@ impl Validation for Secret {
         if object.get("type").text() != "kubernetes.io/tls" {
             return Vec::new();
         }
+
         let data = object.get("data");
         let [certificate, key] = ["tls.crt", "tls.key"]
             .map(|key| base64::decode(data.key(key).text().as_bytes()).unwrap_or_default());
@@ -68,7 +73,7 @@ impl Validation for Secret {
 }
 
 /// Keys that each type requires.
-fn required_keys(object: &FieldValue<'_>, data: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_required_keys(object: &FieldValue<'_>, data: &FieldValue<'_>, errors: &mut ErrorList) {
     match object.get("type").text() {
         "kubernetes.io/service-account-token" => {
             let annotations = object.get("metadata.annotations");
@@ -76,20 +81,20 @@ fn required_keys(object: &FieldValue<'_>, data: &FieldValue<'_>, errors: &mut Er
                 errors.push(annotations.key(SERVICE_ACCOUNT).required(""));
             }
         }
-        "kubernetes.io/dockercfg" => docker_config(&data.key(".dockercfg"), errors),
-        "kubernetes.io/dockerconfigjson" => docker_config(&data.key(".dockerconfigjson"), errors),
+        "kubernetes.io/dockercfg" => validate_docker_config(&data.key(".dockercfg"), errors),
+        "kubernetes.io/dockerconfigjson" => validate_docker_config(&data.key(".dockerconfigjson"), errors),
         "kubernetes.io/basic-auth" => {
             // One of them is enough.
-            let both = ["username", "password"];
-            if both.iter().all(|key| !has(data, key)) {
-                both.iter().for_each(|key| errors.push(data.key(key).required("")));
+            let keys = ["username", "password"];
+            if keys.iter().all(|key| !has_key(data, key)) {
+                keys.iter().for_each(|key| errors.push(data.key(key).required("")));
             }
         }
         "kubernetes.io/ssh-auth" if data.key("ssh-privatekey").is_empty() => {
             errors.push(data.key("ssh-privatekey").required(""));
         }
         "kubernetes.io/tls" => {
-            let missing = ["tls.crt", "tls.key"].into_iter().filter(|key| !has(data, key));
+            let missing = ["tls.crt", "tls.key"].into_iter().filter(|key| !has_key(data, key));
             missing.for_each(|key| errors.push(data.key(key).required("")));
         }
         _ => {}
@@ -97,23 +102,25 @@ fn required_keys(object: &FieldValue<'_>, data: &FieldValue<'_>, errors: &mut Er
 }
 
 /// Whether the key exists, even with an empty value.
-fn has(data: &FieldValue<'_>, key: &str) -> bool {
+fn has_key(data: &FieldValue<'_>, key: &str) -> bool {
     data.value().get(key).is_some()
 }
 
 /// JSON object with registry credentials.
-fn docker_config(document: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_docker_config(document: &FieldValue<'_>, errors: &mut ErrorList) {
     if document.value().is_null() {
-        return errors.push(document.required(""));
+        errors.push(document.required(""));
+        return;
     }
+
     let bytes = base64::decode(document.text().as_bytes()).unwrap_or_default();
-    if let Some(detail) = not_an_object(&bytes) {
+    if let Some(detail) = json_object_error(&bytes) {
         errors.push(document.with_value(&"<secret contents redacted>".into()).invalid(detail));
     }
 }
 
 /// Go's error for text that is not a JSON object.
-fn not_an_object(bytes: &[u8]) -> Option<String> {
+fn json_object_error(bytes: &[u8]) -> Option<String> {
     match check_depth(bytes).and_then(|()| parse(bytes)) {
         Ok(Value::Map(_) | Value::Null) => None,
         Ok(other) => {
@@ -135,7 +142,8 @@ mod tests {
         check_create(KIND, r#"{"type":"own","data":{"a":"AA=="}}"#, &[]);
         check_create(KIND, r#"{"type":"kubernetes.io/basic-auth","stringData":{"password":""}}"#, &[]);
         check_create(KIND, r#"{"type":"kubernetes.io/dockercfg","stringData":{".dockercfg":"{}"}}"#, &[]);
-        for (ty, held, wanted) in [
+
+        for (ty, data, wanted) in [
             (
                 "service-account-token",
                 "{}",
@@ -160,18 +168,19 @@ mod tests {
             ("ssh-auth", r#"{"ssh-privatekey":""}"#, &["data[ssh-privatekey]: Required value"]),
             ("tls", r#"{"tls.crt":""}"#, &["data[tls.key]: Required value"]),
         ] {
-            check_create(KIND, &format!(r#"{{"type":"kubernetes.io/{ty}","stringData":{held}}}"#), wanted);
+            check_create(KIND, &format!(r#"{{"type":"kubernetes.io/{ty}","stringData":{data}}}"#), wanted);
         }
     }
 
     #[test]
     fn immutable_secret_rejects_changes() {
-        let fixed = r#"{"immutable":true,"data":{"a":"AA=="}}"#;
-        check_update(KIND, "", fixed, fixed, &[]);
+        let immutable = r#"{"immutable":true,"data":{"a":"AA=="}}"#;
+        check_update(KIND, "", immutable, immutable, &[]);
+
         check_update(
             KIND,
             "",
-            fixed,
+            immutable,
             r#"{"type":"x"}"#,
             &[
                 "type: Invalid value: \"x\": field is immutable",
@@ -179,6 +188,7 @@ mod tests {
                 "data: Forbidden: field is immutable when `immutable` is set",
             ],
         );
+
         check_update(
             KIND,
             "",

@@ -1,7 +1,7 @@
 //! Cluster IPs of services: at most one of each IP family. Also validated before allocation, when only the client's
 //! values are set.
 
-use super::{is_headless, ty};
+use super::{is_headless, service_type};
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_ip;
 use pintle_meta::Value;
@@ -13,44 +13,53 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 ///
 /// Upstream: core.ValidateServiceClusterIPsRelatedFields
 pub(crate) fn cluster_ips(
-    object: &FieldValue<'_>,
+    service: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    if ty(object) == "ExternalName" {
+    if service_type(service) == "ExternalName" {
         return;
     }
-    let addresses = object.get("spec.clusterIPs");
-    matches_cluster_ip(&object.get("spec.clusterIP"), &addresses, errors);
-    families(&object.get("spec.ipFamilies"), errors);
-    let policy = object.get("spec.ipFamilyPolicy");
+
+    let addresses = service.get("spec.clusterIPs");
+    validate_primary_cluster_ip(&service.get("spec.clusterIP"), &addresses, errors);
+    validate_ip_families(&service.get("spec.ipFamilies"), errors);
+
+    let policy = service.get("spec.ipFamilyPolicy");
     if policy.is_set() && !matches!(policy.text(), "SingleStack" | "PreferDualStack" | "RequireDualStack") {
         errors.push(policy.not_supported(&["PreferDualStack", "RequireDualStack", "SingleStack"]));
     }
-    let are_good = valid_addresses(&addresses, old, gates, errors);
+
+    let are_valid = validate_addresses(&addresses, old, gates, errors);
     if addresses.len() > 2 {
         errors.push(addresses.invalid("may only hold up to 2 values"));
     }
-    if are_good {
-        match_families(object, &addresses, errors);
+
+    // Invalid addresses have no family.
+    if are_valid {
+        validate_address_families(service, &addresses, errors);
     }
 }
 
 /// `clusterIP` equals the first of `clusterIPs`.
-fn matches_cluster_ip(first: &FieldValue<'_>, addresses: &FieldValue<'_>, errors: &mut ErrorList) {
-    match (first.text(), addresses.list().first()) {
+fn validate_primary_cluster_ip(
+    cluster_ip: &FieldValue<'_>,
+    addresses: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    match (cluster_ip.text(), addresses.list().first()) {
         ("", None) => {}
         ("", Some(_)) => errors.push(addresses.invalid("must be empty when `clusterIP` is not specified")),
         (_, None) => errors.push(addresses.required("")),
-        (first, Some(other)) if other.as_str() != Some(first) => {
+        (cluster_ip, Some(first_address)) if first_address.as_str() != Some(cluster_ip) => {
             errors.push(addresses.invalid("first value must match `clusterIP`"));
         }
         _ => {}
     }
 }
 
-fn families(families: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_ip_families(families: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for family in families.items() {
         if !matches!(family.text(), "IPv4" | "IPv6") {
@@ -63,43 +72,45 @@ fn families(families: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Whether all are IP addresses, or the only one is `None`.
-fn valid_addresses(
+fn validate_addresses(
     addresses: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) -> bool {
-    let before = old.map(|old| old.get("spec.clusterIPs"));
-    let kept = Lookup::of(before.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
-    let mut are_good = true;
+    let old_addresses = old.map(|old| old.get("spec.clusterIPs"));
+    let valid_old_ips = Lookup::of(old_addresses.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
+
+    let mut are_valid = true;
     for (index, address) in addresses.items().enumerate() {
         if index == 0 && address.text() == "None" {
             if addresses.len() > 1 {
-                are_good = false;
+                are_valid = false;
                 errors.push(addresses.invalid("'None' must be the first and only value"));
             }
             continue;
         }
-        are_good &= legacy_ip(&address, &kept, gates, errors);
+        are_valid &= legacy_ip(&address, &valid_old_ips, gates, errors);
     }
-    are_good
+    are_valid
 }
 
-fn match_families(object: &FieldValue<'_>, addresses: &FieldValue<'_>, errors: &mut ErrorList) {
-    let are_ipv6 = |field: &FieldValue<'_>| is_ipv6(field.text());
+fn validate_address_families(service: &FieldValue<'_>, addresses: &FieldValue<'_>, errors: &mut ErrorList) {
+    let holds_ipv6 = |field: &FieldValue<'_>| is_ipv6(field.text());
     if addresses.len() > 1 {
-        let is_first = are_ipv6(&addresses.item(0));
-        if addresses.items().all(|address| are_ipv6(&address) == is_first) {
+        let is_first_ipv6 = holds_ipv6(&addresses.item(0));
+        if addresses.items().all(|address| holds_ipv6(&address) == is_first_ipv6) {
             errors.push(addresses.invalid("may specify no more than one IP for each IP family"));
         }
     }
-    if is_headless(object) {
+
+    if is_headless(service) {
         return;
     }
-    let families = object.get("spec.ipFamilies");
+    let families = service.get("spec.ipFamilies");
     for (index, (address, family)) in addresses.items().zip(families.items()).enumerate() {
         let family = family.text();
-        if matches!((family, are_ipv6(&address)), ("IPv4", true) | ("IPv6", false)) {
+        if matches!((family, holds_ipv6(&address)), ("IPv4", true) | ("IPv6", false)) {
             let detail = format!("expected an {family} value as indicated by `ipFamilies[{index}]`");
             errors.push(address.invalid(detail));
         }
@@ -176,6 +187,7 @@ mod tests {
         let service = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
         let mut errors = ErrorList::new();
         let ty = catalog().definition("io.k8s.api.core.v1.Service").unwrap();
+
         let old = old.map(|old| FieldValue::root(old, ty));
         cluster_ips(&FieldValue::root(&service, ty), old.as_ref(), FeatureGates::default(), &mut errors);
         errors.iter().map(ToString::to_string).collect()

@@ -1,6 +1,6 @@
 //! Load balancer fields of services.
 
-use super::ty;
+use super::service_type;
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{legacy_cidr, legacy_ip};
 use pintle_meta::net::parse_ip;
@@ -10,41 +10,47 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Annotation that `loadBalancerSourceRanges` replaced.
 const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
-const ONLY_BALANCED: &str = "may only be used when `type` is 'LoadBalancer'";
+const ONLY_LOAD_BALANCER: &str = "may only be used when `type` is 'LoadBalancer'";
 
 /// CIDRs of clients that can reach the load balancer. They may have spaces around them.
-pub(super) fn source_ranges(
-    object: &FieldValue<'_>,
+pub(super) fn validate_source_ranges(
+    service: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let trimmed = |value: &Value| Value::from(value.as_str().unwrap_or_default().trim());
-    let ranges = object.get("spec.loadBalancerSourceRanges");
-    let reported = object.error_path("spec.LoadBalancerSourceRanges");
+    let ranges = service.get("spec.loadBalancerSourceRanges");
+    let error_path = service.error_path("spec.LoadBalancerSourceRanges");
+
     if !ranges.is_empty() {
-        if ty(object) != "LoadBalancer" {
-            errors.push(reported.forbidden(ONLY_BALANCED));
+        if service_type(service) != "LoadBalancer" {
+            errors.push(error_path.forbidden(ONLY_LOAD_BALANCER));
         }
-        let before = old.map(|old| old.get("spec.loadBalancerSourceRanges"));
-        let kept = before.iter().flat_map(FieldValue::list).filter_map(Value::as_str);
-        let kept = Lookup::of(kept.map(str::trim));
+
+        let old_ranges = old.map(|old| old.get("spec.loadBalancerSourceRanges"));
+        let valid_old_cidrs = old_ranges.iter().flat_map(FieldValue::list).filter_map(Value::as_str);
+        let valid_old_cidrs = Lookup::of(valid_old_cidrs.map(str::trim));
         for (index, range) in ranges.list().iter().enumerate() {
-            legacy_cidr(&reported.item(index).with_value(&trimmed(range)), &kept, gates, errors);
+            legacy_cidr(&error_path.item(index).with_value(&trimmed(range)), &valid_old_cidrs, gates, errors);
         }
         return;
     }
-    let annotations = object.get("metadata.annotations");
+
+    // The annotation counts only if the field is empty.
+    let annotations = service.get("metadata.annotations");
     let annotation = annotations.key(SOURCE_RANGES);
     if !annotation.is_set() {
         return;
     }
-    if ty(object) != "LoadBalancer" {
-        errors.push(annotation.forbidden(ONLY_BALANCED));
+
+    if service_type(service) != "LoadBalancer" {
+        errors.push(annotation.forbidden(ONLY_LOAD_BALANCER));
     }
-    let is_kept =
+
+    let is_unchanged =
         |old: &FieldValue<'_>| old.get("metadata.annotations").key(SOURCE_RANGES).text() == annotation.text();
-    if !old.is_some_and(is_kept) && !annotation.text().trim().is_empty() {
+    if !old.is_some_and(is_unchanged) && !annotation.text().trim().is_empty() {
         for range in annotation.text().split(',') {
             legacy_cidr(&annotation.with_value(&range.trim().into()), &Lookup::new(), gates, errors);
         }
@@ -52,69 +58,77 @@ pub(super) fn source_ranges(
 }
 
 /// `allocateLoadBalancerNodePorts`.
-pub(super) fn allocates_ports(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let allocates = object.get("spec.allocateLoadBalancerNodePorts");
-    match (ty(object) == "LoadBalancer", allocates.is_set()) {
-        (false, true) => errors.push(allocates.forbidden(ONLY_BALANCED)),
-        (true, false) => errors.push(object.error_path("allocateLoadBalancerNodePorts").required("")),
-        _ => {}
+pub(super) fn validate_allocate_node_ports(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    let allocate_node_ports = service.get("spec.allocateLoadBalancerNodePorts");
+    let is_load_balancer = service_type(service) == "LoadBalancer";
+    if !is_load_balancer && allocate_node_ports.is_set() {
+        errors.push(allocate_node_ports.forbidden(ONLY_LOAD_BALANCER));
+    } else if is_load_balancer && !allocate_node_ports.is_set() {
+        errors.push(service.error_path("allocateLoadBalancerNodePorts").required(""));
     }
 }
 
 /// `loadBalancerClass`.
 ///
 /// Upstream: core.validateLoadBalancerClassField
-pub(super) fn class(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let class = object.get("spec.loadBalancerClass");
+pub(super) fn validate_load_balancer_class_field(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    let class = service.get("spec.loadBalancerClass");
     if !class.is_set() {
         return;
     }
-    if ty(object) == "LoadBalancer" {
+
+    if service_type(service) == "LoadBalancer" {
         errors.extend(class.each_invalid(names::qualified_name(class.text())));
     } else {
-        errors.push(class.forbidden(ONLY_BALANCED));
+        errors.push(class.forbidden(ONLY_LOAD_BALANCER));
     }
 }
 
 /// Addresses of the load balancer.
 ///
 /// Upstream: core.ValidateLoadBalancerStatus
-pub(super) fn status(
-    object: &FieldValue<'_>,
+pub(super) fn validate_load_balancer_status(
+    service: &FieldValue<'_>,
     old: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let ingress = object.get("status.loadBalancer.ingress");
-    let before = old.get("status.loadBalancer.ingress");
-    if ty(object) != "LoadBalancer" && !ingress.is_empty() {
-        return errors.push(ingress.forbidden("may only be used when `spec.type` is 'LoadBalancer'"));
+    let ingress = service.get("status.loadBalancer.ingress");
+    let old_ingress = old.get("status.loadBalancer.ingress");
+    if service_type(service) != "LoadBalancer" && !ingress.is_empty() {
+        errors.push(ingress.forbidden("may only be used when `spec.type` is 'LoadBalancer'"));
+        return;
     }
-    for point in ingress.items() {
-        let ip = point.get("ip");
-        let mode = point.get("ipMode");
+
+    for ingress_point in ingress.items() {
+        let ip = ingress_point.get("ip");
+        let ip_mode = ingress_point.get("ipMode");
         let has_ip = !ip.text().is_empty();
-        let had = |ip: &str| before.list().iter().any(|before| before.text_at(&["ip"]) == ip);
+
+        let is_old_ip = |ip: &str| old_ingress.list().iter().any(|old| old.text_at(&["ip"]) == ip);
         // The old addresses matter only if this one is invalid.
-        if has_ip && !names::legacy_ip_address(ip.text()).is_empty() && !had(ip.text()) {
+        if has_ip && !names::legacy_ip_address(ip.text()).is_empty() && !is_old_ip(ip.text()) {
             legacy_ip(&ip, &Lookup::new(), gates, errors);
         }
-        match (mode.is_set(), has_ip) {
-            (false, true) => errors.push(mode.required("must be specified when `ip` is set")),
-            (true, false) => errors.push(mode.forbidden("may not be specified when `ip` is not set")),
-            (true, true) if !matches!(mode.text(), "Proxy" | "VIP") => {
-                errors.push(mode.not_supported(&["Proxy", "VIP"]));
+
+        match (ip_mode.is_set(), has_ip) {
+            (false, true) => errors.push(ip_mode.required("must be specified when `ip` is set")),
+            (true, false) => errors.push(ip_mode.forbidden("may not be specified when `ip` is not set")),
+            (true, true) if !matches!(ip_mode.text(), "Proxy" | "VIP") => {
+                errors.push(ip_mode.not_supported(&["Proxy", "VIP"]));
             }
             _ => {}
         }
-        hostname(&point.get("hostname"), errors);
+
+        validate_hostname(&ingress_point.get("hostname"), errors);
     }
 }
 
-fn hostname(hostname: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_hostname(hostname: &FieldValue<'_>, errors: &mut ErrorList) {
     if hostname.text().is_empty() {
         return;
     }
+
     errors.extend(hostname.each_invalid(names::dns1123_subdomain(hostname.text())));
     if parse_ip(hostname.text()).is_some() {
         errors.push(hostname.invalid("must be a DNS name, not an IP address"));

@@ -37,7 +37,8 @@ impl Validation for Service {
         } else {
             metadata(object, &ValidationContext { name_check: names::name_is_dns1035_label, ..*ctx }, errors);
         }
-        service(object, None, ctx.gates, errors);
+
+        validate_service(object, None, ctx.gates, errors);
     }
 
     /// Upstream: core.ValidateServiceUpdate, core.ValidateServiceStatusUpdate
@@ -50,14 +51,17 @@ impl Validation for Service {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            return balancer::status(object, old, ctx.gates, errors);
+            balancer::validate_load_balancer_status(object, old, ctx.gates, errors);
+            return;
         }
-        changes::addresses(object, old, errors);
-        changes::families(object, old, errors);
-        changes::class(object, old, errors);
-        balancer::class(object, errors);
-        changes::health_check(object, old, errors);
-        service(object, Some(old), ctx.gates, errors);
+
+        changes::validate_upgrade_downgrade_cluster_ips(object, old, errors);
+        changes::validate_upgrade_downgrade_ip_families(object, old, errors);
+        changes::validate_load_balancer_class_update(object, old, errors);
+        balancer::validate_load_balancer_class_field(object, errors);
+        changes::validate_service_external_traffic_fields_update(object, old, errors);
+
+        validate_service(object, Some(old), ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -77,37 +81,43 @@ impl Validation for Service {
 /// Rules for create and update. An update may keep what `old` had before it was validated.
 ///
 /// Upstream: core.validateService
-fn service(
-    object: &FieldValue<'_>,
+fn validate_service(
+    service: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    topology(&object.get("metadata.annotations"), errors);
-    let ports = object.get("spec.ports");
-    if ports.is_empty() && !is_headless(object) && ty(object) != "ExternalName" {
+    validate_topology_annotations(&service.get("metadata.annotations"), errors);
+
+    let ports = service.get("spec.ports");
+    if ports.is_empty() && !is_headless(service) && service_type(service) != "ExternalName" {
         errors.push(ports.required(""));
     }
-    fields_of_type(object, errors);
-    ports::ports(&ports, errors);
-    labels(&object.get("spec.selector"), errors);
-    affinity(object, errors);
-    cluster_ips(object, old, gates, errors);
-    external_ips(object, old, gates, errors);
-    let ty_place = object.get("spec.type");
-    match ty(object) {
+
+    validate_fields_of_type(service, errors);
+    ports::validate_service_ports(&ports, errors);
+    labels(&service.get("spec.selector"), errors);
+    validate_session_affinity(service, errors);
+    cluster_ips(service, old, gates, errors);
+    validate_external_ips(service, old, gates, errors);
+
+    let type_field = service.get("spec.type");
+    match service_type(service) {
         "ClusterIP" | "ExternalName" | "LoadBalancer" | "NodePort" => {}
-        "" => errors.push(ty_place.required("")),
-        _ => errors.push(ty_place.not_supported(&["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"])),
+        "" => errors.push(type_field.required("")),
+        _ => {
+            errors.push(type_field.not_supported(&["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"]))
+        }
     }
-    ports::unique(&ports, ty(object) == "ClusterIP", errors);
-    balancer::source_ranges(object, old, gates, errors);
-    balancer::allocates_ports(object, errors);
-    balancer::class(object, errors);
-    policies::policies(object, errors);
+
+    ports::validate_unique_ports(&ports, service_type(service) == "ClusterIP", errors);
+    balancer::validate_source_ranges(service, old, gates, errors);
+    balancer::validate_allocate_node_ports(service, errors);
+    balancer::validate_load_balancer_class_field(service, errors);
+    policies::validate_traffic_policies(service, errors);
 }
 
-fn ty<'a>(service: &FieldValue<'a>) -> &'a str {
+fn service_type<'a>(service: &FieldValue<'a>) -> &'a str {
     service.value().text_at(&["spec", "type"])
 }
 
@@ -117,7 +127,7 @@ fn is_headless(service: &FieldValue<'_>) -> bool {
     matches!(addresses.list(), [only] if only.as_str() == Some("None"))
 }
 
-fn topology(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_topology_annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
     let hints = annotations.key(TOPOLOGY_HINTS);
     let mode = annotations.key(TOPOLOGY_MODE);
     if hints.is_set() && mode.is_set() && hints.text() != mode.text() {
@@ -127,27 +137,31 @@ fn topology(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Fields that the type of the service excludes.
-fn fields_of_type(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let addresses = object.get("spec.clusterIPs");
-    match ty(object) {
-        ty @ ("LoadBalancer" | "NodePort") if is_headless(object) => {
-            errors.push(addresses.item(0).invalid(format!("may not be set to 'None' for {ty} services")));
+fn validate_fields_of_type(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    let addresses = service.get("spec.clusterIPs");
+    match service_type(service) {
+        type_name @ ("LoadBalancer" | "NodePort") if is_headless(service) => {
+            let detail = format!("may not be set to 'None' for {type_name} services");
+            errors.push(addresses.item(0).invalid(detail));
         }
         "ExternalName" => {
-            let none = "may not be set for ExternalName services";
-            let lists = [&addresses, &object.get("spec.ipFamilies")];
-            errors.extend(lists.into_iter().filter(|list| !list.is_empty()).map(|list| list.forbidden(none)));
-            if object.get("spec.ipFamilyPolicy").is_set() {
-                errors.push(object.get("spec.ipFamilyPolicy").forbidden(none));
+            let detail = "may not be set for ExternalName services";
+            for list in [addresses, service.get("spec.ipFamilies")] {
+                if !list.is_empty() {
+                    errors.push(list.forbidden(detail));
+                }
             }
-            external_name(&object.get("spec.externalName"), errors);
+            if service.get("spec.ipFamilyPolicy").is_set() {
+                errors.push(service.get("spec.ipFamilyPolicy").forbidden(detail));
+            }
+            validate_external_name(&service.get("spec.externalName"), errors);
         }
         _ => {}
     }
 }
 
 /// DNS name, with or without a trailing dot.
-fn external_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_external_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = name.text().strip_suffix('.').unwrap_or(name.text());
     if text.is_empty() {
         errors.push(name.required(""));
@@ -159,15 +173,16 @@ fn external_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
 /// `sessionAffinity` and its timeout.
 ///
 /// Upstream: core.validateClientIPAffinityConfig
-fn affinity(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_session_affinity(service: &FieldValue<'_>, errors: &mut ErrorList) {
     const SECONDS_MAX: i64 = 86400;
-    let affinity = object.get("spec.sessionAffinity");
-    let config = object.get("spec.sessionAffinityConfig");
+
+    let affinity = service.get("spec.sessionAffinity");
+    let config = service.get("spec.sessionAffinityConfig");
     match affinity.text() {
         "ClientIP" => {
-            let client = config.get("clientIP");
+            let client_ip = config.get("clientIP");
             let timeout = config.get("clientIP.timeoutSeconds");
-            if let Some(missing) = [&config, &client, &timeout].into_iter().find(|field| !field.is_set()) {
+            if let Some(missing) = [&config, &client_ip, &timeout].into_iter().find(|field| !field.is_set()) {
                 errors.push(missing.required("when session affinity type is ClientIP"));
             } else if !(1..=SECONDS_MAX).contains(&timeout.int()) {
                 errors.push(timeout.invalid(format!("must be greater than 0 and less than {SECONDS_MAX}")));
@@ -182,16 +197,17 @@ fn affinity(object: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn external_ips(
-    object: &FieldValue<'_>,
+fn validate_external_ips(
+    service: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let before = old.map(|old| old.get("spec.externalIPs"));
-    let kept = Lookup::of(before.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
-    for address in object.get("spec.externalIPs").items() {
-        if legacy_ip(&address, &kept, gates, errors) {
+    let old_ips = old.map(|old| old.get("spec.externalIPs"));
+    let valid_old_ips = Lookup::of(old_ips.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
+
+    for address in service.get("spec.externalIPs").items() {
+        if legacy_ip(&address, &valid_old_ips, gates, errors) {
             endpoint_ip(&address, errors);
         }
     }

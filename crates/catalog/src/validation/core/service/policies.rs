@@ -1,35 +1,37 @@
 //! Traffic policies of services.
 
-use super::ty;
+use super::service_type;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// All of a service's policies.
 ///
 /// Upstream: core.validateServiceInternalTrafficFieldsValue, core.validateServiceTrafficDistribution
-pub(super) fn policies(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    external(object, errors);
-    health_check(object, errors);
-    let internal = object.get("spec.internalTrafficPolicy");
-    if !internal.is_set() {
+pub(super) fn validate_traffic_policies(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_service_external_traffic_policy(service, errors);
+    validate_health_check_node_port(service, errors);
+
+    let internal_policy = service.get("spec.internalTrafficPolicy");
+    if !internal_policy.is_set() {
         // Other types may have one, but do not need it.
-        if matches!(ty(object), "ClusterIP" | "NodePort" | "LoadBalancer") {
-            errors.push(internal.required(""));
+        if matches!(service_type(service), "ClusterIP" | "NodePort" | "LoadBalancer") {
+            errors.push(internal_policy.required(""));
         }
-    } else if !matches!(internal.text(), "Cluster" | "Local") {
-        errors.push(internal.not_supported(&["Cluster", "Local"]));
+    } else if !matches!(internal_policy.text(), "Cluster" | "Local") {
+        errors.push(internal_policy.not_supported(&["Cluster", "Local"]));
     }
-    let distribution = object.get("spec.trafficDistribution");
-    let known = ["PreferClose", "PreferSameZone", "PreferSameNode"];
-    if distribution.is_set() && !known.contains(&distribution.text()) {
-        errors.push(distribution.not_supported(&known));
+
+    let distribution = service.get("spec.trafficDistribution");
+    let supported = ["PreferClose", "PreferSameZone", "PreferSameNode"];
+    if distribution.is_set() && !supported.contains(&distribution.text()) {
+        errors.push(distribution.not_supported(&supported));
     }
 }
 
 /// Upstream: core.validateServiceExternalTrafficPolicy
-fn external(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let policy = object.get("spec.externalTrafficPolicy");
-    match (is_external(object), policy.text()) {
+fn validate_service_external_traffic_policy(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    let policy = service.get("spec.externalTrafficPolicy");
+    match (is_externally_accessible(service), policy.text()) {
         (false, "") | (true, "Cluster" | "Local") => {}
         (false, _) => errors.push(policy.invalid("may only be set for externally-accessible services")),
         (true, "") => errors.push(policy.required("")),
@@ -37,9 +39,9 @@ fn external(object: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn health_check(object: &FieldValue<'_>, errors: &mut ErrorList) {
-    let port = object.get("spec.healthCheckNodePort");
-    match (needs_health_check(object), port.int()) {
+fn validate_health_check_node_port(service: &FieldValue<'_>, errors: &mut ErrorList) {
+    let port = service.get("spec.healthCheckNodePort");
+    match (needs_health_check(service), port.int()) {
         (false, 0) => {}
         (false, _) => {
             errors.push(port.invalid(
@@ -52,15 +54,15 @@ fn health_check(object: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Whether the service can be reached from outside the cluster.
-fn is_external(object: &FieldValue<'_>) -> bool {
-    match ty(object) {
+fn is_externally_accessible(service: &FieldValue<'_>) -> bool {
+    match service_type(service) {
         "LoadBalancer" | "NodePort" => true,
-        "ClusterIP" => !object.get("spec.externalIPs").is_empty(),
+        "ClusterIP" => !service.get("spec.externalIPs").is_empty(),
         _ => false,
     }
 }
 
 /// Whether the load balancer checks which nodes have endpoints.
-pub(super) fn needs_health_check(object: &FieldValue<'_>) -> bool {
-    ty(object) == "LoadBalancer" && object.get("spec.externalTrafficPolicy").text() == "Local"
+pub(super) fn needs_health_check(service: &FieldValue<'_>) -> bool {
+    service_type(service) == "LoadBalancer" && service.get("spec.externalTrafficPolicy").text() == "Local"
 }

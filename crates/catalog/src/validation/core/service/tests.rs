@@ -17,6 +17,7 @@ fn duplicate_ports_are_rejected() {
     check_create(KIND, &service(r#""ports":[{"port":80}]"#), &[]);
     check_create(KIND, &service(r#""clusterIP":"None","clusterIPs":["None"]"#), &[]);
     check_create(KIND, &service(""), &["spec.ports: Required value"]);
+
     check_create(
         KIND,
         &service(
@@ -46,6 +47,7 @@ fn fields_must_match_service_type() {
             "spec.externalName: Invalid value: \"Bad_Name\": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')",
         ],
     );
+
     check_create(
         KIND,
         &service(
@@ -75,6 +77,7 @@ fn cluster_ips_have_different_families() {
         &service(&format!(r#""ports":[{{"port":80}}],{both},"ipFamilies":["IPv4","IPv6"]"#)),
         &[],
     );
+
     check_create(
         KIND,
         &service(&format!(
@@ -85,6 +88,7 @@ fn cluster_ips_have_different_families() {
             "spec.externalIPs[0]: Invalid value: \"127.0.0.1\": may not be in the loopback range (127.0.0.0/8, ::1/128)",
         ],
     );
+
     check_create(
         KIND,
         &service(r#""ports":[{"port":80}],"clusterIPs":["10.96.5.5","10.96.5.6"]"#),
@@ -97,24 +101,26 @@ fn cluster_ips_have_different_families() {
 
 #[test]
 fn primary_cluster_ip_is_immutable() {
-    let at = |addresses: &str, more: &str| {
+    let with_cluster_ips = |addresses: &str, more: &str| {
         let first = addresses.split(',').next().unwrap_or_default();
         service(&format!(r#""ports":[{{"port":80}}],"clusterIP":{first},"clusterIPs":[{addresses}]{more}"#))
     };
-    let two = r#""10.0.0.1","fd00::1""#;
-    check_update(KIND, "", &at(r#""10.0.0.1""#, ""), &at(two, ""), &[]);
+    let dual_stack = r#""10.0.0.1","fd00::1""#;
+
+    check_update(KIND, "", &with_cluster_ips(r#""10.0.0.1""#, ""), &with_cluster_ips(dual_stack, ""), &[]);
     check_update(
         KIND,
         "",
-        &at(r#""10.0.0.1""#, ""),
-        &at(r#""10.0.0.2""#, ""),
+        &with_cluster_ips(r#""10.0.0.1""#, ""),
+        &with_cluster_ips(r#""10.0.0.2""#, ""),
         &["spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set"],
     );
+
     check_update(
         KIND,
         "",
-        &at(two, ""),
-        &at(r#""10.0.0.1""#, r#","ipFamilyPolicy":"PreferDualStack""#),
+        &with_cluster_ips(dual_stack, ""),
+        &with_cluster_ips(r#""10.0.0.1""#, r#","ipFamilyPolicy":"PreferDualStack""#),
         &[
             "spec.ipFamilyPolicy: Invalid value: \"PreferDualStack\": must be set to 'SingleStack' when releasing the secondary clusterIP",
         ],
@@ -123,16 +129,17 @@ fn primary_cluster_ip_is_immutable() {
 
 #[test]
 fn load_balancer_status_is_validated() {
-    let balanced = |ingress: &str| {
+    let load_balancer = |ingress: &str| {
         format!(
             r#"{{"spec":{{"type":"LoadBalancer","ports":[{{"port":80}}]}},"status":{{"loadBalancer":{{"ingress":[{ingress}]}}}}}}"#
         )
     };
+
     check_update(
         KIND,
         "status",
-        &balanced(r#"{"ip":"01.2.3.4"}"#),
-        &balanced(
+        &load_balancer(r#"{"ip":"01.2.3.4"}"#),
+        &load_balancer(
             r#"{"ip":"01.2.3.4"},{"ip":"1.2.3.04","ipMode":"Odd"},{"hostname":"1.2.3.4","ipMode":"VIP"}"#,
         ),
         &[
@@ -146,10 +153,10 @@ fn load_balancer_status_is_validated() {
 
 #[test]
 fn fields_without_effect_cause_warnings() {
-    let balanced = r#""type":"LoadBalancer","externalIPs":["2001:db8:0::1"],"externalName":"x.com","loadBalancerIP":"2001:db8:0::5",
+    let load_balancer = r#""type":"LoadBalancer","externalIPs":["2001:db8:0::1"],"externalName":"x.com","loadBalancerIP":"2001:db8:0::5",
         "clusterIP":"10.96.0.7","clusterIPs":["10.96.0.7"],"ports":[{"port":80}],"trafficDistribution":"PreferClose""#;
     assert_eq!(
-        create_warnings(KIND, &service(balanced)),
+        create_warnings(KIND, &service(load_balancer)),
         [
             "spec.externalIPs[0]: IPv6 address \"2001:db8:0::1\" should be in RFC 5952 canonical format (\"2001:db8::1\")",
             "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
@@ -158,6 +165,7 @@ fn fields_without_effect_cause_warnings() {
             "spec.trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\"",
         ]
     );
+
     let headless = r#""clusterIP":"None","clusterIPs":["None"],"externalIPs":["1.2.3.4"],"loadBalancerIP":"1.2.3.5",
         "sessionAffinity":"ClientIP""#;
     assert_eq!(

@@ -8,10 +8,10 @@ mod mounts;
 mod ports;
 mod restarts;
 
-pub(super) use env::env_files;
-pub(super) use ephemeral::ephemeral_containers;
-pub(in crate::validation) use ephemeral::image_without_spaces;
-pub(super) use ports::host_network_ports;
+pub(super) use env::validate_file_key_ref_volumes;
+pub(in crate::validation) use ephemeral::validate_container_only_for_pod;
+pub(super) use ephemeral::validate_ephemeral_containers;
+pub(super) use ports::validate_pod_host_network_deps;
 pub(crate) use restarts::uses_restart_rules;
 
 use super::PodOptions;
@@ -38,53 +38,61 @@ pub(super) struct PodContext<'a> {
 /// `containers`: at least one.
 ///
 /// Upstream: core.validateContainers, core.checkHostPortConflicts, core.AccumulateUniqueHostPorts
-pub(super) fn containers(around: &PodContext<'_>, errors: &mut ErrorList) {
-    let containers = around.spec.get("containers");
+pub(super) fn validate_containers(context: &PodContext<'_>, errors: &mut ErrorList) {
+    let containers = context.spec.get("containers");
     if containers.is_empty() {
         errors.push(containers.required(""));
         return;
     }
+
     let mut names = Lookup::new();
     for (container, value) in containers.items().zip(containers.list()) {
-        common::container(&container, around, errors);
+        common::validate_container_common(&container, context, errors);
         if !names.add(value.text_at(&["name"])) {
             errors.push(container.get("name").duplicate());
         }
-        handlers::probes_and_hooks(&container, around.spec, errors);
-        restarts::restart_policy(&container, around.options, errors);
+        handlers::validate_probes_and_hooks(&container, context.spec, errors);
+        restarts::validate_container_restart_policy(&container, context.options, errors);
     }
-    let mut taken = Lookup::new();
+
+    let mut host_ports = Lookup::new();
     for (container, value) in containers.items().zip(containers.list()) {
-        ports::host_ports(&container, value, &mut taken, errors);
+        ports::check_host_port_conflicts(&container, value, &mut host_ports, errors);
     }
 }
 
 /// `initContainers`. Those that always restart are sidecars.
 ///
 /// Upstream: core.validateInitContainers
-pub(super) fn init_containers(around: &PodContext<'_>, errors: &mut ErrorList) {
-    let containers = around.spec.get("initContainers");
+pub(super) fn validate_init_containers(context: &PodContext<'_>, errors: &mut ErrorList) {
+    let containers = context.spec.get("initContainers");
     if containers.is_empty() {
         return;
     }
-    let mut names = container_names(around.spec.value(), &["containers"]);
+
+    let mut names = container_names(context.spec.value(), &["containers"]);
     for (container, value) in containers.items().zip(containers.list()) {
-        common::container(&container, around, errors);
-        restarts::init_restart_policy(&container, around.options, errors);
+        common::validate_container_common(&container, context, errors);
+        restarts::validate_init_container_restart_policy(&container, context.options, errors);
+
         let name = value.text_at(&["name"]);
         if names.has(name) {
             errors.push(container.get("name").duplicate());
         } else if !name.is_empty() {
             names.add(name);
         }
+
+        // Init containers run one after the other, so their host ports are checked separately.
         // kube-apiserver reports the first container, whichever has the conflict.
-        ports::host_ports(&containers.item(0).with_value(value), value, &mut Lookup::new(), errors);
-        let goes_on = value.text_at(&["restartPolicy"]) == "Always";
-        if goes_on {
-            handlers::probes_and_hooks(&container, around.spec, errors);
+        let first = containers.item(0);
+        ports::check_host_port_conflicts(&first.with_value(value), value, &mut Lookup::new(), errors);
+
+        let is_sidecar = value.text_at(&["restartPolicy"]) == "Always";
+        if is_sidecar {
+            handlers::validate_probes_and_hooks(&container, context.spec, errors);
         } else {
-            handlers::no_probes_or_hooks(&container, errors);
-            restarts::no_restart_to_resize(&container, around.options, errors);
+            handlers::forbid_probes_and_hooks(&container, errors);
+            restarts::forbid_restart_on_resize(&container, context.options, errors);
         }
     }
 }

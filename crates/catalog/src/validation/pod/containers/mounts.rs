@@ -1,86 +1,99 @@
 //! Volume mounts and block devices of a container.
 
 use crate::validation::pod::steps::{optional_enum, required};
-use crate::validation::pod::volumes::{Volumes, descending, has_backsteps};
+use crate::validation::pod::volumes::{Volumes, has_backsteps, validate_local_descending_path};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// Volumes and paths in the other list of a container.
-struct Taken<'a> {
+/// Volume names and paths of the mounts or of the devices of a container.
+struct UsedVolumes<'a> {
     names: Lookup<&'a str>,
     paths: Lookup<&'a str>,
 }
 
-impl<'a> Taken<'a> {
+impl<'a> UsedVolumes<'a> {
     /// Of duplicate volume names the last entry counts.
-    fn by(list: &FieldValue<'a>, path: &str) -> Taken<'a> {
-        let mut taken = Taken { names: Lookup::new(), paths: Lookup::new() };
+    fn of(list: &FieldValue<'a>, path_field: &str) -> UsedVolumes<'a> {
+        let mut used = UsedVolumes { names: Lookup::new(), paths: Lookup::new() };
         for entry in list.list().iter().rev() {
-            if taken.names.add(entry.text_at(&["name"])) {
-                taken.paths.add(entry.text_at(&[path]));
+            if used.names.add(entry.text_at(&["name"])) {
+                used.paths.add(entry.text_at(&[path_field]));
             }
         }
-        taken
+        used
     }
 }
 
 /// `volumeMounts`.
 ///
 /// Upstream: core.ValidateVolumeMounts
-pub(super) fn mounts(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_volume_mounts(
+    container: &FieldValue<'_>,
+    volumes: &Volumes<'_>,
+    errors: &mut ErrorList,
+) {
     let mounts = container.get("volumeMounts");
     let devices = container.get("volumeDevices");
     if mounts.is_empty() {
         return;
     }
-    let taken = (!devices.is_empty()).then(|| Taken::by(&devices, "devicePath"));
+
+    let used_by_devices = (!devices.is_empty()).then(|| UsedVolumes::of(&devices, "devicePath"));
     let mut paths = Lookup::new();
     for (mount, value) in mounts.items().zip(mounts.list()) {
         let name = mount.get("name");
         let path = mount.get("mountPath");
+
         required(&name, errors);
         if !volumes.has(name.text()) {
             errors.push(name.not_found());
         }
+
         required(&path, errors);
         if !paths.add(value.text_at(&["mountPath"])) {
             errors.push(path.invalid("must be unique"));
         }
-        if taken.as_ref().is_some_and(|taken| taken.names.has(name.text())) {
-            errors.push(name.invalid("must not already exist in volumeDevices"));
+
+        if let Some(used) = &used_by_devices {
+            if used.names.has(name.text()) {
+                errors.push(name.invalid("must not already exist in volumeDevices"));
+            }
+            if used.paths.has(path.text()) {
+                errors.push(path.invalid("must not already exist as a path in volumeDevices"));
+            }
         }
-        if taken.as_ref().is_some_and(|taken| taken.paths.has(path.text())) {
-            errors.push(path.invalid("must not already exist as a path in volumeDevices"));
-        }
+
         // kube-apiserver reports the list from here on, not the item.
-        mount_options(&mount, &mount.reported_at(&mounts), container, errors);
+        validate_mount_options(&mount, &mount.reported_at(&mounts), container, errors);
     }
 }
 
 /// Sub-paths, mount propagation and recursive read-only mounts.
 ///
 /// Upstream: core.validateMountPropagation, core.validateMountRecursiveReadOnly
-fn mount_options(
+fn validate_mount_options(
     mount: &FieldValue<'_>,
-    misplaced: &FieldValue<'_>,
+    mount_at_list_path: &FieldValue<'_>,
     container: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) {
-    let part = misplaced.get("subPath");
-    let expression = misplaced.get("subPathExpr");
-    descending(&part, errors);
-    if !part.text().is_empty() && !expression.text().is_empty() {
+    let sub_path = mount_at_list_path.get("subPath");
+    let sub_path_expr = mount_at_list_path.get("subPathExpr");
+    validate_local_descending_path(&sub_path, errors);
+    if !sub_path.text().is_empty() && !sub_path_expr.text().is_empty() {
         let detail = "subPathExpr and subPath are mutually exclusive";
         errors.push(mount.get("subPathExpr").invalid(detail));
     }
-    descending(&expression, errors);
-    let propagation = misplaced.get("mountPropagation");
+    validate_local_descending_path(&sub_path_expr, errors);
+
+    let propagation = mount_at_list_path.get("mountPropagation");
     optional_enum(&propagation, &["Bidirectional", "HostToContainer", "None"], errors);
     if propagation.text() == "Bidirectional" && !container.get("securityContext.privileged").flag() {
         let detail = "Bidirectional mount propagation is available only to privileged containers";
         errors.push(propagation.forbidden(detail));
     }
-    let recursive = misplaced.get("recursiveReadOnly");
+
+    let recursive = mount_at_list_path.get("recursiveReadOnly");
     optional_enum(&recursive, &["Disabled", "Enabled", "IfPossible"], errors);
     if matches!(recursive.text(), "Enabled" | "IfPossible") {
         if !mount.get("readOnly").flag() {
@@ -96,18 +109,24 @@ fn mount_options(
 /// `volumeDevices`.
 ///
 /// Upstream: core.ValidateVolumeDevices
-pub(super) fn devices(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_volume_devices(
+    container: &FieldValue<'_>,
+    volumes: &Volumes<'_>,
+    errors: &mut ErrorList,
+) {
     let devices = container.get("volumeDevices");
     let mounts = container.get("volumeMounts");
     if devices.is_empty() {
         return;
     }
-    let taken = Taken::by(&mounts, "mountPath");
+
+    let used_by_mounts = UsedVolumes::of(&mounts, "mountPath");
     let mut names = Lookup::new();
     let mut paths = Lookup::new();
     for (device, value) in devices.items().zip(devices.list()) {
         let name = device.get("name");
         let path = device.get("devicePath");
+
         required(&name, errors);
         if !name.text().is_empty() && !names.add(value.text_at(&["name"])) {
             errors.push(name.invalid("must be unique"));
@@ -121,6 +140,7 @@ pub(super) fn devices(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors:
             }
             Some(_) => {}
         }
+
         required(&path, errors);
         if paths.has(path.text()) {
             errors.push(path.invalid("must be unique"));
@@ -130,10 +150,11 @@ pub(super) fn devices(container: &FieldValue<'_>, volumes: &Volumes<'_>, errors:
         } else {
             paths.add(value.text_at(&["devicePath"]));
         }
-        if taken.names.has(name.text()) {
+
+        if used_by_mounts.names.has(name.text()) {
             errors.push(name.invalid("must not already exist in volumeMounts"));
         }
-        if taken.paths.has(path.text()) {
+        if used_by_mounts.paths.has(path.text()) {
             errors.push(path.invalid("must not already exist as a path in volumeMounts"));
         }
     }

@@ -10,34 +10,39 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// Restart rules of a container.
 const RULES_MAX: usize = 20;
 /// Exit codes of a rule.
-const CODES_MAX: usize = 255;
+const EXIT_CODES_MAX: usize = 255;
 
 /// `restartPolicy` and `restartPolicyRules` of a container.
 ///
 /// Upstream: core.validateContainerRestartPolicy
-pub(super) fn restart_policy(container: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    let policy = container.get("restartPolicy");
-    let rules = container.get("restartPolicyRules");
-    policy_for_rules(&policy, &rules, errors);
-    policy_and_rules(&policy, &rules, options, errors);
-}
-
-/// The same for an init container, whose rules are validated only if it has a policy.
-///
-/// Upstream: core.validateInitContainerRestartPolicy
-pub(super) fn init_restart_policy(
+pub(super) fn validate_container_restart_policy(
     container: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
     let policy = container.get("restartPolicy");
     let rules = container.get("restartPolicyRules");
-    policy_for_rules(&policy, &rules, errors);
+    require_policy_for_rules(&policy, &rules, errors);
+    validate_policy_and_rules(&policy, &rules, options, errors);
+}
+
+/// The same for an init container, whose rules are validated only if it has a policy.
+///
+/// Upstream: core.validateInitContainerRestartPolicy
+pub(super) fn validate_init_container_restart_policy(
+    container: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
+    let policy = container.get("restartPolicy");
+    let rules = container.get("restartPolicyRules");
+
+    require_policy_for_rules(&policy, &rules, errors);
     if policy.text() == "Always" && !rules.is_empty() && !may_restart_all(options) {
         let detail = "restartPolicyRules are not allowed for init containers with restart policy Always";
         errors.push(rules.forbidden(detail));
     } else if policy.is_set() {
-        policy_and_rules(&policy, &rules, options, errors);
+        validate_policy_and_rules(&policy, &rules, options, errors);
     }
 }
 
@@ -46,7 +51,8 @@ pub(super) fn init_restart_policy(
 /// See upstream: pod.containerRestartRulesInUse
 pub(crate) fn uses_restart_rules(spec: &Value) -> bool {
     let has_policy = |container: &Value| !container["restartPolicy"].is_null();
-    let is_gated = |init: &Value| has_rules(init) || has_policy(init) && !is_sidecar(init);
+    let is_gated =
+        |container: &Value| has_rules(container) || has_policy(container) && !is_sidecar(container);
     spec.items_at(&["containers"]).iter().any(has_policy)
         || spec.items_at(&["initContainers"]).iter().any(is_gated)
 }
@@ -60,7 +66,7 @@ fn may_restart_all(options: &PodOptions<'_>) -> bool {
         let containers = spec.value().items_at(&["containers"]).iter().chain(init_containers);
         let mut rules = containers.flat_map(|container| container.items_at(&["restartPolicyRules"]));
         rules.any(|rule| rule.text_at(&["action"]) == "RestartAllContainers")
-            || init_containers.iter().any(|init| is_sidecar(init) && has_rules(init))
+            || init_containers.iter().any(|container| is_sidecar(container) && has_rules(container))
     })
 }
 
@@ -72,13 +78,13 @@ fn has_rules(container: &Value) -> bool {
     !container.items_at(&["restartPolicyRules"]).is_empty()
 }
 
-fn policy_for_rules(policy: &FieldValue<'_>, rules: &FieldValue<'_>, errors: &mut ErrorList) {
+fn require_policy_for_rules(policy: &FieldValue<'_>, rules: &FieldValue<'_>, errors: &mut ErrorList) {
     if !policy.is_set() && !rules.is_empty() {
         errors.push(policy.required("must specify restartPolicy when restart rules are used"));
     }
 }
 
-fn policy_and_rules(
+fn validate_policy_and_rules(
     policy: &FieldValue<'_>,
     rules: &FieldValue<'_>,
     options: &PodOptions<'_>,
@@ -88,25 +94,28 @@ fn policy_and_rules(
     if rules.len() > RULES_MAX {
         errors.push(rules.too_many(RULES_MAX));
     }
+
     for rule in rules.items() {
         let action = rule.get("action");
-        let codes = rule.get("exitCodes");
+        let exit_codes = rule.get("exitCodes");
         let actions: &[&str] =
             if may_restart_all(options) { &["Restart", "RestartAllContainers"] } else { &["Restart"] };
         if !actions.contains(&action.text()) {
             errors.push(action.not_supported(actions));
         }
-        if !codes.is_set() {
-            errors.push(codes.required("must be specified"));
+
+        if !exit_codes.is_set() {
+            errors.push(exit_codes.required("must be specified"));
             continue;
         }
-        let operator = codes.get("operator");
-        let values = codes.get("values");
+
+        let operator = exit_codes.get("operator");
+        let values = exit_codes.get("values");
         if !matches!(operator.text(), "In" | "NotIn") {
             errors.push(operator.not_supported(&["In", "NotIn"]));
         }
-        if values.len() > CODES_MAX {
-            errors.push(values.too_many(CODES_MAX));
+        if values.len() > EXIT_CODES_MAX {
+            errors.push(values.too_many(EXIT_CODES_MAX));
         }
     }
 }
@@ -114,41 +123,48 @@ fn policy_and_rules(
 /// `resizePolicy`. kube-apiserver reports the list, not the item.
 ///
 /// Upstream: core.validateResizePolicy
-pub(super) fn resize_policy(policies: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_resize_policy(
+    policies: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     let mut resources = Lookup::new();
     for (policy, value) in policies.items().zip(policies.list()) {
         let resource = &value["resourceName"];
-        let restart = &value["restartPolicy"];
+        let restart_policy = &value["restartPolicy"];
         if !resources.add(value.text_at(&["resourceName"])) {
             errors.push(policy.with_value(resource).duplicate());
         }
+
         required_enum(&policies.with_value(resource), &["cpu", "memory"], errors);
-        let restart = policies.with_value(restart);
-        required_enum(&restart, &["NotRequired", "RestartContainer"], errors);
-        if spec.get("restartPolicy").text() == "Never" && restart.text() != "NotRequired" {
-            errors.push(restart.invalid("must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
+        let restart_policy = policies.with_value(restart_policy);
+        required_enum(&restart_policy, &["NotRequired", "RestartContainer"], errors);
+        if spec.get("restartPolicy").text() == "Never" && restart_policy.text() != "NotRequired" {
+            errors.push(restart_policy.invalid("must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
         }
     }
 }
 
 /// Init containers that are not sidecars cannot restart to be resized, unless the old pod has one that does.
-pub(super) fn no_restart_to_resize(
+pub(super) fn forbid_restart_on_resize(
     container: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
     for policy in container.get("resizePolicy").items() {
-        let restart = policy.get("restartPolicy");
-        if restart.text() == "RestartContainer" && !options.had(restarts_to_resize) {
+        let restart_policy = policy.get("restartPolicy");
+        if restart_policy.text() == "RestartContainer"
+            && !options.old_matches(init_container_restarts_on_resize)
+        {
             let detail = "must not be set to 'RestartContainer' for non-sidecar initContainers";
-            errors.push(restart.invalid(detail));
+            errors.push(restart_policy.invalid(detail));
         }
     }
 }
 
-fn restarts_to_resize(spec: &FieldValue<'_>) -> bool {
-    let ends = |container: &&Value| container.text_at(&["restartPolicy"]) != "Always";
-    let containers = spec.value().items_at(&["initContainers"]).iter().filter(ends);
+fn init_container_restarts_on_resize(spec: &FieldValue<'_>) -> bool {
+    let is_not_sidecar = |container: &&Value| !is_sidecar(container);
+    let containers = spec.value().items_at(&["initContainers"]).iter().filter(is_not_sidecar);
     let mut policies = containers.flat_map(|container| container.items_at(&["resizePolicy"]));
     policies.any(|policy| policy.text_at(&["restartPolicy"]) == "RestartContainer")
 }

@@ -6,12 +6,13 @@ mod whole;
 
 pub(super) use claims::Claims;
 pub(in crate::validation) use names::{
-    container_resource_name, is_extended, is_huge_page, is_native, may_be_overcommitted, resource_name,
+    container_resource_name, is_extended, is_huge_page, is_native, is_overcommit_allowed,
+    validate_resource_name,
 };
-pub(super) use whole::pod_resources;
+pub(super) use whole::validate_pod_resources;
 
 use super::PodOptions;
-use super::steps::each_container;
+use super::steps::visit_containers;
 use names::is_integer;
 use pintle_meta::Quantity;
 use pintle_schema::validation::{ErrorList, FieldValue, non_negative_quantity, quantity};
@@ -22,16 +23,16 @@ type NameRule = fn(&str, &FieldValue<'_>, &mut ErrorList);
 /// Requests and limits of a container, and its resource claims.
 ///
 /// Upstream: core.ValidateContainerResourceRequirements
-pub(super) fn container_resources(
+pub(super) fn validate_container_resource_requirements(
     resources: &FieldValue<'_>,
-    known: &Claims<'_>,
-    claims: &FieldValue<'_>,
+    pod_claim_names: &Claims<'_>,
+    pod_claims: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
     if !resources.is_empty() {
-        requirements(resources, container_resource_name, options, errors);
-        claims::used(&resources.get("claims"), known, claims, errors);
+        validate_resource_requirements(resources, container_resource_name, options, errors);
+        claims::validate_resource_claim_names(&resources.get("claims"), pod_claim_names, pod_claims, errors);
     }
 }
 
@@ -44,16 +45,22 @@ pub(in crate::validation) fn overhead(
     errors: &mut ErrorList,
 ) {
     // kube-apiserver reports the path with `limits`.
-    let limits = overhead.error_path("limits");
+    let error_path = overhead.error_path("limits");
+    let limits = overhead.reported_at(&error_path);
+
     let mut kinds = Kinds::default();
-    amounts(&overhead.reported_at(&limits), container_resource_name, options, &mut kinds, errors);
+    validate_resource_list(&limits, container_resource_name, options, &mut kinds, errors);
     kinds.check(overhead, errors);
 }
 
 /// Amount that is not negative, and an integer for countable resources.
 ///
 /// Upstream: core.ValidateResourceQuantityValue
-pub(in crate::validation) fn resource_quantity(name: &str, amount: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_resource_quantity_value(
+    name: &str,
+    amount: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     non_negative_quantity(amount, errors);
     if !matches!(name, "cpu" | "memory") && is_integer(name) && has_fraction(&quantity(amount)) {
         errors.push(amount.invalid("must be an integer"));
@@ -66,97 +73,108 @@ fn has_fraction(amount: &Quantity) -> bool {
     !matches!(thousandths, i64::MIN | i64::MAX) && thousandths % 1000 != 0
 }
 
-/// Resources that were requested.
+/// Kinds of resources that the requests and limits contain.
 #[derive(Default)]
 struct Kinds {
-    compute: bool,
+    cpu_or_memory: bool,
     huge_pages: bool,
 }
 
 impl Kinds {
     /// Huge pages need cpu or memory.
     fn check(&self, resources: &FieldValue<'_>, errors: &mut ErrorList) {
-        if self.huge_pages && !self.compute {
+        if self.huge_pages && !self.cpu_or_memory {
             errors.push(resources.forbidden("HugePages require cpu or memory"));
         }
     }
 }
 
 /// Upstream: core.validateResourceRequirements
-fn requirements(
+fn validate_resource_requirements(
     resources: &FieldValue<'_>,
-    rule: NameRule,
+    validate_name: NameRule,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
     let limits = resources.get("limits");
     let requests = resources.get("requests");
     let mut kinds = Kinds::default();
-    amounts(&limits, rule, options, &mut kinds, errors);
+
+    validate_resource_list(&limits, validate_name, options, &mut kinds, errors);
     for (name, request) in requests.entries() {
-        amount(name, &request, rule, errors);
-        within_limit(name, &request, &limits, &requests, errors);
-        kind(name, &request, options, &mut kinds, errors);
+        validate_name_and_quantity(name, &request, validate_name, errors);
+        validate_request_within_limit(name, &request, &limits, &requests, errors);
+        check_resource_kind(name, &request, options, &mut kinds, errors);
     }
+
     kinds.check(resources, errors);
 }
 
-fn amounts(
+fn validate_resource_list(
     list: &FieldValue<'_>,
-    rule: NameRule,
+    validate_name: NameRule,
     options: &PodOptions<'_>,
     kinds: &mut Kinds,
     errors: &mut ErrorList,
 ) {
     for (name, field) in list.entries() {
-        amount(name, &field, rule, errors);
-        kind(name, &field, options, kinds, errors);
+        validate_name_and_quantity(name, &field, validate_name, errors);
+        check_resource_kind(name, &field, options, kinds, errors);
     }
 }
 
-fn amount(name: &str, field: &FieldValue<'_>, rule: NameRule, errors: &mut ErrorList) {
-    rule(name, field, errors);
-    resource_quantity(name, field, errors);
+fn validate_name_and_quantity(
+    name: &str,
+    field: &FieldValue<'_>,
+    validate_name: NameRule,
+    errors: &mut ErrorList,
+) {
+    validate_name(name, field, errors);
+    validate_resource_quantity_value(name, field, errors);
 }
 
-fn kind(
+/// Records the kind of the resource in `kinds`. Huge pages must be a multiple of their size.
+fn check_resource_kind(
     name: &str,
     field: &FieldValue<'_>,
     options: &PodOptions<'_>,
     kinds: &mut Kinds,
     errors: &mut ErrorList,
 ) {
-    kinds.compute |= matches!(name, "cpu" | "memory");
+    kinds.cpu_or_memory |= matches!(name, "cpu" | "memory");
+
     if is_huge_page(name) {
         kinds.huge_pages = true;
         let amount = quantity(field);
-        if !is_whole_pages(name, &amount) && !options.had(has_broken_pages) {
+        if !is_multiple_of_page_size(name, &amount) && !options.old_matches(has_indivisible_huge_pages) {
             let detail = format!("{amount} is not positive integer multiple of {name}");
             errors.push(field.invalid(detail));
         }
     }
 }
 
-fn is_whole_pages(name: &str, amount: &Quantity) -> bool {
+fn is_multiple_of_page_size(name: &str, amount: &Quantity) -> bool {
     let size = Quantity::parse(names::page_size(name)).unwrap_or_default();
     size.sign() > 0 && !has_fraction(&size) && amount.value() % size.value() == 0
 }
 
 /// Whether the old spec has a quantity that is not a multiple of the page size, which older releases accepted.
-fn has_broken_pages(spec: &FieldValue<'_>) -> bool {
-    let is_broken = |list: FieldValue<'_>| {
-        list.entries().any(|(name, amount)| is_huge_page(name) && !is_whole_pages(name, &quantity(&amount)))
+fn has_indivisible_huge_pages(spec: &FieldValue<'_>) -> bool {
+    let has_indivisible = |list: FieldValue<'_>| {
+        list.entries()
+            .any(|(name, amount)| is_huge_page(name) && !is_multiple_of_page_size(name, &quantity(&amount)))
     };
-    let mut broken = is_broken(spec.get("overhead"));
-    each_container(spec, |container| {
-        broken |=
-            is_broken(container.get("resources.limits")) || is_broken(container.get("resources.requests"));
+
+    let mut found = has_indivisible(spec.get("overhead"));
+    visit_containers(spec, |container| {
+        found |= has_indivisible(container.get("resources.limits"))
+            || has_indivisible(container.get("resources.requests"));
     });
-    broken
+    found
 }
 
 /// A request is at most the limit. For resources that cannot be overcommitted they are equal.
-fn within_limit(
+fn validate_request_within_limit(
     name: &str,
     request: &FieldValue<'_>,
     limits: &FieldValue<'_>,
@@ -165,7 +183,7 @@ fn within_limit(
 ) {
     let limit = limits.key(name);
     if !limit.is_set() {
-        if !may_be_overcommitted(name) {
+        if !is_overcommit_allowed(name) {
             errors.push(limits.required("Limit must be set for non overcommitable resources"));
         }
         return;
@@ -173,10 +191,12 @@ fn within_limit(
     if limit.value() == request.value() {
         return;
     }
+
     let limit = quantity(&limit);
     let amount = quantity(request);
+    // kube-apiserver reports the map of requests, not the entry.
     let field = request.reported_at(requests);
-    if amount != limit && !may_be_overcommitted(name) {
+    if amount != limit && !is_overcommit_allowed(name) {
         errors.push(field.invalid(format!("must be equal to {name} limit of {limit}")));
     } else if amount > limit {
         errors.push(field.invalid(format!("must be less than or equal to {name} limit of {limit}")));

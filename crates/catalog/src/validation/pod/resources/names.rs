@@ -4,7 +4,7 @@ use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Standard resources of containers and quotas.
-const STANDARD: [&str; 20] = [
+const STANDARD_RESOURCES: [&str; 20] = [
     "cpu",
     "memory",
     "ephemeral-storage",
@@ -28,7 +28,7 @@ const STANDARD: [&str; 20] = [
 ];
 
 /// Standard resources whose amounts are integers.
-const COUNTED: [&str; 9] = [
+const INTEGER_RESOURCES: [&str; 9] = [
     "pods",
     "resourcequotas",
     "services",
@@ -68,31 +68,33 @@ pub(in crate::validation) fn is_extended(name: &str) -> bool {
 
 /// Whether amounts of the resource are integers.
 pub(super) fn is_integer(name: &str) -> bool {
-    COUNTED.contains(&name) || is_extended(name)
+    INTEGER_RESOURCES.contains(&name) || is_extended(name)
 }
 
 /// Whether the limit can be higher than the request.
-pub(in crate::validation) fn may_be_overcommitted(name: &str) -> bool {
+pub(in crate::validation) fn is_overcommit_allowed(name: &str) -> bool {
     is_native(name) && !is_huge_page(name)
 }
 
 /// Resource `name` at the path of `field`. Returns whether it is valid.
 ///
 /// Upstream: core.validateResourceName
-pub(in crate::validation) fn resource_name(
+pub(in crate::validation) fn validate_resource_name(
     name: &str,
     field: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) -> bool {
-    let before = errors.len();
+    let error_count = errors.len();
     errors.extend(field.with_value(&name.into()).each_invalid(names::qualified_name(name)));
+
     let is_standard =
-        || STANDARD.contains(&name) || is_huge_page(name.strip_prefix("requests.").unwrap_or(name));
-    if errors.len() == before && !name.contains('/') && !is_standard() {
+        || STANDARD_RESOURCES.contains(&name) || is_huge_page(name.strip_prefix("requests.").unwrap_or(name));
+    if errors.len() == error_count && !name.contains('/') && !is_standard() {
         let detail = "must be a standard resource type or fully qualified";
         errors.push(field.with_value(&name.into()).invalid(detail));
     }
-    errors.len() == before
+
+    errors.len() == error_count
 }
 
 /// Resource of containers.
@@ -106,11 +108,15 @@ pub(in crate::validation) fn container_resource_name(
     if matches!(name, "cpu" | "memory" | "ephemeral-storage") {
         return;
     }
-    resource_name(name, field, errors);
-    let detail = match name.contains('/') {
-        false if !is_huge_page(name) => "must be a standard resource for containers",
-        true if !is_native(name) && !is_extended(name) => "doesn't follow extended resource name standard",
-        _ => return,
+
+    validate_resource_name(name, field, errors);
+    let has_domain = name.contains('/');
+    let detail = if !has_domain && !is_huge_page(name) {
+        "must be a standard resource for containers"
+    } else if has_domain && !is_native(name) && !is_extended(name) {
+        "doesn't follow extended resource name standard"
+    } else {
+        return;
     };
     errors.push(field.with_value(&name.into()).invalid(detail));
 }
@@ -118,9 +124,13 @@ pub(in crate::validation) fn container_resource_name(
 /// Resource of pods as a whole.
 ///
 /// Upstream: core.validatePodResourceName
-pub(super) fn pod_resource_name(name: &str, field: &FieldValue<'_>, errors: &mut ErrorList) {
-    if matches!(name, "cpu" | "memory") || !resource_name(name, field, errors) || is_huge_page(name) {
+pub(super) fn validate_pod_resource_name(name: &str, field: &FieldValue<'_>, errors: &mut ErrorList) {
+    if matches!(name, "cpu" | "memory") {
         return;
     }
-    errors.push(field.with_value(&name.into()).not_supported(&["cpu", "hugepages-", "memory"]));
+
+    let is_valid = validate_resource_name(name, field, errors);
+    if is_valid && !is_huge_page(name) {
+        errors.push(field.with_value(&name.into()).not_supported(&["cpu", "hugepages-", "memory"]));
+    }
 }

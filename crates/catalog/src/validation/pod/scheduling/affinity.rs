@@ -11,12 +11,12 @@ pub(in crate::validation::pod) const REQUIRED: &str = "requiredDuringSchedulingI
 /// Field with preferred terms.
 pub(in crate::validation::pod) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 /// Affinity and anti-affinity to other pods.
-pub(in crate::validation::pod) const PODS: [&str; 2] = ["podAffinity", "podAntiAffinity"];
+pub(in crate::validation::pod) const POD_AFFINITIES: [&str; 2] = ["podAffinity", "podAntiAffinity"];
 
 /// Validates node affinity, pod affinity and pod anti-affinity.
 ///
 /// Upstream: core.validateAffinity, core.validateNodeAffinity, core.validatePodAffinity, core.validatePodAntiAffinity
-pub(in crate::validation::pod) fn affinity(
+pub(in crate::validation::pod) fn validate_affinity(
     affinity: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
@@ -24,54 +24,65 @@ pub(in crate::validation::pod) fn affinity(
     if !affinity.is_set() {
         return;
     }
-    let nodes = affinity.get("nodeAffinity");
-    ratcheted(options, bad_node_labels, |lenient, errors| node_affinity(&nodes, lenient, errors), errors);
-    for member in PODS {
-        let pods = affinity.get(member);
-        ratcheted(options, bad_pod_labels, |lenient, errors| pod_affinity(&pods, lenient, errors), errors);
+
+    let node_affinity = affinity.get("nodeAffinity");
+    let rule =
+        |lenient: bool, errors: &mut ErrorList| validate_node_affinity(&node_affinity, lenient, errors);
+    ratcheted(options, node_affinity_errors, rule, errors);
+
+    for member in POD_AFFINITIES {
+        let pod_affinity = affinity.get(member);
+        let rule =
+            |lenient: bool, errors: &mut ErrorList| validate_pod_affinity(&pod_affinity, lenient, errors);
+        ratcheted(options, pod_affinity_selector_errors, rule, errors);
     }
 }
 
 /// Errors of the required node selector terms of a pod spec.
-fn bad_node_labels(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let nodes = spec.get("affinity.nodeAffinity");
-    let terms = nodes.get("requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms");
-    terms.items().for_each(|term| node_selector::term(&term, false, errors));
+fn node_affinity_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let node_affinity = spec.get("affinity.nodeAffinity");
+    let terms = node_affinity.get("requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms");
+    terms.items().for_each(|term| node_selector::validate_node_selector_term(&term, false, errors));
 }
 
 /// Errors of the label selectors in the pod affinity of a pod spec.
-fn bad_pod_labels(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn pod_affinity_selector_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let affinity = spec.get("affinity");
-    for pods in PODS.map(|member| affinity.get(member)) {
-        pods.get(REQUIRED).items().for_each(|term| selectors(&term, false, errors));
-        let preferred = pods.get(PREFERRED);
-        preferred.items().for_each(|item| selectors(&item.get("podAffinityTerm"), false, errors));
+    for pod_affinity in POD_AFFINITIES.map(|member| affinity.get(member)) {
+        for term in pod_affinity.get(REQUIRED).items() {
+            validate_pod_affinity_term_selector(&term, false, errors);
+        }
+        let preferred = pod_affinity.get(PREFERRED);
+        for weighted_term in preferred.items() {
+            validate_pod_affinity_term_selector(&weighted_term.get("podAffinityTerm"), false, errors);
+        }
     }
 }
 
 /// Upstream: core.validateNodeAffinity, core.ValidatePreferredSchedulingTerms
-fn node_affinity(nodes: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    let required = nodes.get(REQUIRED);
+fn validate_node_affinity(node_affinity: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+    let required = node_affinity.get(REQUIRED);
     if required.is_set() {
         node_selector::node_selector(&required, lenient, errors);
     }
-    for item in nodes.get(PREFERRED).items() {
-        weight(&item.get("weight"), errors);
+
+    for term in node_affinity.get(PREFERRED).items() {
+        validate_weight(&term.get("weight"), errors);
         // Label values of preferred terms are not validated.
-        node_selector::term(&item.get("preference"), true, errors);
+        node_selector::validate_node_selector_term(&term.get("preference"), true, errors);
     }
 }
 
 /// Upstream: core.validatePodAffinityTerms, core.validateWeightedPodAffinityTerms
-fn pod_affinity(pods: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    pods.get(REQUIRED).items().for_each(|item| term(&item, lenient, errors));
-    for item in pods.get(PREFERRED).items() {
-        weight(&item.get("weight"), errors);
-        term(&item.get("podAffinityTerm"), lenient, errors);
+fn validate_pod_affinity(pod_affinity: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+    pod_affinity.get(REQUIRED).items().for_each(|term| validate_pod_affinity_term(&term, lenient, errors));
+    for weighted_term in pod_affinity.get(PREFERRED).items() {
+        validate_weight(&weighted_term.get("weight"), errors);
+        validate_pod_affinity_term(&weighted_term.get("podAffinityTerm"), lenient, errors);
     }
 }
 
-fn weight(weight: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_weight(weight: &FieldValue<'_>, errors: &mut ErrorList) {
     if !(1..=100).contains(&weight.int()) {
         errors.push(weight.invalid("must be in the range 1-100"));
     }
@@ -80,22 +91,26 @@ fn weight(weight: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Selected pods, and the topology key.
 ///
 /// Upstream: core.validatePodAffinityTerm
-fn term(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    selectors(term, lenient, errors);
-    for name in term.get("namespaces").items() {
-        let messages = names::dns1123_label(name.text());
-        errors.extend(term.error_path("namespace").with_value(name.value()).each_invalid(messages));
+fn validate_pod_affinity_term(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+    validate_pod_affinity_term_selector(term, lenient, errors);
+
+    for namespace in term.get("namespaces").items() {
+        let messages = names::dns1123_label(namespace.text());
+        // kube-apiserver reports `namespace`, without an index.
+        errors.extend(term.error_path("namespace").with_value(namespace.value()).each_invalid(messages));
     }
-    label_keys::merged(term, errors);
-    let topology = term.get("topologyKey");
-    if topology.text().is_empty() {
-        errors.push(topology.required("can not be empty"));
+
+    label_keys::validate_merged(term, errors);
+
+    let topology_key = term.get("topologyKey");
+    if topology_key.text().is_empty() {
+        errors.push(topology_key.required("can not be empty"));
     }
-    errors.extend(topology.each_invalid(names::qualified_name(topology.text())));
+    errors.extend(topology_key.each_invalid(names::qualified_name(topology_key.text())));
 }
 
 /// Upstream: core.ValidatePodAffinityTermSelector
-fn selectors(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+fn validate_pod_affinity_term_selector(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     for member in ["labelSelector", "namespaceSelector"] {
         label_selector(&term.get(member), lenient, errors);
     }

@@ -13,68 +13,75 @@ const NO_SELECTOR: &str = "must not be specified when labelSelector is not set";
 /// Keys whose requirements were added to the selector.
 ///
 /// Upstream: core.ValidateMatchLabelKeysAndMismatchLabelKeys, core.validateLabelKeys
-pub(super) fn merged(term: &FieldValue<'_>, errors: &mut ErrorList) {
-    let matching = term.get("matchLabelKeys");
-    let others = term.try_get("mismatchLabelKeys");
-    if matching.len() + others.len() == 0 {
+pub(super) fn validate_merged(term: &FieldValue<'_>, errors: &mut ErrorList) {
+    let match_keys = term.get("matchLabelKeys");
+    let mismatch_keys = term.try_get("mismatchLabelKeys");
+    if match_keys.len() + mismatch_keys.len() == 0 {
         return;
     }
+
     let selector = term.get("labelSelector");
-    for keys in [&matching, &others].into_iter().filter(|keys| !keys.is_empty()) {
+    for keys in [&match_keys, &mismatch_keys].into_iter().filter(|keys| !keys.is_empty()) {
         if selector.is_set() {
             keys.items().for_each(|key| errors.extend(key.each_invalid(names::qualified_name(key.text()))));
         } else {
             errors.push(keys.forbidden(NO_SELECTOR));
         }
     }
-    named_twice(term, &matching, &selector, errors);
-    let others = Lookup::of(others.list().iter().filter_map(Value::as_str));
-    for key in matching.items().filter(|key| others.has(key.text())) {
+
+    forbid_keys_in_selector(term, &match_keys, &selector, errors);
+
+    let mismatch_keys = Lookup::of(mismatch_keys.list().iter().filter_map(Value::as_str));
+    for key in match_keys.items().filter(|key| mismatch_keys.has(key.text())) {
         errors.push(key.invalid("exists in both matchLabelKeys and mismatchLabelKeys"));
     }
 }
 
 /// Keys for which the selector has another requirement.
-fn named_twice(
+fn forbid_keys_in_selector(
     term: &FieldValue<'_>,
     keys: &FieldValue<'_>,
     selector: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) {
-    let places = Lookup::last(keys.list().iter().map(|key| key.as_str().unwrap_or_default()));
+    let key_indexes = Lookup::last(keys.list().iter().map(|key| key.as_str().unwrap_or_default()));
     let labels = selector.get("matchLabels");
     let mut seen = Lookup::new();
+
     for key in expression_keys(selector) {
         let is_first = seen.add(key);
-        if let Some(at) = places.get(key).filter(|_| !is_first || labels.key(key).is_set()) {
+        if let Some(index) = key_indexes.get(key)
+            && (!is_first || labels.key(key).is_set())
+        {
             // kube-apiserver reports an index of the term, not of the keys.
-            errors.push(term.item(at).with_value(&key.into()).invalid(IN_SELECTOR));
+            errors.push(term.item(index).with_value(&key.into()).invalid(IN_SELECTOR));
         }
     }
 }
 
 fn expression_keys<'a>(selector: &FieldValue<'a>) -> impl Iterator<Item = &'a str> {
-    let expressions = selector.value().get("matchExpressions").and_then(Value::as_list);
-    expressions.into_iter().flat_map(|list| list.iter()).map(|expression| expression.text_at(&["key"]))
+    selector.value().items_at(&["matchExpressions"]).iter().map(|expression| expression.text_at(&["key"]))
 }
 
 /// Keys whose requirements were not added to the selector, as in objects of older servers.
 ///
 /// Upstream: core.ValidateMatchLabelKeysInTopologySpread
-pub(super) fn unmerged(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_unmerged(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
     let keys = constraint.get("matchLabelKeys");
     if keys.is_empty() {
         return;
     }
+
     let selector = constraint.get("labelSelector");
     if !selector.is_set() {
         errors.push(keys.forbidden(NO_SELECTOR));
     }
+
     let labels = selector.get("matchLabels");
-    let required = Lookup::of(expression_keys(&selector));
+    let selector_keys = Lookup::of(expression_keys(&selector));
     for key in keys.items() {
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
-        if required.has(key.text()) || labels.key(key.text()).is_set() {
+        if selector_keys.has(key.text()) || labels.key(key.text()).is_set() {
             errors.push(key.invalid(IN_SELECTOR));
         }
     }

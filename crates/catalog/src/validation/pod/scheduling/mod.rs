@@ -11,7 +11,7 @@ mod spread;
 mod tests;
 mod tolerations;
 
-pub(super) use affinity::{PODS, PREFERRED, REQUIRED, affinity};
+pub(super) use affinity::{POD_AFFINITIES, PREFERRED, REQUIRED, validate_affinity};
 pub(in crate::validation) use node_selector::node_selector;
-pub(super) use spread::spread_constraints;
-pub(in crate::validation) use tolerations::{taint_effect, tolerations};
+pub(super) use spread::validate_topology_spread_constraints;
+pub(in crate::validation) use tolerations::{tolerations, validate_taint_effect};

@@ -14,24 +14,29 @@ pub(in crate::validation) fn node_selector(selector: &FieldValue<'_>, lenient: b
     if terms.is_empty() {
         errors.push(terms.required("must have at least one node selector term"));
     }
-    terms.items().for_each(|item| term(&item, lenient, errors));
+    terms.items().for_each(|term| validate_node_selector_term(&term, lenient, errors));
 }
 
 /// One of its terms.
 ///
 /// Upstream: core.ValidateNodeSelectorTerm
-pub(super) fn term(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    term.get("matchExpressions").items().for_each(|item| expression(&item, lenient, errors));
-    term.get("matchFields").items().for_each(|item| field(&item, errors));
+pub(super) fn validate_node_selector_term(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+    for requirement in term.get("matchExpressions").items() {
+        validate_node_selector_requirement(&requirement, lenient, errors);
+    }
+    for requirement in term.get("matchFields").items() {
+        validate_node_field_selector_requirement(&requirement, errors);
+    }
 }
 
 /// Requirement for a node label.
 ///
 /// Upstream: core.ValidateNodeSelectorRequirement
-fn expression(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+fn validate_node_selector_requirement(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     let key = requirement.get("key");
     let operator = requirement.get("operator");
     let values = requirement.get("values");
+
     match operator.text() {
         "In" | "NotIn" if values.is_empty() => {
             errors.push(values.required("must be specified when `operator` is 'In' or 'NotIn'"));
@@ -46,6 +51,7 @@ fn expression(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorLis
         "In" | "NotIn" | "Exists" | "DoesNotExist" | "Gt" | "Lt" => {}
         _ => errors.push(operator.invalid(BAD_OPERATOR)),
     }
+
     errors.extend(key.each_invalid(names::qualified_name(key.text())));
     if !lenient {
         for value in values.items() {
@@ -57,10 +63,11 @@ fn expression(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorLis
 /// Requirement for a node field; `metadata.name` is the only one.
 ///
 /// Upstream: core.ValidateNodeFieldSelectorRequirement
-fn field(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_node_field_selector_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
     let key = requirement.get("key");
     let operator = requirement.get("operator");
     let values = requirement.get("values");
+
     match operator.text() {
         "In" | "NotIn" if values.len() == 1 => {}
         "In" | "NotIn" => {
@@ -70,6 +77,7 @@ fn field(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
         }
         _ => errors.push(operator.invalid(BAD_OPERATOR)),
     }
+
     if key.text() != "metadata.name" {
         errors.push(key.invalid("not a valid field selector key"));
         return;

@@ -3,17 +3,17 @@
 use super::super::PodOptions;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// Applies `rule` strictly. If it fails, and `had` fails for the old spec too, applies it leniently.
+/// Applies `rule` strictly. If it fails, and `old_spec_rule` fails for the old spec too, applies it leniently.
 pub(super) fn ratcheted(
     options: &PodOptions<'_>,
-    had: fn(&FieldValue<'_>, &mut ErrorList),
+    old_spec_rule: fn(&FieldValue<'_>, &mut ErrorList),
     rule: impl Fn(bool, &mut ErrorList),
     errors: &mut ErrorList,
 ) {
-    let before = errors.len();
+    let error_count = errors.len();
     rule(false, errors);
-    if errors.len() > before && options.old_fails(had) {
-        errors.truncate(before);
+    if errors.len() > error_count && options.old_fails(old_spec_rule) {
+        errors.truncate(error_count);
         rule(true, errors);
     }
 }

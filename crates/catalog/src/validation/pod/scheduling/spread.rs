@@ -12,79 +12,92 @@ use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive}
 ///
 /// Upstream: core.validateTopologySpreadConstraints, core.ValidateSpreadConstraintNotRepeat
 /// Upstream: core.validateNodeInclusionPolicy
-pub(in crate::validation::pod) fn spread_constraints(
+pub(in crate::validation::pod) fn validate_topology_spread_constraints(
     constraints: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let last = Lookup::last(constraints.list().iter().map(identity));
+    let last_indexes = Lookup::last(constraints.list().iter().map(constraint_key));
     for (index, (constraint, value)) in constraints.items().zip(constraints.list()).enumerate() {
         positive(&constraint.get("maxSkew"), errors);
-        topology_and_action(&constraint, errors);
-        if last.get(identity(value)) != Some(index) {
-            let [topology, action] = identity(value);
-            let shown = format!("{{{topology}, {action}}}").into();
+        validate_topology_and_action(&constraint, errors);
+
+        // Of equal constraints, kube-apiserver reports all but the last.
+        if last_indexes.get(constraint_key(value)) != Some(index) {
+            let [topology_key, action] = constraint_key(value);
+            let bad_value = format!("{{{topology_key}, {action}}}").into();
             errors.push(
-                constraint.error_path("{topologyKey, whenUnsatisfiable}").with_value(&shown).duplicate(),
+                constraint.error_path("{topologyKey, whenUnsatisfiable}").with_value(&bad_value).duplicate(),
             );
         }
-        min_domains(&constraint, errors);
+
+        validate_min_domains(&constraint, errors);
         for member in ["nodeAffinityPolicy", "nodeTaintsPolicy"] {
             let policy = constraint.get(member);
             if policy.is_set() && !matches!(policy.text(), "Honor" | "Ignore") {
                 errors.push(policy.not_supported(&["Honor", "Ignore"]));
             }
         }
-        match_label_keys(&constraint, options, errors);
-        ratcheted(options, bad_selectors, |lenient, errors| selector(&constraint, lenient, errors), errors);
+
+        validate_match_label_keys(&constraint, options, errors);
+        let rule = |lenient: bool, errors: &mut ErrorList| validate_selector(&constraint, lenient, errors);
+        ratcheted(options, selector_errors, rule, errors);
     }
 }
 
 /// The gates decide whether the selector has the requirements of the keys already. An update may keep the other form.
-fn match_label_keys(constraint: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_match_label_keys(constraint: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     if !options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpread) {
-        label_keys::unmerged(constraint, errors);
+        label_keys::validate_unmerged(constraint, errors);
     } else if options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
-        ratcheted(options, bad_keys, |lenient, errors| keys(constraint, lenient, errors), errors);
-    } else if options.old_fails(bad_unmerged_keys) {
-        label_keys::merged(constraint, errors);
+        let rule = |lenient: bool, errors: &mut ErrorList| validate_keys(constraint, lenient, errors);
+        ratcheted(options, merged_key_errors, rule, errors);
+    } else if options.old_fails(unmerged_key_errors) {
+        label_keys::validate_merged(constraint, errors);
     } else {
-        label_keys::unmerged(constraint, errors);
+        label_keys::validate_unmerged(constraint, errors);
     }
 }
 
-fn bad_unmerged_keys(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    spec.get("topologySpreadConstraints").items().for_each(|item| label_keys::unmerged(&item, errors));
+fn unmerged_key_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    for constraint in spec.get("topologySpreadConstraints").items() {
+        label_keys::validate_unmerged(&constraint, errors);
+    }
 }
 
-fn bad_keys(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    spec.get("topologySpreadConstraints").items().for_each(|item| keys(&item, false, errors));
+fn merged_key_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    for constraint in spec.get("topologySpreadConstraints").items() {
+        validate_keys(&constraint, false, errors);
+    }
 }
 
-fn bad_selectors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    spec.get("topologySpreadConstraints").items().for_each(|item| selector(&item, false, errors));
+fn selector_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    for constraint in spec.get("topologySpreadConstraints").items() {
+        validate_selector(&constraint, false, errors);
+    }
 }
 
-fn keys(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+fn validate_keys(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     if lenient {
-        label_keys::unmerged(constraint, errors);
+        label_keys::validate_unmerged(constraint, errors);
     } else {
-        label_keys::merged(constraint, errors);
+        label_keys::validate_merged(constraint, errors);
     }
 }
 
-fn selector(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+fn validate_selector(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     if !lenient {
         label_selector(&constraint.get("labelSelector"), false, errors);
     }
 }
 
 /// Upstream: core.ValidateTopologyKey, core.ValidateWhenUnsatisfiable
-fn topology_and_action(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
-    let topology = constraint.get("topologyKey");
+fn validate_topology_and_action(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
+    let topology_key = constraint.get("topologyKey");
     let action = constraint.get("whenUnsatisfiable");
-    if topology.text().is_empty() {
-        errors.push(topology.required("can not be empty"));
+
+    if topology_key.text().is_empty() {
+        errors.push(topology_key.required("can not be empty"));
     }
     if !matches!(action.text(), "DoNotSchedule" | "ScheduleAnyway") {
         errors.push(action.not_supported(&["DoNotSchedule", "ScheduleAnyway"]));
@@ -92,20 +105,21 @@ fn topology_and_action(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Fields that identify a constraint.
-fn identity(constraint: &Value) -> [&str; 2] {
+fn constraint_key(constraint: &Value) -> [&str; 2] {
     ["topologyKey", "whenUnsatisfiable"].map(|member| constraint.text_at(&[member]))
 }
 
 /// Upstream: core.validateMinDomains
-fn min_domains(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
-    let domains = constraint.get("minDomains");
+fn validate_min_domains(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
+    let min_domains = constraint.get("minDomains");
     let action = constraint.get("whenUnsatisfiable");
-    if !domains.is_set() {
+    if !min_domains.is_set() {
         return;
     }
-    positive(&domains, errors);
+
+    positive(&min_domains, errors);
     if action.text() != "DoNotSchedule" {
-        errors.push(domains.invalid(format!(
+        errors.push(min_domains.invalid(format!(
             "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {}",
             action.text()
         )));

@@ -1,7 +1,7 @@
 //! Tests of the validation of scheduling fields.
 
 use super::super::PodOptions;
-use super::{affinity, spread_constraints, tolerations};
+use super::{tolerations, validate_affinity, validate_topology_spread_constraints};
 use crate::catalog;
 use pintle_meta::value::parse;
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -12,13 +12,16 @@ fn check(old: Option<&str>, spec: &str, wanted: &[&str]) {
     let schema = catalog().definition("io.k8s.api.core.v1.PodSpec").unwrap();
     let spec = parse(spec.as_bytes()).unwrap();
     let old = old.map(|old| parse(old.as_bytes()).unwrap());
+
     let spec = FieldValue::root(&spec, schema);
     let old = old.as_ref().map(|old| FieldValue::root(old, schema));
     let options = PodOptions::new(&ValidationContext::default(), old.as_ref());
+
     let mut errors = ErrorList::new();
-    affinity(&spec.get("affinity"), &options, &mut errors);
-    spread_constraints(&spec.get("topologySpreadConstraints"), &options, &mut errors);
+    validate_affinity(&spec.get("affinity"), &options, &mut errors);
+    validate_topology_spread_constraints(&spec.get("topologySpreadConstraints"), &options, &mut errors);
     tolerations(&spec.get("tolerations"), &options, &mut errors);
+
     let texts: Vec<String> = errors.iter().map(|error| error.to_string()).collect();
     let shortened: Vec<&str> = texts.iter().map(|text| text.split(" (e.g.").next().unwrap()).collect();
     assert_eq!(shortened, wanted);
@@ -33,11 +36,13 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 fn invalid_node_affinity_is_rejected() {
     let path = format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms");
     let nodes = |selector: &str| format!(r#"{{"affinity":{{"nodeAffinity":{{{selector}}}}}}}"#);
+
     check(
         None,
         &nodes(&format!(r#""{REQUIRED}":{{"nodeSelectorTerms":[]}}"#)),
         &[&format!("{path}: Required value: must have at least one node selector term")],
     );
+
     check(
         None,
         &nodes(&format!(
@@ -70,15 +75,17 @@ fn invalid_node_affinity_is_rejected() {
             ),
         ],
     );
-    let odd = r#"{"matchExpressions":[{"key":"a","operator":"In","values":["a b"]}]}"#;
+
+    let invalid = r#"{"matchExpressions":[{"key":"a","operator":"In","values":["a b"]}]}"#;
     check(
         None,
-        &nodes(&format!(r#""{PREFERRED}":[{{"weight":101,"preference":{odd}}}]"#)),
+        &nodes(&format!(r#""{PREFERRED}":[{{"weight":101,"preference":{invalid}}}]"#)),
         &[&format!(
             "affinity.nodeAffinity.{PREFERRED}[0].weight: Invalid value: 101: must be in the range 1-100"
         )],
     );
-    let required = nodes(&format!(r#""{REQUIRED}":{{"nodeSelectorTerms":[{odd}]}}"#));
+
+    let required = nodes(&format!(r#""{REQUIRED}":{{"nodeSelectorTerms":[{invalid}]}}"#));
     check(Some(&required), &required, &[]);
 }
 
@@ -86,6 +93,7 @@ fn invalid_node_affinity_is_rejected() {
 fn invalid_pod_affinity_is_rejected() {
     let path = format!("affinity.podAntiAffinity.{REQUIRED}[0]");
     let pods = |terms: &str| format!(r#"{{"affinity":{{"podAntiAffinity":{{"{REQUIRED}":{terms}}}}}}}"#);
+
     check(
         None,
         &pods(r#"[{"labelSelector":{"matchLabels":{"a":"a b"}},"namespaces":["A"]}]"#),
@@ -99,6 +107,7 @@ fn invalid_pod_affinity_is_rejected() {
             &format!("{path}.topologyKey: Invalid value: \"\": {NAME}"),
         ],
     );
+
     check(
         None,
         &pods(
@@ -116,10 +125,11 @@ fn invalid_pod_affinity_is_rejected() {
             ),
         ],
     );
-    let odd = pods(
+
+    let invalid = pods(
         r#"[{"topologyKey":"z","labelSelector":{"matchExpressions":[{"key":"a","operator":"In","values":["a b"]}]}}]"#,
     );
-    check(Some(&odd), &odd, &[]);
+    check(Some(&invalid), &invalid, &[]);
 }
 
 #[test]
@@ -156,16 +166,17 @@ fn match_label_keys_of_old_constraints_use_old_rules() {
                 "matchExpressions":[{{"key":"a","operator":"Exists"}}]}}}}]}}"#
         )
     };
-    let twice = "exists in both matchLabelKeys and labelSelector";
+    let detail = "exists in both matchLabelKeys and labelSelector";
+
     check(
         None,
         &constraint("a"),
-        &[&format!("topologySpreadConstraints[0][0]: Invalid value: \"a\": {twice}")],
+        &[&format!("topologySpreadConstraints[0][0]: Invalid value: \"a\": {detail}")],
     );
     check(
         Some(&constraint("a")),
         &constraint("a"),
-        &[&format!("topologySpreadConstraints[0].matchLabelKeys[0]: Invalid value: \"a\": {twice}")],
+        &[&format!("topologySpreadConstraints[0].matchLabelKeys[0]: Invalid value: \"a\": {detail}")],
     );
 }
 

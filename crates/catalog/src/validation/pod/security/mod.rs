@@ -7,14 +7,14 @@ mod sysctls;
 mod system;
 mod windows;
 
-pub(super) use container::container_security;
-pub(super) use host_process::host_process;
-pub(in crate::validation) use profiles::profiles_match;
-pub(super) use profiles::{annotated_app_armor, annotated_seccomp};
-pub(super) use system::operating_system;
+pub(super) use container::validate_security_context;
+pub(super) use host_process::validate_windows_host_process_pod;
+pub(in crate::validation) use profiles::validate_profiles_match;
+pub(super) use profiles::{validate_app_armor_pod_annotations, validate_seccomp_pod_annotations};
+pub(super) use system::validate_os;
 
 use super::PodOptions;
-use super::steps::{id, optional_enum};
+use super::steps::{optional_enum, validate_id};
 use crate::feature_gates::Gate;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -22,35 +22,45 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 ///
 /// Upstream: core.validatePodSpecSecurityContext, core.validateFSGroupChangePolicy
 /// Upstream: core.validateSupplementalGroupsPolicy
-pub(super) fn pod_security(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_spec_security_context(
+    spec: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let context = spec.get("securityContext");
-    ["fsGroup", "runAsUser", "runAsGroup"].iter().for_each(|member| id(&context.get(member), errors));
-    context.get("supplementalGroups").items().for_each(|group| id(&group, errors));
-    let shares = spec.get("shareProcessNamespace");
-    let error_path = context.error_path("shareProcessNamespace");
-    if shares.flag() && spec.get("hostPID").flag() {
-        let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
-        errors.push(shares.reported_at(&error_path).invalid(detail));
+    for member in ["fsGroup", "runAsUser", "runAsGroup"] {
+        validate_id(&context.get(member), errors);
     }
+    context.get("supplementalGroups").items().for_each(|group| validate_id(&group, errors));
+
+    let share_process_namespace = spec.get("shareProcessNamespace");
+    let error_path = context.error_path("shareProcessNamespace");
+    if share_process_namespace.flag() && spec.get("hostPID").flag() {
+        let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
+        errors.push(share_process_namespace.reported_at(&error_path).invalid(detail));
+    }
+
     if context.is_empty() {
         return;
     }
-    sysctls::sysctls(&context.get("sysctls"), spec, options, errors);
+
+    sysctls::validate_sysctls(&context.get("sysctls"), spec, options, errors);
     optional_enum(&context.get("fsGroupChangePolicy"), &["Always", "OnRootMismatch"], errors);
-    profiles::seccomp(&context.get("seccompProfile"), errors);
-    windows::options(&context.get("windowsOptions"), errors);
-    profiles::app_armor(&context.get("appArmorProfile"), errors);
+    profiles::validate_seccomp_profile_field(&context.get("seccompProfile"), errors);
+    windows::validate_windows_security_context_options(&context.get("windowsOptions"), errors);
+    profiles::validate_app_armor_profile_field(&context.get("appArmorProfile"), errors);
     optional_enum(&context.get("supplementalGroupsPolicy"), &["Merge", "Strict"], errors);
-    selinux_change_policy(&context.get("seLinuxChangePolicy"), options, errors);
+    validate_selinux_change_policy(&context.get("seLinuxChangePolicy"), options, errors);
 }
 
 /// MountOption needs a feature gate, but an update may keep it.
 ///
 /// Upstream: core.validateSELinuxChangePolicy
-fn selinux_change_policy(policy: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_selinux_change_policy(policy: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     if !policy.is_set() || policy.text() == "Recursive" {
         return;
     }
+
     let is_in_use = |spec: &FieldValue<'_>| spec.get("securityContext.seLinuxChangePolicy").is_set();
     let allowed: &[&str] = if options.allows(Gate::SELinuxMount, is_in_use) {
         &["MountOption", "Recursive"]

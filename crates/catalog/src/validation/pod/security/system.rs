@@ -1,10 +1,10 @@
 //! Operating system of a pod, and the fields that it does not support.
 
-use crate::validation::pod::steps::each_container;
+use crate::validation::pod::steps::visit_containers;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Fields of pod specs that Windows does not support.
-const NOT_OF_WINDOWS_PODS: [&str; 15] = [
+const LINUX_POD_FIELDS: [&str; 15] = [
     "securityContext.appArmorProfile",
     "securityContext.seLinuxOptions",
     "hostUsers",
@@ -23,7 +23,7 @@ const NOT_OF_WINDOWS_PODS: [&str; 15] = [
 ];
 
 /// Fields of containers that Windows does not support.
-const NOT_OF_WINDOWS_CONTAINERS: [&str; 10] = [
+const LINUX_CONTAINER_FIELDS: [&str; 10] = [
     "securityContext.appArmorProfile",
     "securityContext.seLinuxOptions",
     "securityContext.seccompProfile",
@@ -37,41 +37,44 @@ const NOT_OF_WINDOWS_CONTAINERS: [&str; 10] = [
 ];
 
 /// Fields that only Windows supports.
-const OF_WINDOWS: [&str; 1] = ["securityContext.windowsOptions"];
+const WINDOWS_FIELDS: [&str; 1] = ["securityContext.windowsOptions"];
 
 /// `os` of a pod spec.
 ///
 /// Upstream: core.validateOS, core.validateLinux, core.validateWindows
-pub(in crate::validation::pod) fn operating_system(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let system = spec.get("os");
-    if !system.is_set() {
+pub(in crate::validation::pod) fn validate_os(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let os = spec.get("os");
+    if !os.is_set() {
         return;
     }
-    let name = system.get("name");
+
+    let name = os.get("name");
     match name.text() {
         "" => errors.push(name.required("")),
         "linux" => {
-            reject(spec, &OF_WINDOWS, &OF_WINDOWS, "windows options cannot be set for a linux pod", errors);
+            let detail = "windows options cannot be set for a linux pod";
+            forbid_fields(spec, &WINDOWS_FIELDS, &WINDOWS_FIELDS, detail, errors);
         }
         "windows" => {
             let detail = "cannot be set for a windows pod";
-            reject(spec, &NOT_OF_WINDOWS_PODS, &NOT_OF_WINDOWS_CONTAINERS, detail, errors);
+            forbid_fields(spec, &LINUX_POD_FIELDS, &LINUX_CONTAINER_FIELDS, detail, errors);
         }
-        _ => errors.push(name.reported_at(&system).not_supported(&["linux", "windows"])),
+        _ => errors.push(name.reported_at(&os).not_supported(&["linux", "windows"])),
     }
 }
 
-fn reject(
+fn forbid_fields(
     spec: &FieldValue<'_>,
-    of_pod: &[&str],
-    of_containers: &[&str],
+    pod_fields: &[&str],
+    container_fields: &[&str],
     detail: &str,
     errors: &mut ErrorList,
 ) {
-    let mut all = |field: &FieldValue<'_>, members: &[&str]| {
-        let places = members.iter().map(|member| field.get(member));
-        errors.extend(places.filter(FieldValue::is_set).map(|field| field.forbidden(detail)));
+    let mut forbid = |field: &FieldValue<'_>, members: &[&str]| {
+        let fields = members.iter().map(|member| field.get(member));
+        errors.extend(fields.filter(FieldValue::is_set).map(|field| field.forbidden(detail)));
     };
-    all(spec, of_pod);
-    each_container(spec, |container| all(container, of_containers));
+
+    forbid(spec, pod_fields);
+    visit_containers(spec, |container| forbid(container, container_fields));
 }

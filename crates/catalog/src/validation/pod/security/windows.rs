@@ -14,45 +14,56 @@ const USER_MAX: usize = 104;
 /// Windows options of a pod or container, if set.
 ///
 /// Upstream: core.validateWindowsSecurityContextOptions
-pub(super) fn options(options: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_windows_security_context_options(options: &FieldValue<'_>, errors: &mut ErrorList) {
     if !options.is_set() {
         return;
     }
+
     let name = options.get("gmsaCredentialSpecName");
     if name.is_set() {
         matches_rule(&name, names::dns1123_subdomain, errors);
     }
-    let spec = options.get("gmsaCredentialSpec");
-    if spec.is_set() && spec.text().is_empty() {
-        errors.push(spec.invalid("gmsaCredentialSpec cannot be an empty string"));
-    } else if spec.byte_len() > SPEC_MAX {
-        errors.push(spec.invalid("gmsaCredentialSpec size must be under 64 KiB"));
+
+    let credential_spec = options.get("gmsaCredentialSpec");
+    if credential_spec.is_set() && credential_spec.text().is_empty() {
+        errors.push(credential_spec.invalid("gmsaCredentialSpec cannot be an empty string"));
+    } else if credential_spec.byte_len() > SPEC_MAX {
+        errors.push(credential_spec.invalid("gmsaCredentialSpec size must be under 64 KiB"));
     }
+
     let user = options.get("runAsUserName");
     if user.is_set() {
-        errors.extend(account_errors(user.text()).into_iter().map(|message| user.invalid(message)));
+        errors.extend(user_name_errors(user.text()).into_iter().map(|message| user.invalid(message)));
     }
 }
 
 /// Errors of a user name with an optional domain: `DOMAIN\user`.
-fn account_errors(account: &str) -> Vec<String> {
-    let whole = match account {
+fn user_name_errors(user_name: &str) -> Vec<String> {
+    let format_error = match user_name {
         "" => Some("runAsUserName cannot be an empty string"),
-        _ if account.contains(|c: char| c.is_ascii_control()) => {
+        _ if user_name.contains(|c: char| c.is_ascii_control()) => {
             Some("runAsUserName cannot contain control characters")
         }
-        _ if account.matches('\\').count() > 1 => {
+        _ if user_name.matches('\\').count() > 1 => {
             Some("runAsUserName cannot contain more than one backslash")
         }
         _ => None,
     };
-    if let Some(message) = whole {
+    if let Some(message) = format_error {
         return vec![message.to_owned()];
     }
+
     let mut errors = Vec::new();
-    let mut reject_if = |is_bad: bool, message: &str| errors.extend(is_bad.then(|| message.to_owned()));
-    let (domain, user) =
-        account.split_once('\\').map_or((None, account), |(domain, user)| (Some(domain), user));
+    let mut reject_if = |is_invalid: bool, message: &str| {
+        if is_invalid {
+            errors.push(message.to_owned());
+        }
+    };
+    let (domain, user) = match user_name.split_once('\\') {
+        Some((domain, user)) => (Some(domain), user),
+        None => (None, user_name),
+    };
+
     if let Some(domain) = domain {
         reject_if(domain.len() >= DOMAIN_LIMIT, "runAsUserName's Domain length must be under 256 characters");
         reject_if(
@@ -60,6 +71,7 @@ fn account_errors(account: &str) -> Vec<String> {
             "runAsUserName's Domain doesn't match the NetBios nor the DNS format",
         );
     }
+
     reject_if(user.is_empty(), "runAsUserName's User cannot be empty");
     reject_if(user.len() > USER_MAX, "runAsUserName's User length must not be longer than 104 characters");
     reject_if(
@@ -81,10 +93,10 @@ fn is_net_bios_domain(domain: &str) -> bool {
 fn is_dns_domain(domain: &str) -> bool {
     let is_label = |label: &str| {
         let bytes = label.as_bytes();
-        let outer = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
+        let is_alphanumeric = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
         bytes.len() <= names::LABEL_MAX
-            && outer(bytes.first())
-            && outer(bytes.last())
+            && is_alphanumeric(bytes.first())
+            && is_alphanumeric(bytes.last())
             && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'-')
     };
     domain.split('.').all(is_label)
@@ -92,14 +104,16 @@ fn is_dns_domain(domain: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::account_errors;
+    use super::user_name_errors;
 
     #[test]
     fn validates_user_names_and_domains() {
-        for account in ["a", "DOMAIN\\user", "very-long.example.com\\a b", "NT AUTHORITY\\NETWORK SERVICE"] {
-            assert!(account_errors(account).is_empty(), "{account}");
+        for user_name in ["a", "DOMAIN\\user", "very-long.example.com\\a b", "NT AUTHORITY\\NETWORK SERVICE"]
+        {
+            assert!(user_name_errors(user_name).is_empty(), "{user_name}");
         }
-        for (account, error) in [
+
+        for (user_name, error) in [
             ("", "runAsUserName cannot be an empty string"),
             ("a\n", "runAsUserName cannot contain control characters"),
             ("a\\b\\c", "runAsUserName cannot contain more than one backslash"),
@@ -108,7 +122,7 @@ mod tests {
             ("..", "runAsUserName's User cannot contain only periods or spaces"),
             ("a@b", r#"runAsUserName's User cannot contain the following characters: "/\:;|=,+*?<>@[]"#),
         ] {
-            assert_eq!(account_errors(account), [error], "{account}");
+            assert_eq!(user_name_errors(user_name), [error], "{user_name}");
         }
     }
 }

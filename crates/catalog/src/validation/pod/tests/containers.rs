@@ -1,6 +1,6 @@
 //! Tests of the validation of containers: ports, environment, mounts, probes, restart rules.
 
-use super::{CONTAINER, check, check_container, check_kept};
+use super::{CONTAINER, check, check_container, check_ratcheted};
 
 #[test]
 fn containers_need_unique_name_and_image() {
@@ -33,6 +33,7 @@ fn duplicate_ports_are_rejected() {
             r#"ports[4].name: Invalid value: "A": must contain at least one letter (a-z)"#,
         ],
     );
+
     let ports =
         r#""ports":[{"containerPort":1,"hostPort":2},{"containerPort":3,"hostPort":2,"hostIP":"::1"}]"#;
     check(
@@ -67,6 +68,7 @@ fn environment_variables_have_one_source() {
             r#"env[4].valueFrom: Invalid value: "": may not have more than one field specified at a time"#,
         ],
     );
+
     check_container(
         r#""envFrom":[{"prefix":"="},{"configMapRef":{},"secretRef":{"name":"a-"}}]"#,
         &[
@@ -83,7 +85,9 @@ fn field_refs_support_some_pod_fields() {
     let field =
         |path: &str| format!(r#""env":[{{"name":"A","valueFrom":{{"fieldRef":{{"fieldPath":"{path}"}}}}}}]"#);
     let at = |error: &str| format!("env[0].valueFrom.fieldRef{error}");
+
     check_container(&field("metadata.annotations['A/b']"), &[]);
+
     for (path, error) in [
         ("", ".fieldPath: Required value"),
         ("x", r#".fieldPath: Invalid value: "x": error converting fieldPath: field label not supported: x"#),
@@ -102,6 +106,7 @@ fn field_refs_support_some_pod_fields() {
     ] {
         check_container(&field(path), &[&at(error)]);
     }
+
     check_container(
         r#""env":[{"name":"A","valueFrom":{"resourceFieldRef":{"resource":"limits.odd"}}},
             {"name":"A","valueFrom":{"resourceFieldRef":{"resource":"limits.cpu","divisor":"2"}}},
@@ -120,6 +125,7 @@ fn file_key_refs_need_empty_dir_volumes() {
             r#"{{"name":"A","valueFrom":{{"fileKeyRef":{{"key":"A","path":"a","volumeName":"{volume}"}}}}}}"#
         )
     };
+
     check(
         &format!(
             r#"{{"volumes":[{{"name":"e"}},{{"name":"s","secret":{{"secretName":"s"}}}}],
@@ -222,6 +228,7 @@ fn invalid_restart_rules_are_rejected() {
             r#"restartPolicyRules[1].exitCodes.operator: Unsupported value: "Odd": supported values: "In", "NotIn""#,
         ],
     );
+
     let rule = r#"{"action":"Restart","exitCodes":{"operator":"In","values":[1]}}"#;
     check_container(
         &format!(r#""restartPolicy":"Odd","restartPolicyRules":[{}]"#, [rule; 21].join(",")),
@@ -246,7 +253,8 @@ fn resize_policy_must_match_restart_policy() {
             r#"containers[0].resizePolicy: Unsupported value: "odd": supported values: "cpu", "memory""#,
         ],
     );
-    check_kept(
+
+    check_ratcheted(
         r#"{"initContainers":[{"name":"a","image":"i","resizePolicy":[{"resourceName":"cpu","restartPolicy":"RestartContainer"}]}]}"#,
     );
 }

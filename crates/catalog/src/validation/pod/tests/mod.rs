@@ -16,17 +16,17 @@ const CONTAINER: &str = r#""name":"c","image":"i""#;
 /// name errors are removed. A container is added if the spec has none.
 #[track_caller]
 fn check(spec: &str, wanted: &[&str]) {
-    check_on(ValidationContext { allow_privileged: true, ..ValidationContext::default() }, spec, wanted);
+    check_with(ValidationContext { allow_privileged: true, ..ValidationContext::default() }, spec, wanted);
 }
 
 #[track_caller]
-fn check_on(ctx: ValidationContext<'_>, spec: &str, wanted: &[&str]) {
+fn check_with(ctx: ValidationContext<'_>, spec: &str, wanted: &[&str]) {
     let texts = create_errors(ctx, "v1/PodTemplate", &template(spec));
-    let short = |text: &String| {
+    let shorten = |text: &String| {
         let text = text.strip_prefix("template.spec.").unwrap_or(text);
         text.split(" (e.g.").next().unwrap_or_default().to_owned()
     };
-    assert_eq!(texts.iter().map(short).collect::<Vec<_>>(), wanted, "{spec}");
+    assert_eq!(texts.iter().map(shorten).collect::<Vec<_>>(), wanted, "{spec}");
 }
 
 /// [`check`] of the only container, with `members` after its name and image. Paths are relative to the container.
@@ -39,9 +39,9 @@ fn check_container(members: &str, wanted: &[&str]) {
 
 /// Checks that a spec is rejected on create but accepted in an update that does not change it.
 #[track_caller]
-fn check_kept(spec: &str) {
-    let allowed = ValidationContext { allow_privileged: true, ..ValidationContext::default() };
-    assert!(!create_errors(allowed, "v1/PodTemplate", &template(spec)).is_empty(), "{spec}");
+fn check_ratcheted(spec: &str) {
+    let ctx = ValidationContext { allow_privileged: true, ..ValidationContext::default() };
+    assert!(!create_errors(ctx, "v1/PodTemplate", &template(spec)).is_empty(), "{spec}");
     check_update("v1/PodTemplate", "", &template(spec), &template(spec), &[]);
 }
 
@@ -51,6 +51,7 @@ fn template(spec: &str) -> String {
     } else {
         format!(r#""containers":[{{{CONTAINER}}}]"#)
     };
+
     let rest = spec.trim().trim_start_matches('{');
     let comma = if containers.is_empty() || rest.starts_with('}') { "" } else { "," };
     format!(r#"{{"template":{{"spec":{{{containers}{comma}{rest}}}}}"#)

@@ -1,6 +1,6 @@
 //! Tests of the validation of resource requests, limits and claims.
 
-use super::{CONTAINER, check, check_container, check_kept};
+use super::{CONTAINER, check, check_container, check_ratcheted};
 
 #[test]
 fn invalid_resource_names_and_quantities_are_rejected() {
@@ -37,6 +37,7 @@ fn huge_pages_need_whole_pages_and_cpu_or_memory() {
             "resources: Forbidden: HugePages require cpu or memory",
         ],
     );
+
     check(
         r#"{"overhead":{"hugepages-2Mi":"3Mi"}}"#,
         &[
@@ -44,22 +45,24 @@ fn huge_pages_need_whole_pages_and_cpu_or_memory() {
             "overhead: Forbidden: HugePages require cpu or memory",
         ],
     );
-    check_kept(&format!(
+
+    check_ratcheted(&format!(
         r#"{{"containers":[{{{CONTAINER},"resources":{{"limits":{{"cpu":"1","hugepages-2Mi":"3Mi"}}}}}}]}}"#
     ));
 }
 
 #[test]
 fn claims_must_exist_and_be_unique() {
-    let used = r#""resources":{"claims":[{"name":""},{"name":"x"},{"name":"a","request":"r"},{"name":"a","request":"r"},{"name":"a"},{"name":"a"}]}"#;
-    let unknown = |known: &str| {
+    let resources = r#""resources":{"claims":[{"name":""},{"name":"x"},{"name":"a","request":"r"},{"name":"a","request":"r"},{"name":"a"},{"name":"a"}]}"#;
+    let unknown = |suffix: &str| {
         format!(
-            r#"containers[0].resources.claims[1]: Not found: "x": must be one of the names in pod.spec.resourceClaims{known}"#
+            r#"containers[0].resources.claims[1]: Not found: "x": must be one of the names in pod.spec.resourceClaims{suffix}"#
         )
     };
+
     check(
         &format!(
-            r#"{{"resourceClaims":[{{"name":"b","resourceClaimName":"b"}},{{"name":"a","resourceClaimName":"b"}}],"containers":[{{{CONTAINER},{used}}}]}}"#
+            r#"{{"resourceClaims":[{{"name":"b","resourceClaimName":"b"}},{{"name":"a","resourceClaimName":"b"}}],"containers":[{{{CONTAINER},{resources}}}]}}"#
         ),
         &[
             "containers[0].resources.claims[0]: Required value",
@@ -69,6 +72,7 @@ fn claims_must_exist_and_be_unique() {
             r#"containers[0].resources.claims[5]: Duplicate value: "a""#,
         ],
     );
+
     check_container(
         r#""resources":{"claims":[{"name":"c"},{"name":"x"}]}"#,
         &[
@@ -91,10 +95,12 @@ fn pod_resources_cover_container_resources() {
             r#"resources.containers[0][cpu].limits: Invalid value: "2": must be less than or equal to pod limits of 1"#,
         ],
     );
+
     check(
         r#"{"os":{"name":"windows"},"resources":{"requests":{"cpu":"1"}}}"#,
         &["resources: Forbidden: may not be set for a windows pod"],
     );
+
     check(
         r#"{"resources":{"claims":[]}}"#,
         &["resources.claims: Forbidden: claims may not be set for Resources at pod-level"],

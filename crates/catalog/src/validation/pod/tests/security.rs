@@ -1,6 +1,6 @@
 //! Tests of the validation of security contexts and operating systems.
 
-use super::{CONTAINER, check, check_container, check_kept, check_on};
+use super::{CONTAINER, check, check_container, check_ratcheted, check_with};
 use pintle_schema::validation::ValidationContext;
 
 #[test]
@@ -21,7 +21,8 @@ fn invalid_users_and_groups_are_rejected() {
             r#"securityContext.seLinuxChangePolicy: Unsupported value: "MountOption": supported values: "Recursive""#,
         ],
     );
-    check_kept(r#"{"securityContext":{"seLinuxChangePolicy":"MountOption"}}"#);
+
+    check_ratcheted(r#"{"securityContext":{"seLinuxChangePolicy":"MountOption"}}"#);
 }
 
 #[test]
@@ -38,13 +39,15 @@ fn invalid_sysctls_are_rejected() {
             r#"securityContext.sysctls[3].name: Invalid value: "net.a": may not be specified when 'hostNetwork' is true"#,
         ],
     );
-    check_kept(r#"{"hostNetwork":true,"securityContext":{"sysctls":[{"name":"net.a","value":"1"}]}}"#);
+
+    check_ratcheted(r#"{"hostNetwork":true,"securityContext":{"sysctls":[{"name":"net.a","value":"1"}]}}"#);
 }
 
 #[test]
 fn privilege_escalation_must_match_capabilities() {
     let context = r#"{"Capabilities":{"Add":["CAP_SYS_ADMIN"],"Drop":null},"Privileged":true,"SELinuxOptions":null,"WindowsOptions":null,"RunAsUser":null,"RunAsGroup":null,"RunAsNonRoot":null,"ReadOnlyRootFilesystem":null,"AllowPrivilegeEscalation":false,"ProcMount":"Unmasked","SeccompProfile":null,"AppArmorProfile":null}"#;
     let members = r#""securityContext":{"privileged":true,"allowPrivilegeEscalation":false,"procMount":"Unmasked","capabilities":{"add":["CAP_SYS_ADMIN"]}}"#;
+
     check_container(
         members,
         &[
@@ -57,7 +60,8 @@ fn privilege_escalation_must_match_capabilities() {
             ),
         ],
     );
-    check_on(
+
+    check_with(
         ValidationContext::default(),
         &format!(r#"{{"containers":[{{{CONTAINER},"securityContext":{{"privileged":true}}}}]}}"#),
         &["containers[0].securityContext.privileged: Forbidden: disallowed by cluster policy"],
@@ -71,6 +75,7 @@ fn fields_of_other_operating_system_are_rejected() {
         r#"{"os":{"name":"plan9"}}"#,
         &[r#"os: Unsupported value: "plan9": supported values: "linux", "windows""#],
     );
+
     check(
         r#"{"os":{"name":"linux"},"securityContext":{"windowsOptions":{"runAsUserName":""}}}"#,
         &[
@@ -78,6 +83,7 @@ fn fields_of_other_operating_system_are_rejected() {
             "securityContext.windowsOptions: Forbidden: windows options cannot be set for a linux pod",
         ],
     );
+
     check(
         &format!(
             r#"{{"os":{{"name":"windows"}},"hostIPC":true,"securityContext":{{"runAsUser":0}},
@@ -89,6 +95,7 @@ fn fields_of_other_operating_system_are_rejected() {
             "containers[0].securityContext.capabilities: Forbidden: cannot be set for a windows pod",
         ],
     );
+
     // An empty list counts as set for supplementalGroups, but not for sysctls.
     check(
         r#"{"os":{"name":"windows"},"securityContext":{"supplementalGroups":[],"sysctls":[]}}"#,
@@ -98,9 +105,10 @@ fn fields_of_other_operating_system_are_rejected() {
 
 #[test]
 fn host_process_must_match_in_all_containers() {
-    let context =
-        |on_host: bool| format!(r#""securityContext":{{"windowsOptions":{{"hostProcess":{on_host}}}}}"#);
-    check_on(
+    let context = |host_process: bool| {
+        format!(r#""securityContext":{{"windowsOptions":{{"hostProcess":{host_process}}}}}"#)
+    };
+    check_with(
         ValidationContext::default(),
         &format!(
             r#"{{{},"containers":[{{{CONTAINER}}},{{"name":"d","image":"i",{}}}]}}"#,

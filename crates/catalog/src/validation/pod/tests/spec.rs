@@ -1,6 +1,6 @@
 //! Tests of the validation of other fields of the pod spec: network, names, claims, annotations.
 
-use super::{CONTAINER, check, check_kept};
+use super::{CONTAINER, check, check_ratcheted};
 use crate::validation::testing::check_create;
 
 const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character";
@@ -10,6 +10,7 @@ const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alpha
 fn invalid_names_and_enums_are_rejected() {
     check("{}", &[]);
     check(r#"{"containers":[]}"#, &["containers: Required value"]);
+
     check(
         r#"{"serviceAccountName":"A_","nodeName":"A_","hostname":"a.b","subdomain":"A_","priorityClassName":"A_","runtimeClassName":"",
             "activeDeadlineSeconds":0,"preemptionPolicy":"Odd","restartPolicy":"Odd","dnsPolicy":"Odd"}"#,
@@ -40,6 +41,7 @@ fn dns_config_is_validated() {
             "dnsConfig.nameservers: Required value: must provide at least one DNS nameserver when `dnsPolicy` is None",
         ],
     );
+
     check(
         r#"{"dnsConfig":{"nameservers":["1.1.1.1","a","::1","1.1.1.1"],"searches":["a.b.","_x.c",".","A"],"options":[{"value":"x"}]},
             "hostAliases":[{"ip":"a","hostnames":["b","B"]}]}"#,
@@ -52,6 +54,7 @@ fn dns_config_is_validated() {
             &format!(r#"hostAliases[0].hostnames[1]: Invalid value: "B": {SUBDOMAIN}"#),
         ],
     );
+
     let long = vec![r#""a""#; 33].join(",");
     check(
         &format!(r#"{{"dnsConfig":{{"searches":[{long}]}}}}"#),
@@ -69,6 +72,7 @@ fn host_aliases_and_hostnames_are_validated() {
             &format!(r#"hostnameOverride: Invalid value: "A": {SUBDOMAIN}"#),
         ],
     );
+
     let long = "a".repeat(65);
     check(
         &format!(r#"{{"hostnameOverride":"{long}"}}"#),
@@ -83,6 +87,7 @@ fn host_users_false_excludes_host_namespaces() {
             "volumes":[{{"name":"v","persistentVolumeClaim":{{"claimName":"a"}}}}],
             "containers":[{{{CONTAINER},"volumeDevices":[{{"name":"v","devicePath":"/dev/x"}}]}}]}}"#
     );
+
     check(
         &spec,
         &[
@@ -92,7 +97,8 @@ fn host_users_false_excludes_host_namespaces() {
             "containers[0].volumeDevices: Forbidden: when `hostUsers` is false",
         ],
     );
-    check_kept(&spec.replace(r#""hostPID":true,"hostIPC":true,"#, ""));
+
+    check_ratcheted(&spec.replace(r#""hostPID":true,"hostIPC":true,"#, ""));
 }
 
 #[test]
@@ -131,6 +137,7 @@ fn annotations_of_templates_are_validated() {
                 "securityContext":{{"seccompProfile":{{"type":"Localhost","localhostProfile":"a"}}}}}}]}}}}}}"#
         )
     };
+
     check_create(
         "v1/PodTemplate",
         &template(
@@ -153,6 +160,7 @@ fn annotations_of_templates_are_validated() {
             "template.spec.containers[0].securityContext.seccompProfile.localhostProfile: Forbidden: seccomp profile in annotation and field must match",
         ],
     );
+
     let tolerations =
         |text: &str| template(&format!(r#""scheduler.alpha.kubernetes.io/tolerations":"{text}""#), "");
     for (text, error) in [
@@ -163,8 +171,8 @@ fn annotations_of_templates_are_validated() {
             "json: cannot unmarshal number into Go struct field Toleration.Key of type string",
         ),
     ] {
-        let shown = r#"template.annotations: Invalid value: "scheduler.alpha.kubernetes.io/tolerations""#;
-        check_create("v1/PodTemplate", &tolerations(text), &[&format!("{shown}: {error}")]);
+        let prefix = r#"template.annotations: Invalid value: "scheduler.alpha.kubernetes.io/tolerations""#;
+        check_create("v1/PodTemplate", &tolerations(text), &[&format!("{prefix}: {error}")]);
     }
 }
 

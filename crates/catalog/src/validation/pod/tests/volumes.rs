@@ -1,6 +1,6 @@
 //! Tests of the validation of volumes.
 
-use super::{check, check_kept};
+use super::{check, check_ratcheted};
 
 /// [`check`] of one volume. Paths are relative to the volume.
 #[track_caller]
@@ -141,6 +141,7 @@ fn file_paths_and_modes_are_validated() {
             "secret.items[1].mode: Invalid value: -1: must be a number between 0 and 0777 (octal), both inclusive",
         ],
     );
+
     check_volume(
         r#""downwardAPI":{"items":[{"path":"a"},{"path":"b","resourceFieldRef":{"resource":"limits.cpu"}},
             {"path":"/c","fieldRef":{"fieldPath":"metadata.name"},"resourceFieldRef":{"resource":"limits.cpu"}}]}"#,
@@ -170,7 +171,8 @@ fn projected_paths_must_be_unique() {
             r#"projected.path: Invalid value: "../t": must not contain '..'"#,
         ],
     );
-    check_kept(
+
+    check_ratcheted(
         r#"{"volumes":[{"name":"v","projected":{"sources":[{"serviceAccountToken":{"path":"../t"}}]}}]}"#,
     );
 }
@@ -178,6 +180,7 @@ fn projected_paths_must_be_unique() {
 #[test]
 fn claim_templates_are_validated() {
     check_volume(r#""ephemeral":{}"#, &["ephemeral.volumeClaimTemplate: Required value"]);
+
     check_volume(
         r#""ephemeral":{"volumeClaimTemplate":{"metadata":{"name":"a","uid":"u","labels":{"a":"b"}},"spec":{
             "accessModes":["ReadWriteOncePod","ReadWriteOnce","Odd"],"volumeMode":"Odd","storageClassName":"A",
@@ -194,6 +197,7 @@ fn claim_templates_are_validated() {
             r#"ephemeral.volumeClaimTemplate.spec.dataSource: Invalid value: "Odd": must be 'PersistentVolumeClaim' when referencing the default apiGroup"#,
         ],
     );
+
     check_volume(
         r#""ephemeral":{"volumeClaimTemplate":{"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1"}},
             "dataSource":{"kind":"PersistentVolumeClaim","name":"a"},"dataSourceRef":{"kind":"PersistentVolumeClaim","name":"b"}}}}"#,

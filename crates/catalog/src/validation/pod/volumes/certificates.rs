@@ -10,14 +10,15 @@ use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
 const KEY_TYPES: [&str; 6] = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
 
 /// One bundle by its name, or those of a signer.
-pub(super) fn trust_bundle(source: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_cluster_trust_bundle(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let name = source.get("name");
     let signer = source.get("signerName");
     let selector = source.get("labelSelector");
+
     match (name.is_set(), signer.is_set()) {
         (true, true) => errors.push(source.invalid("only one of name and signerName may be used")),
         (true, false) => {
-            bundle_name(&name, errors);
+            validate_bundle_name(&name, errors);
             if selector.is_set() {
                 errors.push(selector.invalid("labelSelector must be unset if name is specified"));
             }
@@ -34,11 +35,11 @@ pub(super) fn trust_bundle(source: &FieldValue<'_>, errors: &mut ErrorList) {
 
     let path = source.get("path");
     required(&path, errors);
-    paths::of_file(&path, errors);
+    paths::validate_local_non_reserved_path(&path, errors);
 }
 
 /// What precedes the last colon is the signer.
-fn bundle_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_bundle_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
     if name.is_empty() {
         errors.push(name.required("must be a valid object name"));
     }
@@ -50,7 +51,7 @@ fn bundle_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Signer, key and lifetime of a certificate that the kubelet requests for the pod.
-pub(super) fn pod_certificate(source: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_certificate(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let signer = source.get("signerName");
     signer_name(&signer, errors);
     user_annotations(&source.get("userAnnotations"), errors);

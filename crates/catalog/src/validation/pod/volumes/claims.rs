@@ -7,22 +7,23 @@ use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
 
 /// Names of the ephemeral volumes of a pod. A claim with the pod's name as its prefix is created for each.
-type Made<'a> = Option<Lookup<&'a str>>;
+type EphemeralNames<'a> = Option<Lookup<&'a str>>;
 
 /// `csi`.
 ///
 /// Upstream: core.validateCSIVolumeSource
-pub(super) fn csi(source: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_csi_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
     csi_driver(&source.get("driver"), errors);
     if !source.get("nodePublishSecretRef").is_set() {
         return;
     }
-    let secret = source.get("nodePublishSecretRef.name");
+
+    let secret_name = source.get("nodePublishSecretRef.name");
     let error_path = source.error_path("name");
-    if secret.text().is_empty() {
-        errors.push(secret.required(""));
+    if secret_name.text().is_empty() {
+        errors.push(secret_name.required(""));
     } else {
-        matches_rule(&secret.reported_at(&error_path), names::dns1123_subdomain, errors);
+        matches_rule(&secret_name.reported_at(&error_path), names::dns1123_subdomain, errors);
     }
 }
 
@@ -35,9 +36,11 @@ pub(in crate::validation) fn csi_driver(driver: &FieldValue<'_>, errors: &mut Er
         errors.push(driver.required(""));
         return;
     }
+
     if name.len() > names::LABEL_MAX {
         errors.push(driver.too_long(names::LABEL_MAX));
     }
+    // Upper case is allowed. Only a name that fails as it is needs a lower-case copy.
     if !names::dns1123_subdomain(name).is_empty() {
         errors.extend(driver.each_invalid(names::dns1123_subdomain(&name.to_lowercase())));
     }
@@ -46,7 +49,12 @@ pub(in crate::validation) fn csi_driver(driver: &FieldValue<'_>, errors: &mut Er
 /// `ephemeral`: a claim that is created for the pod, and named after the pod and the volume.
 ///
 /// Upstream: core.validateEphemeralVolumeSource, core.ValidatePersistentVolumeClaimTemplate
-pub(super) fn ephemeral(source: &FieldValue<'_>, volume: &FieldValue<'_>, pod: &str, errors: &mut ErrorList) {
+pub(super) fn validate_ephemeral_volume_source(
+    source: &FieldValue<'_>,
+    volume: &FieldValue<'_>,
+    pod_name: &str,
+    errors: &mut ErrorList,
+) {
     let template = source.get("volumeClaimTemplate");
     if !template.is_set() {
         errors.push(template.required(""));
@@ -54,11 +62,12 @@ pub(super) fn ephemeral(source: &FieldValue<'_>, volume: &FieldValue<'_>, pod: &
         template_metadata(&template.get("metadata"), errors);
         claim_spec(&template.get("spec"), None, errors);
     }
+
     let name = volume.get("name");
-    if !pod.is_empty() && !name.text().is_empty() {
-        let claim = format!("{pod}-{}", name.text());
-        let messages = names::dns1123_subdomain(&claim).into_iter();
-        errors.extend(messages.map(|message| name.invalid(format!("PVC name {claim:?}: {message}"))));
+    if !pod_name.is_empty() && !name.text().is_empty() {
+        let claim_name = format!("{pod_name}-{}", name.text());
+        let messages = names::dns1123_subdomain(&claim_name).into_iter();
+        errors.extend(messages.map(|message| name.invalid(format!("PVC name {claim_name:?}: {message}"))));
     }
 }
 
@@ -68,14 +77,16 @@ pub(super) fn ephemeral(source: &FieldValue<'_>, volume: &FieldValue<'_>, pod: &
 pub(in crate::validation) fn template_metadata(metadata: &FieldValue<'_>, errors: &mut ErrorList) {
     annotations(&metadata.get("annotations"), errors);
     labels(&metadata.get("labels"), errors);
-    let others = metadata.value().as_map().into_iter().flat_map(|map| map.iter());
-    let others = others.map(|(name, value)| (name.as_str(), value));
+
+    let fields = metadata.value().as_map().into_iter().flat_map(|map| map.iter());
+    let fields = fields.map(|(name, value)| (name.as_str(), value));
     // `deletionTimestamp` and `deletionGracePeriodSeconds` are pointers, which may be set to zero. An empty list
     // is not nil either.
     let is_set = |name: &str, value: &Value| {
         !value.is_empty() || name.starts_with("deletion") || value.as_list().is_some()
     };
-    for (name, _) in others.filter(|(name, value)| is_set(name, value)) {
+
+    for (name, _) in fields.filter(|(name, value)| is_set(name, value)) {
         match name {
             "annotations" | "labels" => {}
             // kube-apiserver lowers the first letter of the Go name.
@@ -85,24 +96,28 @@ pub(in crate::validation) fn template_metadata(metadata: &FieldValue<'_>, errors
     }
 }
 
-/// Rejects a claim that is created for an ephemeral volume of the same pod. `made` is filled on first use.
+/// Rejects a claim that is created for an ephemeral volume of the same pod. `ephemeral_names` is filled on first use.
 ///
 /// Upstream: core.validatePersistentClaimVolumeSource
-pub(super) fn not_made_by_pod<'a>(
+pub(super) fn forbid_ephemeral_claim<'a>(
     volume: &FieldValue<'_>,
-    all: &'a [Value],
-    pod: &str,
-    made: &mut Made<'a>,
+    volumes: &'a [Value],
+    pod_name: &str,
+    ephemeral_names: &mut EphemeralNames<'a>,
     errors: &mut ErrorList,
 ) {
-    let claim = volume.get("persistentVolumeClaim.claimName");
-    let of_pod = claim.text().strip_prefix(pod).and_then(|rest| rest.strip_prefix('-'));
-    let Some(name) = of_pod.filter(|_| !pod.is_empty()) else { return };
-    let made = made.get_or_insert_with(|| {
-        let ephemeral = all.iter().filter(|volume| !volume["ephemeral"].is_null());
+    if pod_name.is_empty() {
+        return;
+    }
+    let claim_name = volume.get("persistentVolumeClaim.claimName");
+    let suffix = claim_name.text().strip_prefix(pod_name).and_then(|rest| rest.strip_prefix('-'));
+    let Some(volume_name) = suffix else { return };
+
+    let ephemeral_names = ephemeral_names.get_or_insert_with(|| {
+        let ephemeral = volumes.iter().filter(|volume| !volume["ephemeral"].is_null());
         Lookup::of(ephemeral.map(|volume| volume.text_at(&["name"])))
     });
-    if made.has(name) {
-        errors.push(claim.invalid("must not reference a PVC that gets created for an ephemeral volume"));
+    if ephemeral_names.has(volume_name) {
+        errors.push(claim_name.invalid("must not reference a PVC that gets created for an ephemeral volume"));
     }
 }

@@ -1,6 +1,6 @@
 //! Volumes of pods.
 //!
-//! Volume types that persistent volumes have too are in [`shared_source`].
+//! Volume types that persistent volumes have too are in [`validate_shared_source`].
 
 mod certificates;
 mod claims;
@@ -12,13 +12,13 @@ mod projected;
 mod shared;
 
 pub(in crate::validation) use claims::{csi_driver, template_metadata};
-pub(in crate::validation) use initiators::is_initiator;
-pub(in crate::validation) use paths::without_backsteps;
-pub(super) use paths::{descending, has_backsteps};
-pub(in crate::validation) use shared::shared_source;
+pub(in crate::validation) use initiators::is_iscsi_name;
+pub(in crate::validation) use paths::validate_path_no_backsteps;
+pub(super) use paths::{has_backsteps, validate_local_descending_path};
+pub(in crate::validation) use shared::validate_shared_source;
 
 use super::PodOptions;
-use super::steps::{pull_policy, required, required_name};
+use super::steps::{required, required_name, validate_pull_policy};
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -60,53 +60,62 @@ const SOURCES: [&str; 30] = [
     "image",
 ];
 
-/// Returns the valid volumes: only these can be mounted. `pod` is the name of the pod, or "" if it has none yet.
+/// Returns the valid volumes: only these can be mounted. `pod_name` is "" if the pod has no name yet.
 ///
 /// Upstream: core.ValidateVolumes
-pub(super) fn volumes<'a>(
+pub(super) fn validate_volumes<'a>(
     volumes: &FieldValue<'a>,
-    pod: &str,
+    pod_name: &str,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) -> Volumes<'a> {
-    let mut good = Volumes::new();
-    let mut made = None;
+    let mut valid_volumes = Volumes::new();
+    let mut ephemeral_names = None;
+
     for (volume, value) in volumes.items().zip(volumes.list()) {
-        let before = errors.len();
-        source(&volume, pod, options, errors);
+        let error_count = errors.len();
+        validate_volume_source(&volume, pod_name, options, errors);
+
         let name = volume.get("name");
         required_name(&name, names::dns1123_label, errors);
-        if good.has(name.text()) {
+        if valid_volumes.has(name.text()) {
             errors.push(name.duplicate());
         }
-        if errors.len() == before {
-            good.insert(value.text_at(&["name"]), value);
+
+        if errors.len() == error_count {
+            valid_volumes.insert(value.text_at(&["name"]), value);
         }
-        claims::not_made_by_pod(&volume, volumes.list(), pod, &mut made, errors);
+        claims::forbid_ephemeral_claim(&volume, volumes.list(), pod_name, &mut ephemeral_names, errors);
     }
-    good
+    valid_volumes
 }
 
 /// Exactly one volume type; the first counts.
 ///
 /// Upstream: core.validateVolumeSource
-fn source(volume: &FieldValue<'_>, pod: &str, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_volume_source(
+    volume: &FieldValue<'_>,
+    pod_name: &str,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let value = volume.value();
-    let mut given = 0;
+    let mut source_count = 0;
     for name in SOURCES.into_iter().filter(|name| value.get(name).is_some_and(|source| !source.is_null())) {
-        if given == 0 {
-            one_source(name, volume, pod, options, errors);
+        if source_count == 0 {
+            validate_source_fields(name, volume, pod_name, options, errors);
         } else {
             errors.push(
                 volume.error_path(reported_name(name)).forbidden("may not specify more than 1 volume type"),
             );
         }
         if name == "iscsi" {
-            initiators::fits_beside_portal(volume, errors);
+            initiators::validate_interface_name_length(volume, errors);
         }
-        given += 1;
+        source_count += 1;
     }
-    if given == 0 {
+
+    if source_count == 0 {
         errors.push(volume.required("must specify a volume type"));
     }
 }
@@ -121,34 +130,34 @@ fn reported_name(source: &str) -> &str {
 }
 
 /// Upstream: core.validateGitRepoVolumeSource
-fn one_source(
+fn validate_source_fields(
     name: &str,
     volume: &FieldValue<'_>,
-    pod: &str,
+    pod_name: &str,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
     let source = &volume.get(name);
     match name {
-        "emptyDir" => empty_dir(source, errors),
+        "emptyDir" => validate_empty_dir(source, errors),
         "gitRepo" => {
             required(&source.get("repository"), errors);
-            descending(&source.get("directory"), errors);
+            validate_local_descending_path(&source.get("directory"), errors);
         }
-        "secret" => files::secret(source, errors),
-        "configMap" => files::config_map(source, errors),
-        "downwardAPI" => files::downward(source, errors),
-        "projected" => projected::projected(source, options, errors),
-        "iscsi" => initiators::iscsi(source, errors),
+        "secret" => files::validate_secret_volume_source(source, errors),
+        "configMap" => files::validate_config_map_volume_source(source, errors),
+        "downwardAPI" => files::validate_downward_api_volume_source(source, errors),
+        "projected" => projected::validate_projected_volume_source(source, options, errors),
+        "iscsi" => initiators::validate_iscsi_volume_source(source, errors),
         "persistentVolumeClaim" => required(&source.get("claimName"), errors),
-        "csi" => claims::csi(source, errors),
-        "ephemeral" => claims::ephemeral(source, volume, pod, errors),
-        "image" => image(source, options, errors),
-        _ => shared_source(volume, name, errors),
+        "csi" => claims::validate_csi_volume_source(source, errors),
+        "ephemeral" => claims::validate_ephemeral_volume_source(source, volume, pod_name, errors),
+        "image" => validate_image_volume_source(source, options, errors),
+        _ => validate_shared_source(volume, name, errors),
     }
 }
 
-fn empty_dir(source: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_empty_dir(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let limit = source.get("sizeLimit");
     if limit.is_set() && quantity(&limit).sign() < 0 {
         errors.push(limit.forbidden("SizeLimit field must be a valid resource quantity"));
@@ -156,11 +165,11 @@ fn empty_dir(source: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: core.validateImageVolumeSource
-fn image(source: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_image_volume_source(source: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let reference = source.get("reference");
     // In a template it may be empty, for controllers to set it.
     if options.is_pod && reference.text().is_empty() {
         errors.push(reference.required(""));
     }
-    pull_policy(&source.get("pullPolicy"), errors);
+    validate_pull_policy(&source.get("pullPolicy"), errors);
 }

@@ -1,7 +1,7 @@
 //! Warnings of pod specs: deprecated or ineffective fields.
 //!
-//! Clients get the texts of kube-apiserver. Pairs of ports and paths are compared for the first [`COMPARED`] of them
-//! only.
+//! Clients get the texts of kube-apiserver. Pairs of ports and paths are compared for the first [`COMPARED_MAX`] of
+//! them only.
 
 mod containers;
 mod paths;
@@ -11,7 +11,7 @@ mod scheduling;
 mod tests;
 mod volumes;
 
-use super::scheduling::{PODS, PREFERRED, REQUIRED};
+use super::scheduling::{POD_AFFINITIES, PREFERRED, REQUIRED};
 use crate::validation::addresses::ip_warning;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Object, names};
@@ -19,10 +19,10 @@ use pintle_schema::Lookup;
 use pintle_schema::validation::{FieldValue, quantity};
 
 /// Ports or paths that are compared with each other.
-const COMPARED: usize = 250;
+const COMPARED_MAX: usize = 250;
 
 /// Annotations without effect, and their replacements.
-const OUTDATED: [(&str, &str); 3] = [
+const DEPRECATED_ANNOTATIONS: [(&str, &str); 3] = [
     (
         "scheduler.alpha.kubernetes.io/critical-pod",
         "non-functional in v1.16+; use the \"priorityClassName\" field instead",
@@ -44,59 +44,70 @@ pub(in crate::validation) fn pod_warnings(pod: &FieldValue<'_>) -> Vec<String> {
             messages.join(" ")
         ));
     }
-    all(pod, false, &mut warnings);
+
+    warnings_for_pod_spec_and_meta(pod, false, &mut warnings);
     warnings
 }
 
 /// Warnings of a pod template.
 pub(in crate::validation) fn warnings(template: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
-    all(template, true, &mut warnings);
+    warnings_for_pod_spec_and_meta(template, true, &mut warnings);
     warnings
 }
 
 /// Warnings of the metadata and spec of a pod or template.
-fn all(holder: &FieldValue<'_>, is_template: bool, warnings: &mut Vec<String>) {
-    let metadata = holder.get("metadata");
-    let spec = holder.get("spec");
+fn warnings_for_pod_spec_and_meta(pod: &FieldValue<'_>, is_template: bool, warnings: &mut Vec<String>) {
+    let metadata = pod.get("metadata");
+    let spec = pod.get("spec");
     let annotations = metadata.get("annotations");
-    scheduling::labels(&spec, warnings);
-    for (key, instead) in OUTDATED {
-        let outdated = annotations.key(key);
-        if outdated.is_set() {
-            warnings.push(format!("{}: {instead}", outdated.path()));
+
+    scheduling::node_label_warnings(&spec, warnings);
+    for (key, message) in DEPRECATED_ANNOTATIONS {
+        let annotation = annotations.key(key);
+        if annotation.is_set() {
+            warnings.push(format!("{}: {message}", annotation.path()));
         }
     }
-    volumes::volumes(&spec.get("volumes"), warnings);
-    paths::overlaps(&spec.get("volumes"), warnings);
-    duplicates(&spec.get("hostAliases"), "ip", warnings);
+
+    volumes::volume_warnings(&spec.get("volumes"), warnings);
+    paths::warnings_for_overlapping_virtual_paths(&spec.get("volumes"), warnings);
+
+    warn_duplicates(&spec.get("hostAliases"), "ip", warnings);
     let secrets = spec.get("imagePullSecrets");
-    duplicates(&secrets, "name", warnings);
-    for name in secrets.items().filter(|secret| secret.value().text_at(&["name"]).is_empty()) {
-        warnings.push(format!("{}: invalid empty name \"\"", name.get("name").path()));
+    warn_duplicates(&secrets, "name", warnings);
+    for secret in secrets.items().filter(|secret| secret.value().text_at(&["name"]).is_empty()) {
+        warnings.push(format!("{}: invalid empty name \"\"", secret.get("name").path()));
     }
-    fractions(&spec.get("overhead"), warnings);
-    containers::containers(&spec, &annotations, is_template, warnings);
-    ports::ports(&spec, warnings);
-    let period = spec.get("terminationGracePeriodSeconds");
-    if period.int() < 0 {
+
+    for name in ["memory", "ephemeral-storage"] {
+        warn_fractional_bytes(&spec.get("overhead").key(name), warnings);
+    }
+    containers::container_warnings(&spec, &annotations, is_template, warnings);
+    ports::port_warnings(&spec, warnings);
+
+    let grace_period = spec.get("terminationGracePeriodSeconds");
+    if grace_period.int() < 0 {
         warnings.push(format!(
             "{}: must be >= 0; negative values are invalid and will be treated as 1",
-            period.path()
+            grace_period.path()
         ));
     }
-    scheduling::selectors(&spec, warnings);
-    let servers = spec.get("dnsConfig.nameservers");
-    warnings.extend(servers.items().filter_map(|server| ip_warning(&server)));
+
+    scheduling::pod_affinity_warnings(&spec, warnings);
+
+    let nameservers = spec.get("dnsConfig.nameservers");
+    warnings.extend(nameservers.items().filter_map(|nameserver| ip_warning(&nameserver)));
     let aliases = spec.get("hostAliases");
     warnings.extend(aliases.items().filter_map(|alias| ip_warning(&alias.get("ip"))));
 }
 
 /// Items with the same value of `member`.
-fn duplicates(list: &FieldValue<'_>, member: &str, warnings: &mut Vec<String>) {
+fn warn_duplicates(list: &FieldValue<'_>, member: &str, warnings: &mut Vec<String>) {
     if list.len() < 2 {
         return;
     }
+
     let mut seen = Lookup::new();
     for (item, value) in list.items().zip(list.list()) {
         let text = value.text_at(&[member]);
@@ -106,12 +117,8 @@ fn duplicates(list: &FieldValue<'_>, member: &str, warnings: &mut Vec<String>) {
     }
 }
 
-/// Amounts with a fraction of a byte.
-fn fractions(amounts: &FieldValue<'_>, warnings: &mut Vec<String>) {
-    ["memory", "ephemeral-storage"].iter().for_each(|name| fraction(&amounts.key(name), warnings));
-}
-
-fn fraction(amount: &FieldValue<'_>, warnings: &mut Vec<String>) {
+/// Amount with a fraction of a byte.
+fn warn_fractional_bytes(amount: &FieldValue<'_>, warnings: &mut Vec<String>) {
     if amount.is_set() && quantity(amount).has_fraction() {
         warnings.push(format!(
             "{}: fractional byte value {} is invalid, must be an integer",

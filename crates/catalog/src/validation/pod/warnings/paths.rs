@@ -1,6 +1,6 @@
 //! Warnings of volumes whose files have overlapping paths.
 
-use super::COMPARED;
+use super::COMPARED_MAX;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 use pintle_schema::validation::FieldValue;
@@ -42,76 +42,82 @@ struct File<'a> {
 impl fmt::Display for File<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&go_quote(self.path))?;
-        self.source.map_or(Ok(()), |source| write!(f, " ({source})"))
+        if let Some(source) = self.source {
+            write!(f, " ({source})")?;
+        }
+        Ok(())
     }
 }
 
 /// Warnings of overlapping paths.
-pub(super) fn overlaps(volumes: &FieldValue<'_>, warnings: &mut Vec<String>) {
+pub(super) fn warnings_for_overlapping_virtual_paths(volumes: &FieldValue<'_>, warnings: &mut Vec<String>) {
     for volume in volumes.list() {
-        for source in sources(volume, "secretName") {
+        for source in sources_with_items(volume, "secretName") {
             let mut files = Vec::new();
             for item in source.items {
                 let file = File { path: item.text_at(&["path"]), source: None };
-                add(file, &mut files, volume, &source, warnings);
+                check_for_overlap(file, &mut files, volume, &source, warnings);
             }
         }
+
         if let Some(sources) = volume.at(&["projected", "sources"]).and_then(Value::as_list) {
-            projected(volume, sources, warnings);
+            warn_projected_overlaps(volume, sources, warnings);
         }
     }
 }
 
-/// Sources in `holder` that have `items`.
-fn sources<'a>(holder: &'a Value, secret_name: &'static str) -> impl Iterator<Item = Source<'a>> {
+/// Sources with `items` in a volume, or in a projection. `secret_name` is the field that names a secret there.
+fn sources_with_items<'a>(parent: &'a Value, secret_name: &'static str) -> impl Iterator<Item = Source<'a>> {
     let kinds = [
         ("configMap", "ConfigMap", Some("name")),
         ("secret", "Secret", Some(secret_name)),
         ("downwardAPI", "DownwardAPI", None),
     ];
-    kinds.into_iter().filter_map(move |(member, kind, named_by)| {
-        let source = holder.get(member)?;
+
+    kinds.into_iter().filter_map(move |(member, kind, name_field)| {
+        let source = parent.get(member)?;
         let items = source.get("items")?.as_list()?;
-        Some(Source { kind, name: named_by.map(|member| source.text_at(&[member])), items })
+        Some(Source { kind, name: name_field.map(|member| source.text_at(&[member])), items })
     })
 }
 
-fn projected(volume: &Value, parts: &[Value], warnings: &mut Vec<String>) {
-    let all = Source { kind: "Projected", name: None, items: &[] };
+fn warn_projected_overlaps(volume: &Value, projections: &[Value], warnings: &mut Vec<String>) {
+    let source = Source { kind: "Projected", name: None, items: &[] };
     let mut files = Vec::new();
-    for part in parts {
-        if part.is_empty() {
+    for projection in projections {
+        if projection.is_empty() {
             let name = go_quote(volume.text_at(&["name"]));
             warnings.push(format!("volume {name} (Projected) has no sources provided"));
             continue;
         }
-        for file in projected_files(part) {
-            add(file, &mut files, volume, &all, warnings);
+
+        for file in projected_files(projection) {
+            check_for_overlap(file, &mut files, volume, &source, warnings);
         }
     }
 }
 
 /// Files of one source of a projected volume.
-fn projected_files(part: &Value) -> Vec<File<'_>> {
-    if let Some(source) = sources(part, "name").next() {
+fn projected_files(projection: &Value) -> Vec<File<'_>> {
+    if let Some(source) = sources_with_items(projection, "name").next() {
         let paths = source.items.iter().map(|item| item.text_at(&["path"]));
         return paths.map(|path| File { path, source: Some(source) }).collect();
     }
 
     let mut files = Vec::new();
     for (member, path, kind) in SINGLE_FILES {
-        let Some(holder) = part.get(member) else { continue };
+        let Some(source) = projection.get(member) else { continue };
         let name = match member {
-            "clusterTrustBundle" => holder["name"].as_str().or(holder["signerName"].as_str()),
+            "clusterTrustBundle" => source["name"].as_str().or(source["signerName"].as_str()),
             _ => None,
         };
-        files.push(File { path: holder.text_at(&[path]), source: Some(Source { kind, name, items: &[] }) });
+        files.push(File { path: source.text_at(&[path]), source: Some(Source { kind, name, items: &[] }) });
     }
     files
 }
 
 /// Adds a file, and warns about each that overlaps it.
-fn add<'a>(
+fn check_for_overlap<'a>(
     mut file: File<'a>,
     files: &mut Vec<File<'a>>,
     volume: &Value,
@@ -119,9 +125,10 @@ fn add<'a>(
     warnings: &mut Vec<String>,
 ) {
     file.path = file.path.trim_end_matches('/');
-    if file.path.is_empty() || files.len() >= COMPARED {
+    if file.path.is_empty() || files.len() >= COMPARED_MAX {
         return;
     }
+
     for other in files.iter().filter(|other| is_in(other.path, file.path) || is_in(file.path, other.path)) {
         let name = go_quote(volume.text_at(&["name"]));
         warnings.push(format!("volume {name} ({source}): overlapping paths: {file} with {other}"));
@@ -147,7 +154,7 @@ mod tests {
         let volume = Value::from([("name", "v".into())]);
 
         let mut warnings = Vec::new();
-        projected(&volume, parse(sources).unwrap().items_at(&[]), &mut warnings);
+        warn_projected_overlaps(&volume, parse(sources).unwrap().items_at(&[]), &mut warnings);
         assert_eq!(
             warnings,
             [

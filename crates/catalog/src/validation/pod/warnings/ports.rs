@@ -1,6 +1,6 @@
 //! Warnings of duplicate and ambiguous container ports.
 
-use super::COMPARED;
+use super::COMPARED_MAX;
 use crate::validation::pod::steps::CONTAINERS;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
@@ -10,12 +10,12 @@ use pintle_schema::validation::FieldValue;
 #[derive(Clone, Copy)]
 struct Port<'a> {
     value: &'a Value,
-    at: (&'static str, usize, usize),
+    position: (&'static str, usize, usize),
 }
 
 impl Port<'_> {
     fn path(&self, spec: &FieldValue<'_>) -> String {
-        let (list, container, port) = self.at;
+        let (list, container, port) = self.position;
         spec.get(list).item(container).get("ports").item(port).path()
     }
 
@@ -29,21 +29,28 @@ impl Port<'_> {
 }
 
 /// Warnings of the ports of all containers.
-pub(super) fn ports(spec: &FieldValue<'_>, warnings: &mut Vec<String>) {
-    let ports = all(spec);
+pub(super) fn port_warnings(spec: &FieldValue<'_>, warnings: &mut Vec<String>) {
+    let ports = collect_ports(spec);
     for (index, port) in ports.iter().enumerate() {
         if !port.text("hostIP").is_empty() && port.number("hostPort") == 0 {
-            warnings.push(format!("{}: hostIP set without hostPort: {}", port.path(spec), in_go(port)));
+            warnings.push(format!("{}: hostIP set without hostPort: {}", port.path(spec), go_struct(port)));
         }
+
         for other in &ports[..index] {
             let is_same = |member| port.value[member] == other.value[member];
-            if is_same("containerPort") && is_same("protocol") {
-                warnings.extend(clash(port, other).map(|what| {
-                    format!("{}: {what} port definition with {}", port.path(spec), other.path(spec))
-                }));
+            if is_same("containerPort")
+                && is_same("protocol")
+                && let Some(kind) = conflict(port, other)
+            {
+                warnings.push(format!(
+                    "{}: {kind} port definition with {}",
+                    port.path(spec),
+                    other.path(spec)
+                ));
             }
         }
     }
+
     for (index, port) in ports.iter().enumerate() {
         let name = port.text("name");
         let first = ports[..index].iter().find(|other| !name.is_empty() && other.text("name") == name);
@@ -57,35 +64,39 @@ pub(super) fn ports(spec: &FieldValue<'_>, warnings: &mut Vec<String>) {
     }
 }
 
-fn all<'a>(spec: &FieldValue<'a>) -> Vec<Port<'a>> {
-    let list = |value: &'a Value, member: &str| -> &'a [Value] {
-        value.get(member).and_then(Value::as_list).map_or(&[], |list| list)
-    };
-    let containers = CONTAINERS.into_iter().flat_map(|name| {
-        list(spec.value(), name).iter().enumerate().map(move |(container, value)| (name, container, value))
-    });
-    let ports = containers.flat_map(|(name, container, value)| {
-        let ports = list(value, "ports").iter().enumerate();
-        ports.map(move |(port, value)| Port { value, at: (name, container, port) })
-    });
-    ports.take(COMPARED).collect()
+fn collect_ports<'a>(spec: &FieldValue<'a>) -> Vec<Port<'a>> {
+    let mut ports = Vec::new();
+    for list in CONTAINERS {
+        for (container_index, container) in spec.value().items_at(&[list]).iter().enumerate() {
+            for (port_index, value) in container.items_at(&["ports"]).iter().enumerate() {
+                if ports.len() == COMPARED_MAX {
+                    return ports;
+                }
+                ports.push(Port { value, position: (list, container_index, port_index) });
+            }
+        }
+    }
+    ports
 }
 
 /// Conflict between two definitions of the same port.
-fn clash(port: &Port<'_>, other: &Port<'_>) -> Option<&'static str> {
+fn conflict(port: &Port<'_>, other: &Port<'_>) -> Option<&'static str> {
     let ports = [port, other].map(|port| port.number("hostPort"));
     let ips = [port, other].map(|port| port.text("hostIP"));
+
     if ports[0] == ports[1] && ips[0] == ips[1] {
         Some("duplicate")
     } else if ports.contains(&0) {
         Some("overlapping")
+    } else if ports[0] == ports[1] && ips.contains(&"") {
+        Some("dangerously ambiguous")
     } else {
-        (ports[0] == ports[1] && ips.contains(&"")).then_some("dangerously ambiguous")
+        None
     }
 }
 
 /// The port as Go prints its struct.
-fn in_go(port: &Port<'_>) -> String {
+fn go_struct(port: &Port<'_>) -> String {
     format!(
         "{{Name:{} HostPort:{} ContainerPort:{} Protocol:{} HostIP:{}}}",
         port.text("name"),

@@ -101,6 +101,7 @@ fn negative_grace_period_of_template_causes_warning() {
         r#"{{"spec":{{"selector":{{"matchLabels":{{"a":"b"}}}},"template":{{"metadata":{{"labels":{{"a":"b"}}}},
             "spec":{{"terminationGracePeriodSeconds":-1,"containers":[{PLAIN}]}}}}}}}}"#
     );
+
     let wanted = "spec.template.spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1";
     assert_eq!(create_warnings("apps/v1/Deployment", &deployment), [wanted]);
 }

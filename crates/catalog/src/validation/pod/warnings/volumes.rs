@@ -16,18 +16,19 @@ const DEPRECATED: [(&str, &str); 9] = [
 ];
 
 /// `volumes`
-pub(super) fn volumes(volumes: &FieldValue<'_>, warnings: &mut Vec<String>) {
+pub(super) fn volume_warnings(volumes: &FieldValue<'_>, warnings: &mut Vec<String>) {
     for volume in volumes.items() {
-        for (source, what) in DEPRECATED {
+        for (source, message) in DEPRECATED {
             if volume.get(source).is_set() {
                 // kube-apiserver spells this one differently.
                 let name = if source == "storageos" { "storageOS" } else { source };
-                warnings.push(format!("{}: {what}", volume.error_path(name).path()));
+                warnings.push(format!("{}: {message}", volume.error_path(name).path()));
             }
         }
-        let claim = volume.get("ephemeral.volumeClaimTemplate.spec");
-        if claim.is_set() {
-            warnings.extend(claim_warnings(&claim));
+
+        let claim_spec = volume.get("ephemeral.volumeClaimTemplate.spec");
+        if claim_spec.is_set() {
+            warnings.extend(claim_warnings(&claim_spec));
         }
     }
 }

@@ -10,34 +10,36 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// `podIPs`
 ///
 /// Upstream: core.validatePodIPs
-pub(super) fn of_pod(
+pub(super) fn validate_pod_ips(
     status: &FieldValue<'_>,
     old: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    each(&status.get("podIPs"), &old.get("podIPs"), gates, errors);
+    validate_ips(&status.get("podIPs"), &old.get("podIPs"), gates, errors);
 }
 
 /// The first address equals `hostIP`.
 ///
 /// Upstream: core.validateHostIPs
-pub(super) fn of_host(
+pub(super) fn validate_host_ips(
     status: &FieldValue<'_>,
     old: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    let all = status.get("hostIPs");
-    if all.is_empty() {
+    let host_ips = status.get("hostIPs");
+    if host_ips.is_empty() {
         return;
     }
-    let first = all.item(0);
+
+    let first = host_ips.item(0);
     let address = first.get("ip");
     if address.text() != status.get("hostIP").text() {
         errors.push(address.invalid("must be equal to `hostIP`"));
     }
-    each(&all, &old.get("hostIPs"), gates, errors);
+
+    validate_ips(&host_ips, &old.get("hostIPs"), gates, errors);
 }
 
 /// Warnings about addresses that are not canonical.
@@ -49,25 +51,28 @@ pub(super) fn warnings(status: &FieldValue<'_>) -> Vec<String> {
     warnings
 }
 
-fn each(all: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    let kept = Lookup::of(old.list().iter().map(|item| item.text_at(&["ip"])));
-    for item in all.items() {
+fn validate_ips(ips: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    let valid_old_ips = Lookup::of(old.list().iter().map(|item| item.text_at(&["ip"])));
+    for item in ips.items() {
         // kube-apiserver reports the item, not its `ip`.
-        legacy_ip(&item.with_value(&item.value()["ip"]), &kept, gates, errors);
+        legacy_ip(&item.with_value(&item.value()["ip"]), &valid_old_ips, gates, errors);
     }
-    if all.len() > 1 {
-        families(all, errors);
+
+    if ips.len() > 1 {
+        validate_dual_stack(ips, errors);
     }
 }
 
-fn families(all: &FieldValue<'_>, errors: &mut ErrorList) {
-    let texts = || all.list().iter().map(|item| item.text_at(&["ip"]));
-    if let Some((index, bad)) = texts().enumerate().find(|(_, text)| parse_ip(text).is_none()) {
-        let detail = format!("failed to check for dual stack with error:invalid IP[{index}]: {bad}");
-        errors.push(FieldError::new(FieldErrorKind::Internal, all.path(), detail));
+fn validate_dual_stack(ips: &FieldValue<'_>, errors: &mut ErrorList) {
+    let texts = || ips.list().iter().map(|item| item.text_at(&["ip"]));
+    if let Some((index, invalid)) = texts().enumerate().find(|(_, text)| parse_ip(text).is_none()) {
+        let detail = format!("failed to check for dual stack with error:invalid IP[{index}]: {invalid}");
+        errors.push(FieldError::new(FieldErrorKind::Internal, ips.path(), detail));
     }
-    let count = |six: bool| texts().filter(|text| parse_ip(text).is_some() && is_ipv6(text) == six).count();
-    if (count(true), count(false)) != (1, 1) || all.len() > 2 {
-        errors.push(all.invalid("may specify no more than one IP for each IP family"));
+
+    let count = |ipv6: bool| texts().filter(|text| parse_ip(text).is_some() && is_ipv6(text) == ipv6).count();
+    let is_dual_stack = count(true) == 1 && count(false) == 1;
+    if !is_dual_stack || ips.len() > 2 {
+        errors.push(ips.invalid("may specify no more than one IP for each IP family"));
     }
 }

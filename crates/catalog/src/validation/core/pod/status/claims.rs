@@ -1,27 +1,33 @@
 //! Resource claims of a pod.
 
-use super::containers;
+use super::containers_by_name;
 use crate::validation::pod::is_native;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Fields that identify a request mapping.
-const MEMBERS: [&str; 3] = ["containerName", "resourceName", "requestName"];
+const MAPPING_KEY: [&str; 3] = ["containerName", "resourceName", "requestName"];
 
 /// `resourceClaimStatuses`: at most one for each claim in the spec.
 ///
 /// Upstream: core.validatePodResourceClaimStatuses
-pub(super) fn resource_claims(statuses: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_resource_claim_statuses(
+    statuses: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     if statuses.is_empty() {
         return;
     }
+
     let claims = spec.get("resourceClaims");
     let claims = Lookup::of(claims.list().iter().map(|claim| claim.text_at(&["name"])));
     let mut seen = Lookup::new();
     for (status, value) in statuses.items().zip(statuses.list()) {
         let name = status.get("name");
         let claim = status.get("resourceClaimName");
+
         if !claims.has(name.text()) {
             errors.push(name.invalid("must match the name of an entry in `spec.resourceClaims`"));
         }
@@ -37,26 +43,36 @@ pub(super) fn resource_claims(statuses: &FieldValue<'_>, spec: &FieldValue<'_>, 
 /// `extendedResourceClaimStatus`: the claim that was created for extended resources of containers.
 ///
 /// Upstream: core.validatePodExtendedResourceClaimStatus
-pub(super) fn extended_resources(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_extended_resource_claim_status(
+    status: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     if !status.is_set() {
         return;
     }
+
     let mappings = status.get("requestMappings");
     if mappings.is_empty() {
         errors.push(mappings.required("at least one request mapping is required"));
     }
-    let containers = containers(spec.value(), &["containers", "initContainers"]);
+
+    let containers = containers_by_name(spec.value(), &["containers", "initContainers"]);
     let mut seen = Lookup::new();
     for (mapping, value) in mappings.items().zip(mappings.list()) {
-        request_mapping(&mapping, &containers, errors);
+        validate_request_mapping(&mapping, &containers, errors);
+
         let request = mapping.get("requestName");
-        let misplaced = status.error_path("requestName");
-        errors
-            .extend(misplaced.with_value(request.value()).each_invalid(names::dns1123_label(request.text())));
-        if !seen.add(MEMBERS.map(|member| value.text_at(&[member]))) {
-            errors.extend(MEMBERS.iter().map(|member| mapping.get(member).duplicate()));
+        // kube-apiserver reports this path without the mapping.
+        let error_path = status.error_path("requestName");
+        let messages = names::dns1123_label(request.text());
+        errors.extend(error_path.with_value(request.value()).each_invalid(messages));
+
+        if !seen.add(MAPPING_KEY.map(|member| value.text_at(&[member]))) {
+            errors.extend(MAPPING_KEY.iter().map(|member| mapping.get(member).duplicate()));
         }
     }
+
     let claim = status.get("resourceClaimName");
     if claim.text().is_empty() {
         errors.push(claim.required(""));
@@ -68,11 +84,16 @@ pub(super) fn extended_resources(status: &FieldValue<'_>, spec: &FieldValue<'_>,
 /// `nodeAllocatableResourceClaimStatuses`: resources of the node that claims of the pod consume.
 ///
 /// Upstream: core.validateNodeAllocatableResourceClaimStatus
-pub(super) fn node_allocatable(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_node_allocatable_resource_claim_status(
+    status: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     let consumers = status.get("nodeAllocatableResourceClaimStatuses");
     if consumers.is_empty() {
         return;
     }
+
     let named = spec.value().items_at(&["resourceClaims"]);
     let generated = status.value().items_at(&["resourceClaimStatuses"]);
     let claims =
@@ -107,14 +128,20 @@ pub(super) fn node_allocatable(status: &FieldValue<'_>, spec: &FieldValue<'_>, e
 }
 
 /// A container in the spec requests the resource.
-fn request_mapping(mapping: &FieldValue<'_>, containers: &Lookup<&str, &Value>, errors: &mut ErrorList) {
-    let container = mapping.get("containerName");
+fn validate_request_mapping(
+    mapping: &FieldValue<'_>,
+    containers: &Lookup<&str, &Value>,
+    errors: &mut ErrorList,
+) {
+    let container_name = mapping.get("containerName");
     let resource = mapping.get("resourceName");
-    let Some(found) = containers.get(container.text()) else {
+    let Some(container) = containers.get(container_name.text()) else {
         let detail = "must match the name of an entry in spec.initContainers.name or spec.containers.name";
-        return errors.push(container.invalid(detail));
+        errors.push(container_name.invalid(detail));
+        return;
     };
-    if found.at(&["resources", "requests", resource.text()]).is_none() {
+
+    if container.at(&["resources", "requests", resource.text()]).is_none() {
         errors.push(resource.invalid("must match the extended resource name of an entry in spec.initContainers.resources.requests or spec.containers.resources.requests"));
     }
 }

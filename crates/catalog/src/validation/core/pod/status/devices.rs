@@ -1,6 +1,6 @@
 //! `allocatedResourcesStatus`: health of the devices that are allocated to containers.
 
-use super::{STATUSES, containers};
+use super::{STATUSES, containers_by_name};
 use pintle_meta::{Map, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -14,11 +14,15 @@ const CLAIM: &str = "claim:";
 ///
 /// Upstream: core.validateContainerStatusAllocatedResourcesStatus
 /// Upstream: core.validateContainerStatusNoAllocatedResourcesStatus
-pub(super) fn devices(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_allocated_resources_status(
+    status: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     for (statuses, list) in STATUSES {
-        let all = status.get(statuses);
-        let mut known = None;
-        for container_status in all.items() {
+        let container_statuses = status.get(statuses);
+        let mut containers_of_list = None;
+        for container_status in container_statuses.items() {
             let resources = container_status.get("allocatedResourcesStatus");
             if resources.is_empty() {
                 continue;
@@ -27,46 +31,51 @@ pub(super) fn devices(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &m
                 errors.push(resources.forbidden("must not be specified in container status"));
                 continue;
             }
-            let containers = known.get_or_insert_with(|| containers(spec.value(), &[list]));
+
+            let containers =
+                containers_of_list.get_or_insert_with(|| containers_by_name(spec.value(), &[list]));
             let container = containers.get(container_status.get("name").text());
             for resource in resources.items() {
-                is_requested(&resource.get("name"), container, errors);
-                health(&resource.get("resources"), errors);
+                validate_resource_is_requested(&resource.get("name"), container, errors);
+                validate_resource_health(&resource.get("resources"), errors);
             }
         }
     }
 }
 
 /// The container requests the resource. Containers that are not in the spec are not checked.
-fn is_requested(name: &FieldValue<'_>, container: Option<&Value>, errors: &mut ErrorList) {
-    let Some(requested) = container.and_then(|container| container.get("resources")) else { return };
-    let (is_there, detail) = match name.text().strip_prefix(CLAIM) {
+fn validate_resource_is_requested(name: &FieldValue<'_>, container: Option<&Value>, errors: &mut ErrorList) {
+    let Some(resources) = container.and_then(|container| container.get("resources")) else { return };
+
+    let (is_requested, detail) = match name.text().strip_prefix(CLAIM) {
         Some(claim) => {
-            let claims = requested.get("claims").and_then(Value::as_list);
-            let is_it = |requested: &Value| match requested.text_at(&["request"]) {
-                "" => requested.text_at(&["name"]) == claim,
-                request => claim.split_once('/') == Some((requested.text_at(&["name"]), request)),
+            let claims = resources.get("claims").and_then(Value::as_list);
+            let is_match = |candidate: &Value| match candidate.text_at(&["request"]) {
+                "" => candidate.text_at(&["name"]) == claim,
+                request => claim.split_once('/') == Some((candidate.text_at(&["name"]), request)),
             };
             let detail = "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
-            (claims.is_some_and(|claims| claims.iter().any(is_it)), detail)
+            (claims.is_some_and(|claims| claims.iter().any(is_match)), detail)
         }
         None => {
-            let requests = requested.get("requests").and_then(Value::as_map);
+            let requests = resources.get("requests").and_then(Value::as_map);
             let detail = "must match one of the container's resource requests";
             (requests.is_some_and(|requests: &Map| requests.contains_key(name.text())), detail)
         }
     };
-    if !is_there {
+
+    if !is_requested {
         errors.push(name.invalid(detail));
     }
 }
 
 /// Health of each device, which is listed once.
-fn health(devices: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_health(devices: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (device, value) in devices.items().zip(devices.list()) {
         let health = device.get("health");
         let message = device.get("message");
+
         if !matches!(health.text(), "Healthy" | "Unhealthy" | "Unknown") {
             errors.push(health.not_supported(&["Healthy", "Unhealthy", "Unknown"]));
         }

@@ -1,6 +1,6 @@
 //! Terminated containers, which run again only if their restart policy allows it.
 
-use super::{STATUSES, containers};
+use super::{STATUSES, containers_by_name};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::uses_restart_rules;
 use pintle_meta::Value;
@@ -11,7 +11,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 ///
 /// Upstream: core.ValidateContainerStateTransition, core.ValidateInitContainerStateTransition
 /// Upstream: core.ValidateEphemeralContainerStateTransition
-pub(super) fn terminated_containers(
+pub(super) fn validate_container_state_transitions(
     status: &FieldValue<'_>,
     old: &FieldValue<'_>,
     spec: &FieldValue<'_>,
@@ -19,21 +19,22 @@ pub(super) fn terminated_containers(
     errors: &mut ErrorList,
 ) {
     for (statuses, list) in STATUSES {
-        let now = status.get(statuses);
-        let before = old.get(statuses);
-        let ended = before
-            .list()
-            .iter()
-            .enumerate()
-            .filter_map(|(index, status)| Some((index, status, termination(status)?)));
-        let mut around = None;
-        for (index, status, end) in ended {
-            let (running, restarts) =
-                around.get_or_insert_with(|| (not_terminated(&now), RestartRules::of(spec, list, gates)));
-            let name = status.text_at(&["name"]);
-            if running.has(name) && !restarts.allow(name, end["exitCode"].as_int().unwrap_or_default()) {
-                let state = now.item(index);
-                errors.push(state.get("state").forbidden("may not be transitioned to non-terminated state"));
+        let new_statuses = status.get(statuses);
+        let old_statuses = old.get(statuses);
+
+        // Lists without a terminated container do not need these.
+        let mut lookups = None;
+        for (index, old_status) in old_statuses.list().iter().enumerate() {
+            let Some(terminated) = termination(old_status) else { continue };
+            let (running, restarts) = lookups
+                .get_or_insert_with(|| (not_terminated(&new_statuses), RestartRules::of(spec, list, gates)));
+
+            let name = old_status.text_at(&["name"]);
+            let exit_code = terminated["exitCode"].as_int().unwrap_or_default();
+            if running.has(name) && !restarts.allow(name, exit_code) {
+                // kube-apiserver reports the index in the old list.
+                let detail = "may not be transitioned to non-terminated state";
+                errors.push(new_statuses.item(index).get("state").forbidden(detail));
             }
         }
     }
@@ -41,19 +42,19 @@ pub(super) fn terminated_containers(
 
 /// State of a terminated container.
 fn termination(status: &Value) -> Option<&Value> {
-    status.at(&["state", "terminated"]).filter(|end| !end.is_null())
+    status.at(&["state", "terminated"]).filter(|state| !state.is_null())
 }
 
 /// Names of containers that are not terminated.
 fn not_terminated<'a>(statuses: &FieldValue<'a>) -> Lookup<&'a str> {
-    let running = statuses.value().as_list().into_iter().flat_map(|list| list.iter());
-    Lookup::of(running.filter(|status| termination(status).is_none()).map(|status| status.text_at(&["name"])))
+    let running = statuses.list().iter().filter(|status| termination(status).is_none());
+    Lookup::of(running.map(|status| status.text_at(&["name"])))
 }
 
 /// Restart policies of the containers in a list.
 struct RestartRules<'a> {
     /// A rule restarts all containers.
-    all: bool,
+    restarts_all: bool,
     policy: &'a str,
     /// The policy of the pod also applies to containers that its spec lacks.
     covers_unknown: bool,
@@ -65,22 +66,23 @@ impl<'a> RestartRules<'a> {
     fn of(spec: &FieldValue<'a>, list: &str, gates: FeatureGates) -> RestartRules<'a> {
         if list == "ephemeralContainers" {
             return RestartRules {
-                all: false,
+                restarts_all: false,
                 policy: "Never",
                 covers_unknown: false,
                 containers: Lookup::new(),
             };
         }
-        let lists =
-            ["containers", "initContainers"].map(|list| spec.value().get(list).and_then(Value::as_list));
-        let mut containers_of_pod = lists.into_iter().flatten().flat_map(|list| list.iter());
+
+        let lists = ["containers", "initContainers"].map(|list| spec.value().items_at(&[list]));
+        let mut containers_of_pod = lists.into_iter().flatten();
         let restarts_all = |rule: &Value| rule.text_at(&["action"]) == "RestartAllContainers";
         RestartRules {
-            all: containers_of_pod.any(|container| rules(container).iter().any(restarts_all)),
+            restarts_all: containers_of_pod
+                .any(|container| restart_rules(container).iter().any(restarts_all)),
             policy: spec.value().text_at(&["restartPolicy"]),
             covers_unknown: !gates.is_enabled(Gate::ContainerRestartRules)
                 && !uses_restart_rules(spec.value()),
-            containers: containers(spec.value(), &[list]),
+            containers: containers_by_name(spec.value(), &[list]),
         }
     }
 
@@ -89,13 +91,20 @@ impl<'a> RestartRules<'a> {
         let container = match self.containers.get(name) {
             Some(container) => container,
             None if self.covers_unknown => &Value::Null,
-            None => return self.all,
+            None => return self.restarts_all,
         };
-        let own = container.text_at(&["restartPolicy"]);
-        if self.all || !own.is_empty() && rules(container).iter().any(|rule| matches_exit_code(rule, code)) {
+        if self.restarts_all {
             return true;
         }
-        match if own.is_empty() { self.policy } else { own } {
+
+        let container_policy = container.text_at(&["restartPolicy"]);
+        let has_policy = !container_policy.is_empty();
+        if has_policy && restart_rules(container).iter().any(|rule| matches_exit_code(rule, code)) {
+            return true;
+        }
+
+        let policy = if has_policy { container_policy } else { self.policy };
+        match policy {
             "OnFailure" => code != 0,
             "Never" => false,
             _ => true,
@@ -103,15 +112,14 @@ impl<'a> RestartRules<'a> {
     }
 }
 
-fn rules(container: &Value) -> &[Value] {
-    container.get("restartPolicyRules").and_then(Value::as_list).map_or(&[], |rules| rules)
+fn restart_rules(container: &Value) -> &[Value] {
+    container.items_at(&["restartPolicyRules"])
 }
 
 /// Whether the rule matches this exit code.
 fn matches_exit_code(rule: &Value, code: i64) -> bool {
     let codes = &rule["exitCodes"];
-    let is_in =
-        codes.get("values").and_then(Value::as_list).is_some_and(|values| values.contains(&Value::Int(code)));
+    let is_in = codes.items_at(&["values"]).contains(&Value::Int(code));
     match codes.text_at(&["operator"]) {
         "In" => is_in,
         "NotIn" => !is_in,

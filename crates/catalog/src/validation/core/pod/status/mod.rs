@@ -19,66 +19,74 @@ const STATUSES: [(&str, &str); 3] = [
 ];
 
 /// Containers in these lists of a pod spec by name. Of duplicate names the first one counts.
-fn containers<'a>(spec: &'a Value, lists: &[&str]) -> Lookup<&'a str, &'a Value> {
+fn containers_by_name<'a>(spec: &'a Value, lists: &[&str]) -> Lookup<&'a str, &'a Value> {
     let mut containers = Lookup::new();
     for list in lists {
-        for container in spec.get(list).and_then(Value::as_list).into_iter().flat_map(|list| list.iter()) {
+        for container in spec.items_at(&[list]) {
             containers.insert(container.text_at(&["name"]), container);
         }
     }
     containers
 }
 
-/// The status of a pod that was `old`.
+/// Validates an update of the status of the pod `old`.
 ///
 /// Upstream: core.ValidatePodStatusUpdate
-pub(super) fn status(
+pub(super) fn validate_pod_status_update(
     pod: &FieldValue<'_>,
     old: &FieldValue<'_>,
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let status = pod.get("status");
-    let before = old.get("status");
-    conditions(&status.get("conditions"), errors);
-    node(pod, old, gates, errors);
-    generation(&status.get("observedGeneration"), errors);
-    immutable(&status.get("qosClass"), &before.get("qosClass"), errors);
-    ends::terminated_containers(&status, &before, &old.get("spec"), gates, errors);
+    let old_status = old.get("status");
+
+    validate_pod_conditions(&status.get("conditions"), errors);
+    validate_node_names(pod, old, gates, errors);
+    validate_observed_generation(&status.get("observedGeneration"), errors);
+    immutable(&status.get("qosClass"), &old_status.get("qosClass"), errors);
+    ends::validate_container_state_transitions(&status, &old_status, &old.get("spec"), gates, errors);
+
     let spec = pod.get("spec");
-    claims::resource_claims(&status.get("resourceClaimStatuses"), &spec, errors);
-    claims::extended_resources(&status.get("extendedResourceClaimStatus"), &spec, errors);
-    claims::node_allocatable(&status, &spec, errors);
-    addresses::of_pod(&status, &before, gates, errors);
-    addresses::of_host(&status, &before, gates, errors);
-    users::users(&status, &spec, errors);
-    devices::devices(&status, &spec, errors);
+    claims::validate_pod_resource_claim_statuses(&status.get("resourceClaimStatuses"), &spec, errors);
+    claims::validate_pod_extended_resource_claim_status(
+        &status.get("extendedResourceClaimStatus"),
+        &spec,
+        errors,
+    );
+    claims::validate_node_allocatable_resource_claim_status(&status, &spec, errors);
+
+    addresses::validate_pod_ips(&status, &old_status, gates, errors);
+    addresses::validate_host_ips(&status, &old_status, gates, errors);
+
+    users::validate_container_status_users(&status, &spec, errors);
+    devices::validate_allocated_resources_status(&status, &spec, errors);
     if gates.is_enabled(Gate::ImageVolumeWithDigest) {
-        image_volumes(&status, errors);
+        validate_volume_statuses(&status, errors);
     }
 }
 
 /// Upstream: core.validateVolumeStatus, core.validateImageVolumeStatus
-fn image_volumes(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_volume_statuses(status: &FieldValue<'_>, errors: &mut ErrorList) {
     for (statuses, _) in STATUSES {
         for container in status.get(statuses).items() {
             for mount in container.get("volumeMounts").items() {
-                image_reference(&mount.get("volumeStatus"), errors);
+                validate_image_volume_status(&mount.get("volumeStatus"), errors);
             }
         }
     }
 }
 
-fn image_reference(volume: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_image_volume_status(volume: &FieldValue<'_>, errors: &mut ErrorList) {
     const REFERENCE_MAX: usize = 256;
 
     // kube-apiserver reports the Go name of the type.
-    let reported = volume.error_path("imageVolumeStatus.imageRef");
+    let error_path = volume.error_path("imageVolumeStatus.imageRef");
     let reference = volume.get("image.imageRef").text();
     if volume.get("image").is_set() && reference.is_empty() {
-        errors.push(reported.required("imageRef must not be empty"));
+        errors.push(error_path.required("imageRef must not be empty"));
     } else if reference.len() > REFERENCE_MAX {
-        errors.push(reported.too_long(REFERENCE_MAX));
+        errors.push(error_path.too_long(REFERENCE_MAX));
     }
 }
 
@@ -88,40 +96,45 @@ pub(super) fn warnings(pod: &FieldValue<'_>) -> Vec<String> {
 }
 
 /// Upstream: core.validatePodConditions
-fn conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_pod_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
     for condition in conditions.items() {
-        generation(&condition.get("observedGeneration"), errors);
-        let ty = condition.get("type");
-        if !matches!(ty.text(), "PodScheduled" | "Ready" | "Initialized") {
+        validate_observed_generation(&condition.get("observedGeneration"), errors);
+
+        let condition_type = condition.get("type");
+        if !matches!(condition_type.text(), "PodScheduled" | "Ready" | "Initialized") {
             // kube-apiserver reports the Go name of the field.
-            errors.extend(
-                condition
-                    .error_path("Type")
-                    .with_value(ty.value())
-                    .each_invalid(names::qualified_name(ty.text())),
-            );
+            let error_path = condition.error_path("Type");
+            let messages = names::qualified_name(condition_type.text());
+            errors.extend(error_path.with_value(condition_type.value()).each_invalid(messages));
         }
     }
 }
 
-fn generation(generation: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_observed_generation(generation: &FieldValue<'_>, errors: &mut ErrorList) {
     if generation.int() < 0 {
         errors.push(generation.invalid("must be a non-negative integer"));
     }
 }
 
 /// `nodeName` is immutable here; `nominatedNodeName` can be set while the pod is not bound.
-fn node(pod: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    let bound = old.get("spec.nodeName");
-    if pod.get("spec.nodeName").text() != bound.text() {
+fn validate_node_names(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let old_node_name = old.get("spec.nodeName");
+    if pod.get("spec.nodeName").text() != old_node_name.text() {
         errors.push(pod.get("status").error_path("nodeName").forbidden("may not be changed directly"));
     }
+
     let nominated = pod.get("status.nominatedNodeName");
     if nominated.text().is_empty() || nominated.text() == old.get("status.nominatedNodeName").text() {
         return;
     }
+
     errors.extend(nominated.each_invalid(names::dns1123_subdomain(nominated.text())));
-    if !bound.text().is_empty() && gates.is_enabled(Gate::ClearingNominatedNodeNameAfterBinding) {
+    if !old_node_name.text().is_empty() && gates.is_enabled(Gate::ClearingNominatedNodeNameAfterBinding) {
         errors.push(nominated.forbidden("may not be set on pods that are already bound to a node"));
     }
 }
