@@ -10,19 +10,26 @@ const CONDITIONS_MAX: usize = 64;
 /// `matchConditions`.
 ///
 /// Upstream: admissionregistration.validateMatchConditions, admissionregistration.validateMatchCondition
-pub(super) fn match_conditions(conditions: &FieldValue<'_>, has_params: bool, errors: &mut ErrorList) {
+pub(super) fn validate_match_conditions(
+    conditions: &FieldValue<'_>,
+    has_params: bool,
+    errors: &mut ErrorList,
+) {
     let compiler = Compiler::new(has_params);
     if conditions.len() > CONDITIONS_MAX {
         errors.push(conditions.too_many(CONDITIONS_MAX));
     }
+
     let mut seen = Lookup::new();
     for (condition, value) in conditions.items().zip(conditions.list()) {
-        required_expression(&condition, (&compiler, Purpose::Condition), errors);
+        validate_expression(&condition, &compiler, Purpose::Condition, errors);
+
         let name = condition.get("name");
         if name.is_empty() {
             errors.push(name.required(""));
             continue;
         }
+
         errors.extend(name.each_invalid(names::qualified_name(name.text())));
         if !seen.add(value.text_at(&["name"])) {
             errors.push(name.duplicate());
@@ -31,20 +38,18 @@ pub(super) fn match_conditions(conditions: &FieldValue<'_>, has_params: bool, er
 }
 
 /// The CEL expression of `holder`, which must not be blank.
-pub(super) fn required_expression(
+pub(super) fn validate_expression(
     holder: &FieldValue<'_>,
-
-    (compiler, purpose): (&Compiler, Purpose),
+    compiler: &Compiler,
+    purpose: Purpose,
     errors: &mut ErrorList,
 ) {
     let expression = holder.get("expression");
-    match expression.text().trim() {
-        "" => errors.push(expression.required("")),
-        text => {
-            let error = compiler.compile(text, purpose).err();
-            errors
-                .extend(error.map(|error| compile_error(&expression.with_value(&Value::from(text)), error)));
-        }
+    let trimmed = expression.text().trim();
+    if trimmed.is_empty() {
+        errors.push(expression.required(""));
+    } else if let Err(error) = compiler.compile(trimmed, purpose) {
+        errors.push(compile_error(&expression.with_value(&Value::from(trimmed)), error));
     }
 }
 
@@ -59,13 +64,14 @@ pub(super) fn compile_error(expression: &FieldValue<'_>, error: String) -> Field
 /// One of a policy's `variables`.
 ///
 /// Upstream: admissionregistration.validateVariable
-pub(super) fn variable(variable: &FieldValue<'_>, compiler: &mut Compiler, errors: &mut ErrorList) {
+pub(super) fn validate_variable(variable: &FieldValue<'_>, compiler: &mut Compiler, errors: &mut ErrorList) {
     let name = variable.get("name");
     if name.text().trim().is_empty() {
         errors.push(name.required("name is not specified"));
-    } else if !is_identifier(name.text()) {
+    } else if !is_cel_identifier(name.text()) {
         errors.push(name.invalid("must be a valid CEL identifier"));
     }
+
     let expression = variable.get("expression");
     if expression.text().trim().is_empty() {
         errors.push(expression.required("expression is not specified"));
@@ -74,8 +80,9 @@ pub(super) fn variable(variable: &FieldValue<'_>, compiler: &mut Compiler, error
     }
 }
 
-fn is_identifier(text: &str) -> bool {
-    let word = |byte: u8| byte == b'_' || byte.is_ascii_alphanumeric();
-    let starts = text.bytes().next().is_some_and(|first| word(first) && !first.is_ascii_digit());
-    starts && text.bytes().all(word) && !pintle_cel::is_reserved(text)
+fn is_cel_identifier(text: &str) -> bool {
+    let is_word_byte = |byte: u8| byte == b'_' || byte.is_ascii_alphanumeric();
+    let has_valid_start =
+        text.bytes().next().is_some_and(|first| is_word_byte(first) && !first.is_ascii_digit());
+    has_valid_start && text.bytes().all(is_word_byte) && !pintle_cel::is_reserved(text)
 }

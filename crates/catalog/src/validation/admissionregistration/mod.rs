@@ -1,6 +1,4 @@
 //! Validation of admissionregistration.k8s.io.
-//!
-//! CEL expressions are not compiled yet: only their presence and length are checked.
 
 mod conditions;
 mod matching;
@@ -21,7 +19,7 @@ const REINVOCATION_POLICIES: [&str; 2] = ["IfNeeded", "Never"];
 
 /// Validation of a kind in this group; `None` if only its metadata is validated.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
-    let of_kind: Box<dyn Validation> = match kind {
+    let validation: Box<dyn Validation> = match kind {
         "MutatingAdmissionPolicy" => Box::new(policy::MutatingAdmissionPolicy),
         "MutatingAdmissionPolicyBinding" => Box::new(policy_binding::MutatingAdmissionPolicyBinding),
         "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => {
@@ -31,7 +29,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
         "ValidatingAdmissionPolicyBinding" => Box::new(policy_binding::ValidatingAdmissionPolicyBinding),
         _ => return None,
     };
-    Some(Box::new(reserved_name::WithReservedNames(of_kind)))
+    Some(Box::new(reserved_name::WithReservedNames(validation)))
 }
 
 /// Required value out of `allowed`.
@@ -39,7 +37,7 @@ fn required_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorLis
     if field.is_empty() { errors.push(field.required("")) } else { optional_enum(field, allowed, errors) }
 }
 
-/// [`required_enum`] of a Go pointer, for which an empty text counts as given.
+/// [`required_enum`] of a Go pointer, for which an empty text counts as set.
 fn required_enum_pointer(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
     if field.is_set() { optional_enum(field, allowed, errors) } else { errors.push(field.required("")) }
 }

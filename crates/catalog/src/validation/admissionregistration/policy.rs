@@ -1,14 +1,13 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-use super::conditions::{compile_error, match_conditions, required_expression, variable};
+use super::conditions::{compile_error, validate_expression, validate_match_conditions, validate_variable};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
 use crate::admission_expressions::{Compiler, Purpose};
 use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions as of_status,
-    metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata_with_any_finalizer,
 };
 
 const ANNOTATIONS_MAX: usize = 20;
@@ -26,18 +25,21 @@ impl Validation for ValidatingAdmissionPolicy {
     /// Upstream: admissionregistration.validateValidatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
+
         let spec = object.get("spec");
-        let compiler = policy_spec(&spec, |_, _| {}, errors);
+        let compiler = validate_policy_spec(&spec, |_, _| {}, errors);
+
         let validations = spec.get("validations");
         let annotations = spec.get("auditAnnotations");
         if validations.is_empty() && annotations.is_empty() {
-            let words = "validations or auditAnnotations must contain at least one item";
-            errors.push(validations.required(words));
-            errors.push(annotations.required(words));
+            let detail = "validations or auditAnnotations must contain at least one item";
+            errors.push(validations.required(detail));
+            errors.push(annotations.required(detail));
             return;
         }
-        validations.items().for_each(|one| validation(&one, &compiler, errors));
-        audit_annotations(&annotations, object.value().name(), &compiler, errors);
+
+        validations.items().for_each(|validation| validate_validation(&validation, &compiler, errors));
+        validate_audit_annotations(&annotations, object.value().name(), &compiler, errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingAdmissionPolicyUpdate
@@ -50,7 +52,7 @@ impl Validation for ValidatingAdmissionPolicy {
         errors: &mut ErrorList,
     ) {
         match ctx.subresource {
-            "status" => status(&object.get("status"), errors),
+            "status" => validate_policy_status(&object.get("status"), errors),
             _ => self.validate(object, ctx, errors),
         }
     }
@@ -66,13 +68,16 @@ impl Validation for MutatingAdmissionPolicy {
     /// Upstream: admissionregistration.validateMutatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
+
         let spec = object.get("spec");
-        let compiler = policy_spec(&spec, matching::mutating_operations, errors);
+        let compiler = validate_policy_spec(&spec, matching::validate_mutating_operations, errors);
+
         let mutations = spec.get("mutations");
         if mutations.is_empty() {
             errors.push(mutations.required("mutations must contain at least one item"));
         }
-        mutations.items().for_each(|one| mutation(&one, &compiler, errors));
+        mutations.items().for_each(|mutation| validate_mutation(&mutation, &compiler, errors));
+
         required_enum(&spec.get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
     }
 
@@ -88,43 +93,48 @@ impl Validation for MutatingAdmissionPolicy {
     }
 }
 
-/// Fields that both kinds of policy have; `matches` checks `matchConstraints` further. Returns the compiler for
-/// the other expressions.
-fn policy_spec(
+/// Fields that both kinds of policy have; `validate_constraints` adds the rules of one kind for `matchConstraints`.
+/// Returns the compiler for the other expressions.
+fn validate_policy_spec(
     spec: &FieldValue<'_>,
-    matches: fn(&FieldValue<'_>, &mut ErrorList),
+    validate_constraints: fn(&FieldValue<'_>, &mut ErrorList),
     errors: &mut ErrorList,
 ) -> Compiler {
     required_enum_pointer(&spec.get("failurePolicy"), &FAILURE_POLICIES, errors);
     if spec.get("paramKind").is_set() {
-        param_kind(&spec.get("paramKind"), errors);
+        validate_param_kind(&spec.get("paramKind"), errors);
     }
+
     let constraints = spec.get("matchConstraints");
     if constraints.is_set() {
-        matching::match_resources(&constraints, errors);
+        matching::validate_match_resources(&constraints, errors);
         // The types in expressions follow from the rules.
-        let requests = constraints.get("resourceRules");
-        errors.extend((requests.is_empty()).then(|| requests.required("")));
-        matches(&constraints, errors);
+        let resource_rules = constraints.get("resourceRules");
+        if resource_rules.is_empty() {
+            errors.push(resource_rules.required(""));
+        }
+        validate_constraints(&constraints, errors);
     } else {
         errors.push(constraints.required(""));
     }
+
     let has_params = spec.get("paramKind").is_set();
+    validate_match_conditions(&spec.get("matchConditions"), has_params, errors);
+
     let variables = spec.get("variables");
-    match_conditions(&spec.get("matchConditions"), has_params, errors);
     let mut compiler = Compiler::new(has_params);
     if !variables.is_empty() {
         compiler = compiler.with_variables();
     }
-    variables.items().for_each(|one| variable(&one, &mut compiler, errors));
+    variables.items().for_each(|variable| validate_variable(&variable, &mut compiler, errors));
     compiler
 }
 
 /// Upstream: admissionregistration.validateParamKind
-fn param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
     let api_version = field.get("apiVersion");
     let kind = field.get("kind");
-    let mut part = |text: &str, messages: Vec<String>| {
+    let mut report_part = |text: &str, messages: Vec<String>| {
         if !messages.is_empty() {
             errors.push(api_version.with_value(&Value::from(text)).invalid(messages.join(",")));
         }
@@ -134,15 +144,16 @@ fn param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
         Err(error) => errors.push(api_version.invalid(error)),
         Ok(parsed) => {
             if !parsed.group.is_empty() {
-                part(&parsed.group, names::dns1123_subdomain(&parsed.group));
+                report_part(&parsed.group, names::dns1123_subdomain(&parsed.group));
             }
             if parsed.version.is_empty() {
-                part(api_version.text(), vec!["version must be specified".to_owned()]);
+                report_part(api_version.text(), vec!["version must be specified".to_owned()]);
             } else {
-                part(&parsed.version, names::dns1035_label(&parsed.version));
+                report_part(&parsed.version, names::dns1035_label(&parsed.version));
             }
         }
     }
+
     let messages = names::dns1035_label(&kind.text().to_lowercase());
     if kind.is_empty() {
         errors.push(kind.required(""));
@@ -153,44 +164,39 @@ fn param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: admissionregistration.validateValidation
-fn validation(validation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
+fn validate_validation(validation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
     let expression = validation.get("expression");
+    // Unlike others, this expression is compiled untrimmed, which shows in the positions of errors.
     if expression.text().trim().is_empty() {
         errors.push(expression.required("expression is not specified"));
-    } else {
-        // Unlike others, this expression is not trimmed, which shows in the positions of errors.
-        errors.extend(
-            compiler
-                .compile(expression.text(), Purpose::Condition)
-                .err()
-                .map(|error| compile_error(&expression, error)),
-        );
+    } else if let Err(error) = compiler.compile(expression.text(), Purpose::Condition) {
+        errors.push(compile_error(&expression, error));
     }
+
     let is_blank = |field: &FieldValue<'_>| !field.is_empty() && field.text().trim().is_empty();
-    let computed = validation.get("messageExpression");
-    let message = validation.get("message");
-    if is_blank(&computed) {
-        errors.push(computed.invalid("must be non-empty if specified"));
-    } else if !computed.is_empty() {
-        errors.extend(
-            compiler
-                .compile(computed.text(), Purpose::Message)
-                .err()
-                .map(|error| compile_error(&computed, error)),
-        );
+    let message_expression = validation.get("messageExpression");
+    if is_blank(&message_expression) {
+        errors.push(message_expression.invalid("must be non-empty if specified"));
+    } else if !message_expression.is_empty()
+        && let Err(error) = compiler.compile(message_expression.text(), Purpose::Message)
+    {
+        errors.push(compile_error(&message_expression, error));
     }
+
+    let message = validation.get("message");
     if is_blank(&message) {
         errors.push(message.invalid("must be non-empty if specified"));
     } else if message.text().trim().contains(['\n', '\r']) {
         errors.push(message.invalid("must not contain line breaks"));
     }
+
     super::optional_enum(&validation.get("reason"), &REASONS, errors);
 }
 
 /// Upstream: admissionregistration.validateAuditAnnotation
-fn audit_annotations(
+fn validate_audit_annotations(
     annotations: &FieldValue<'_>,
-    policy: &str,
+    policy_name: &str,
     compiler: &Compiler,
     errors: &mut ErrorList,
 ) {
@@ -198,26 +204,30 @@ fn audit_annotations(
         let detail = format!("must not have more than {ANNOTATIONS_MAX} auditAnnotations");
         errors.push(annotations.invalid(detail));
     }
+
     let mut seen = Lookup::new();
     for (annotation, value) in annotations.items().zip(annotations.list()) {
         let key = annotation.get("key");
         let expression = annotation.get("valueExpression");
-        if policy.is_empty() {
+
+        if policy_name.is_empty() {
             errors.push(key.invalid("requires metadata.name be non-empty"));
         } else {
-            let whole = format!("{policy}/{}", key.text());
-            errors.extend(
-                key.with_value(&Value::from(whole.as_str())).each_invalid(names::qualified_name(&whole)),
-            );
+            let qualified_key = format!("{policy_name}/{}", key.text());
+            let messages = names::qualified_name(&qualified_key);
+            errors.extend(key.with_value(&Value::from(qualified_key.as_str())).each_invalid(messages));
         }
+
         match expression.text().trim().len() {
             0 => errors.push(expression.required("valueExpression is not specified")),
             1..=VALUE_MAX => {
-                let error = compiler.compile(expression.text().trim(), Purpose::AuditValue).err();
-                errors.extend(error.map(|error| compile_error(&expression, error)));
+                if let Err(error) = compiler.compile(expression.text().trim(), Purpose::AuditValue) {
+                    errors.push(compile_error(&expression, error));
+                }
             }
             _ => errors.push(expression.required(format!("must not exceed {VALUE_MAX} bytes in length"))),
         }
+
         if !seen.add(value.text_at(&["key"])) {
             errors.push(key.duplicate());
         }
@@ -229,42 +239,50 @@ fn audit_annotations(
 /// Upstream: admissionregistration.validateValidatingAdmissionPolicyStatus, admissionregistration.validateTypeChecking
 /// Upstream: admissionregistration.validateExpressionWarnings, admissionregistration.validateExpressionWarning
 /// Upstream: admissionregistration.validateFieldRef
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_policy_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     for warning in status.get("typeChecking.expressionWarnings").items() {
         let text = warning.get("warning");
-        let field = warning.get("fieldRef");
         if text.is_empty() {
             errors.push(text.required(""));
         }
-        match field.text().trim() {
-            "" => errors.push(field.required("")),
-            path => {
-                let error = JsonPath::parse(path).err().map(|error| format!("invalid JSONPath: {error}"));
-                errors.extend(error.map(|error| field.with_value(&Value::from(path)).invalid(error)));
-            }
+
+        let field_ref = warning.get("fieldRef");
+        let path = field_ref.text().trim();
+        if path.is_empty() {
+            errors.push(field_ref.required(""));
+        } else if let Err(error) = JsonPath::parse(path) {
+            errors
+                .push(field_ref.with_value(&Value::from(path)).invalid(format!("invalid JSONPath: {error}")));
         }
     }
-    of_status(&status.get("conditions"), errors);
+
+    conditions(&status.get("conditions"), errors);
 }
 
 /// Upstream: admissionregistration.validateMutation, admissionregistration.validateJSONPatch
 /// Upstream: admissionregistration.validateApplyConfiguration
-fn mutation(mutation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
+fn validate_mutation(mutation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
     let patch_type = mutation.get("patchType");
-    let (wanted, other, purpose) = match patch_type.text() {
+    let (patch_field, other_field, purpose) = match patch_type.text() {
         "JSONPatch" => ("jsonPatch", "applyConfiguration", Purpose::JsonPatch),
         "ApplyConfiguration" => ("applyConfiguration", "jsonPatch", Purpose::ApplyConfiguration),
-        _ => return required_enum(&patch_type, &["ApplyConfiguration", "JSONPatch"], errors),
+        _ => {
+            required_enum(&patch_type, &["ApplyConfiguration", "JSONPatch"], errors);
+            return;
+        }
     };
-    if mutation.get(wanted).is_set() {
-        required_expression(&mutation.get(wanted), (compiler, purpose), errors);
+
+    if mutation.get(patch_field).is_set() {
+        validate_expression(&mutation.get(patch_field), compiler, purpose, errors);
     } else {
         let detail = format!("must be specified when patchType is {}", patch_type.text());
-        errors.push(mutation.get(wanted).required(detail));
+        errors.push(mutation.get(patch_field).required(detail));
     }
-    if mutation.get(other).is_set() {
+
+    if mutation.get(other_field).is_set() {
         let detail = format!("must not be specified when patchType is {}", patch_type.text());
-        errors.push(mutation.get(other).with_value(&Value::from(format!("{{{other}}}"))).invalid(detail));
+        let placeholder = Value::from(format!("{{{other_field}}}"));
+        errors.push(mutation.get(other_field).with_value(&placeholder).invalid(detail));
     }
 }
 
@@ -314,6 +332,7 @@ mod tests {
         let old = format!(r#"{{"spec":{{{RULES},"validations":[{{"expression":"true"}}]}}}}"#);
         let new =
             r#"{"spec":{},"status":{"typeChecking":{"expressionWarnings":[{"fieldRef":"a","warning":""}]}}}"#;
+
         check_update(
             "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy",
             "status",
@@ -328,6 +347,7 @@ mod tests {
         let kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy";
         let policy = format!(r#"{{"spec":{{{RULES},"validations":[{{"expression":"true ||\n false"}}]}}}}"#);
         check_create(kind, &policy, &[]);
+
         let status = |warning: &str| {
             format!(r#"{{"spec":{{}},"status":{{"typeChecking":{{"expressionWarnings":[{warning}]}}}}}}"#)
         };

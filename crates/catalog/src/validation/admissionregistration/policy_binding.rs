@@ -20,8 +20,8 @@ impl Validation for ValidatingAdmissionPolicyBinding {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
-        binding_spec(&spec, errors);
-        validation_actions(&spec.get("validationActions"), errors);
+        validate_binding_spec(&spec, errors);
+        validate_validation_actions(&spec.get("validationActions"), errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingAdmissionPolicyBindingUpdate
@@ -47,8 +47,8 @@ impl Validation for MutatingAdmissionPolicyBinding {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
-        binding_spec(&spec, errors);
-        matching::mutating_operations(&spec.get("matchResources"), errors);
+        validate_binding_spec(&spec, errors);
+        matching::validate_mutating_operations(&spec.get("matchResources"), errors);
     }
 
     /// Upstream: admissionregistration.ValidateMutatingAdmissionPolicyBindingUpdate
@@ -64,49 +64,56 @@ impl Validation for MutatingAdmissionPolicyBinding {
 }
 
 /// Fields that both kinds of binding have.
-fn binding_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let policy = spec.get("policyName");
-    if policy.is_empty() {
-        errors.push(policy.required(""));
+fn validate_binding_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let policy_name = spec.get("policyName");
+    if policy_name.is_empty() {
+        errors.push(policy_name.required(""));
     } else {
-        errors.extend(policy.each_invalid(names::dns1123_subdomain(policy.text())));
+        errors.extend(policy_name.each_invalid(names::dns1123_subdomain(policy_name.text())));
     }
+
     if spec.get("paramRef").is_set() {
-        param_ref(&spec.get("paramRef"), errors);
+        validate_param_ref(&spec.get("paramRef"), errors);
     }
     if spec.get("matchResources").is_set() {
-        matching::match_resources(&spec.get("matchResources"), errors);
+        matching::validate_match_resources(&spec.get("matchResources"), errors);
     }
 }
 
 /// `paramRef`: parameters by name or by label selector.
 ///
 /// Upstream: admissionregistration.validateParamRef
-fn param_ref(reference: &FieldValue<'_>, errors: &mut ErrorList) {
-    const BOTH: &str = "name and selector are mutually exclusive";
+fn validate_param_ref(reference: &FieldValue<'_>, errors: &mut ErrorList) {
+    const EXCLUSIVE: &str = "name and selector are mutually exclusive";
     let name = reference.get("name");
     let selector = reference.get("selector");
+
     if !name.is_empty() {
         errors.extend(name.each_invalid(names::path_segment_name(name.text())));
-        errors.extend(selector.is_set().then(|| name.forbidden(BOTH)));
+        if selector.is_set() {
+            errors.push(name.forbidden(EXCLUSIVE));
+        }
     }
     if selector.is_set() {
         label_selector(&selector, false, errors);
-        errors.extend((!name.is_empty()).then(|| selector.forbidden(BOTH)));
+        if !name.is_empty() {
+            errors.push(selector.forbidden(EXCLUSIVE));
+        }
     }
     if name.is_empty() && !selector.is_set() {
         errors.push(reference.required("one of name or selector must be specified"));
     }
-    let missing = reference.get("parameterNotFoundAction");
-    match missing.text() {
-        "" => errors.push(missing.required("")),
+
+    let not_found_action = reference.get("parameterNotFoundAction");
+    match not_found_action.text() {
+        "" => errors.push(not_found_action.required("")),
         "Deny" | "Allow" => {}
-        _ => errors.push(missing.not_supported(&["Deny", "Allow"])),
+        _ => errors.push(not_found_action.not_supported(&["Deny", "Allow"])),
     }
 }
 
 /// Upstream: admissionregistration.validateValidationActions
-fn validation_actions(actions: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_validation_actions(actions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (action, value) in actions.items().zip(actions.list()) {
         optional_enum(&action, &ACTIONS, errors);
@@ -114,6 +121,7 @@ fn validation_actions(actions: &FieldValue<'_>, errors: &mut ErrorList) {
             errors.push(action.duplicate());
         }
     }
+
     if seen.has("Deny") && seen.has("Warn") {
         errors.push(actions.invalid(
             "must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)",
@@ -131,13 +139,13 @@ mod tests {
     #[test]
     fn param_ref_needs_name_or_selector() {
         let kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding";
-        let with = |parameters: &str| {
+        let with_param_ref = |parameters: &str| {
             format!(r#"{{"spec":{{"policyName":"p","validationActions":["Deny"],"paramRef":{parameters}}}}}"#)
         };
-        check_create(kind, &with(r#"{"name":"a","parameterNotFoundAction":"Deny"}"#), &[]);
+        check_create(kind, &with_param_ref(r#"{"name":"a","parameterNotFoundAction":"Deny"}"#), &[]);
         check_create(
             kind,
-            &with(r#"{"name":"a/b","selector":{}}"#),
+            &with_param_ref(r#"{"name":"a/b","selector":{}}"#),
             &[
                 r#"spec.paramRef.name: Invalid value: "a/b": may not contain '/'"#,
                 "spec.paramRef.name: Forbidden: name and selector are mutually exclusive",
@@ -145,15 +153,18 @@ mod tests {
                 "spec.paramRef.parameterNotFoundAction: Required value",
             ],
         );
-        let missing = |action: &str| with(&format!(r#"{{"name":"a","parameterNotFoundAction":"{action}"}}"#));
-        check_create(kind, &missing(""), &["spec.paramRef.parameterNotFoundAction: Required value"]);
+
+        let with_action =
+            |action: &str| with_param_ref(&format!(r#"{{"name":"a","parameterNotFoundAction":"{action}"}}"#));
+        check_create(kind, &with_action(""), &["spec.paramRef.parameterNotFoundAction: Required value"]);
         check_create(
             kind,
-            &missing("x"),
+            &with_action("x"),
             &[
                 r#"spec.paramRef.parameterNotFoundAction: Unsupported value: "x": supported values: "Deny", "Allow""#,
             ],
         );
+
         check_create(
             kind,
             r#"{"spec":{"policyName":"p","validationActions":["Deny","Deny","Odd"]}}"#,

@@ -1,6 +1,6 @@
 //! ValidatingWebhookConfiguration and MutatingWebhookConfiguration.
 
-use super::matching::{MATCH_POLICIES, rule};
+use super::matching::{MATCH_POLICIES, validate_rule_with_operations};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions, optional_enum};
 use crate::validation::webhook;
 use pintle_meta::names;
@@ -22,7 +22,7 @@ impl Validation for WebhookConfiguration {
     /// Upstream: admissionregistration.ValidateValidatingWebhookConfiguration
     /// Upstream: admissionregistration.ValidateMutatingWebhookConfiguration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        configuration(object, ctx, &ValidationOptions::default(), errors);
+        validate_webhook_configuration(object, ctx, &ValidationOptions::default(), errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingWebhookConfigurationUpdate
@@ -34,7 +34,7 @@ impl Validation for WebhookConfiguration {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        configuration(object, ctx, &ValidationOptions::after(old), errors);
+        validate_webhook_configuration(object, ctx, &ValidationOptions::for_update(old), errors);
     }
 }
 
@@ -50,70 +50,77 @@ struct ValidationOptions {
 impl ValidationOptions {
     /// Upstream: admissionregistration.validatingWebhookHasInvalidLabelValueInSelector
     /// Upstream: admissionregistration.mutatingWebhookHasInvalidLabelValueInSelector
-    fn after(old: &FieldValue<'_>) -> ValidationOptions {
-        let hooks = old.get("webhooks");
-        let mut found = ValidationOptions::default();
+    fn for_update(old: &FieldValue<'_>) -> ValidationOptions {
+        let webhooks = old.get("webhooks");
+        let mut options = ValidationOptions::default();
         let mut seen = Lookup::new();
-        for (hook, value) in hooks.items().zip(hooks.list()) {
-            found.allow_side_effects |= !WITHOUT_SIDE_EFFECTS.contains(&hook.get("sideEffects").text());
-            let reviews = hook.get("admissionReviewVersions");
-            found.allow_unknown_review_versions |=
-                !reviews.is_empty() && !webhook::has_known_review(reviews.value());
-            found.allow_duplicate_names |= !seen.add(value.text_at(&["name"]));
-            let mut odd = ErrorList::new();
-            selectors(&hook, false, &mut odd);
-            found.allow_invalid_selectors |= !odd.is_empty();
+        for (hook, value) in webhooks.items().zip(webhooks.list()) {
+            options.allow_side_effects |= !WITHOUT_SIDE_EFFECTS.contains(&hook.get("sideEffects").text());
+
+            let review_versions = hook.get("admissionReviewVersions");
+            options.allow_unknown_review_versions |=
+                !review_versions.is_empty() && !webhook::has_known_review(review_versions.value());
+
+            options.allow_duplicate_names |= !seen.add(value.text_at(&["name"]));
+
+            let mut selector_errors = ErrorList::new();
+            validate_selectors(&hook, false, &mut selector_errors);
+            options.allow_invalid_selectors |= !selector_errors.is_empty();
         }
-        found
+        options
     }
 }
 
 /// Upstream: admissionregistration.validateValidatingWebhookConfiguration
 /// Upstream: admissionregistration.validateMutatingWebhookConfiguration
-fn configuration(
+fn validate_webhook_configuration(
     object: &FieldValue<'_>,
     ctx: &ValidationContext<'_>,
-    strictness: &ValidationOptions,
+    options: &ValidationOptions,
     errors: &mut ErrorList,
 ) {
     metadata_with_any_finalizer(object, ctx, errors);
-    let hooks = object.get("webhooks");
+
+    let webhooks = object.get("webhooks");
     let mut seen = Lookup::new();
-    for (hook, value) in hooks.items().zip(hooks.list()) {
-        webhook(&hook, strictness, errors);
-        review_versions(&hook.get("admissionReviewVersions"), strictness, errors);
+    for (hook, value) in webhooks.items().zip(webhooks.list()) {
+        validate_webhook(&hook, options, errors);
+        validate_admission_review_versions(&hook.get("admissionReviewVersions"), options, errors);
+
         let name = value.text_at(&["name"]);
-        if !strictness.allow_duplicate_names && !name.is_empty() && !seen.add(name) {
+        if !options.allow_duplicate_names && !name.is_empty() && !seen.add(name) {
             errors.push(hook.get("name").duplicate());
         }
     }
 }
 
 /// Upstream: admissionregistration.validateValidatingWebhook, admissionregistration.validateMutatingWebhook
-fn webhook(hook: &FieldValue<'_>, strictness: &ValidationOptions, errors: &mut ErrorList) {
+fn validate_webhook(hook: &FieldValue<'_>, options: &ValidationOptions, errors: &mut ErrorList) {
     let name = hook.get("name");
     errors.extend(names::fully_qualified_name(&name.path(), name.text()));
-    hook.get("rules").items().for_each(|of_requests| rule(&of_requests, errors));
+    hook.get("rules").items().for_each(|rule| validate_rule_with_operations(&rule, errors));
     optional_enum(&hook.get("failurePolicy"), &FAILURE_POLICIES, errors);
     optional_enum(&hook.get("matchPolicy"), &MATCH_POLICIES, errors);
-    side_effects(&hook.get("sideEffects"), strictness, errors);
+    validate_side_effects(&hook.get("sideEffects"), options, errors);
+
     let timeout = hook.get("timeoutSeconds");
     if timeout.is_set() && !TIMEOUT.contains(&timeout.int()) {
         errors.push(timeout.invalid("the timeout value must be between 1 and 30 seconds"));
     }
-    selectors(hook, strictness.allow_invalid_selectors, errors);
+
+    validate_selectors(hook, options.allow_invalid_selectors, errors);
     optional_enum(&hook.try_get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
     webhook::client_config(&hook.get("clientConfig"), errors);
-    conditions::match_conditions(&hook.get("matchConditions"), false, errors);
+    conditions::validate_match_conditions(&hook.get("matchConditions"), false, errors);
 }
 
-fn selectors(hook: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    label_selector(&hook.get("namespaceSelector"), lenient, errors);
-    label_selector(&hook.get("objectSelector"), lenient, errors);
+fn validate_selectors(hook: &FieldValue<'_>, allow_invalid_values: bool, errors: &mut ErrorList) {
+    label_selector(&hook.get("namespaceSelector"), allow_invalid_values, errors);
+    label_selector(&hook.get("objectSelector"), allow_invalid_values, errors);
 }
 
-fn side_effects(field: &FieldValue<'_>, strictness: &ValidationOptions, errors: &mut ErrorList) {
-    let allowed: &[&str] = if strictness.allow_side_effects { &SIDE_EFFECTS } else { &WITHOUT_SIDE_EFFECTS };
+fn validate_side_effects(field: &FieldValue<'_>, options: &ValidationOptions, errors: &mut ErrorList) {
+    let allowed: &[&str] = if options.allow_side_effects { &SIDE_EFFECTS } else { &WITHOUT_SIDE_EFFECTS };
     if !field.is_set() {
         errors.push(field.required(format!("must specify one of {}", allowed.join(", "))));
     }
@@ -121,12 +128,17 @@ fn side_effects(field: &FieldValue<'_>, strictness: &ValidationOptions, errors: 
 }
 
 /// Upstream: admissionregistration.validateAdmissionReviewVersions
-fn review_versions(versions: &FieldValue<'_>, strictness: &ValidationOptions, errors: &mut ErrorList) {
+fn validate_admission_review_versions(
+    versions: &FieldValue<'_>,
+    options: &ValidationOptions,
+    errors: &mut ErrorList,
+) {
     if versions.is_empty() {
         let known = webhook::REVIEW_VERSIONS.join(", ");
-        return errors.push(versions.required(format!("must specify one of {known}")));
+        errors.push(versions.required(format!("must specify one of {known}")));
+        return;
     }
-    webhook::review_versions(versions, !strictness.allow_unknown_review_versions, errors);
+    webhook::review_versions(versions, !options.allow_unknown_review_versions, errors);
 }
 
 #[cfg(test)]
@@ -135,7 +147,7 @@ mod tests {
 
     const KIND: &str = "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration";
 
-    fn with(members: &str) -> String {
+    fn configuration(members: &str) -> String {
         let rules =
             r#""rules":[{"operations":["*"],"apiGroups":[""],"apiVersions":["v1"],"resources":["pods"]}]"#;
         format!(
@@ -146,7 +158,7 @@ mod tests {
 
     #[test]
     fn reports_webhook_errors_in_order() {
-        check_create(KIND, &with(""), &[]);
+        check_create(KIND, &configuration(""), &[]);
         check_create(
             KIND,
             r#"{"webhooks":[{"name":"a","rules":[{"operations":["*","CREATE"],"apiGroups":[],"apiVersions":["v1",""],
@@ -169,10 +181,12 @@ mod tests {
 
     #[test]
     fn rejects_url_with_query_and_service_without_name() {
-        let services = |config: &str| with("").replace(r#"{"url":"https://a.b/c"}"#, config);
+        let with_client_config =
+            |config: &str| configuration("").replace(r#"{"url":"https://a.b/c"}"#, config);
+
         check_create(
             KIND,
-            &services(r#"{"url":"http://u@h/?q#f"}"#),
+            &with_client_config(r#"{"url":"http://u@h/?q#f"}"#),
             &[
                 r#"webhooks[0].clientConfig.url: Invalid value: "http": 'https' is the only allowed URL scheme; desired format: https://host[/path]"#,
                 r#"webhooks[0].clientConfig.url: Invalid value: "u": user information is not permitted in the URL"#,
@@ -182,9 +196,9 @@ mod tests {
         );
         check_create(
             KIND,
-            &services(r#"{"service":{"name":"","namespace":"a","path":"/a//b","port":70000}}"#),
+            &with_client_config(r#"{"service":{"name":"","namespace":"a","path":"/a//b","port":70000}}"#),
             &[
-                // It is the name that is missing.
+                // The name is missing, but kube-apiserver reports the namespace.
                 "webhooks[0].clientConfig.service.namespace: Required value",
                 "webhooks[0].clientConfig.service.port: Invalid value: 70000: port is not valid: must be between 1 and 65535, inclusive",
                 r#"webhooks[0].clientConfig.service.path: Invalid value: "/a//b": segment[1] may not be empty"#,
@@ -194,12 +208,12 @@ mod tests {
 
     #[test]
     fn update_keeps_errors_of_old_configuration() {
-        let old = with("").replace(r#""sideEffects":"None""#, r#""sideEffects":"Some""#);
+        let old = configuration("").replace(r#""sideEffects":"None""#, r#""sideEffects":"Some""#);
         check_update(KIND, "", &old, &old, &[]);
         check_update(
             KIND,
             "",
-            &with(""),
+            &configuration(""),
             &old,
             &[
                 r#"webhooks[0].sideEffects: Unsupported value: "Some": supported values: "None", "NoneOnDryRun""#,

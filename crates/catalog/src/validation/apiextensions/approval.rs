@@ -21,7 +21,7 @@ enum Approval {
 }
 
 /// See upstream: apihelpers.GetAPIApprovalState
-fn state(object: &Value) -> Approval {
+fn api_approval_state(object: &Value) -> Approval {
     match annotation(object) {
         "" => Approval::Missing,
         text if text.starts_with("unapproved") => Approval::Bypassed,
@@ -33,17 +33,20 @@ fn state(object: &Value) -> Approval {
 }
 
 fn annotation(object: &Value) -> &str {
-    let annotations = object.annotations();
-    annotations.and_then(|all| all.get(ANNOTATION)).and_then(Value::as_str).unwrap_or_default()
+    object
+        .annotations()
+        .and_then(|annotations| annotations.get(ANNOTATION))
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 /// Whether a group belongs to the Kubernetes project.
 ///
 /// See upstream: apihelpers.IsProtectedCommunityGroup
-fn is_protected(group: &str) -> bool {
-    let is_of =
+fn is_protected_community_group(group: &str) -> bool {
+    let is_in_domain =
         |domain: &str| group.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
-    is_of("k8s.io") || is_of("kubernetes.io")
+    is_in_domain("k8s.io") || is_in_domain("kubernetes.io")
 }
 
 /// Status, reason and message of the condition `KubernetesAPIApprovalPolicyConformant` of a CRD; `None` for
@@ -51,11 +54,12 @@ fn is_protected(group: &str) -> bool {
 ///
 /// See upstream: apiapproval.calculateCondition
 pub(crate) fn approval_condition(crd: &Value) -> Option<(&'static str, &'static str, String)> {
-    if !is_protected(crd.text_at(&["spec", "group"])) {
+    if !is_protected_community_group(crd.text_at(&["spec", "group"])) {
         return None;
     }
+
     let text = annotation(crd);
-    Some(match state(crd) {
+    Some(match api_approval_state(crd) {
         Approval::Missing => ("False", "MissingAnnotation", MISSING.to_owned()),
         Approval::Bypassed => ("False", "UnapprovedAnnotation", format!("not approved: {}", go_quote(text))),
         Approval::Approved => ("True", "ApprovedAnnotation", format!("approved in {text}")),
@@ -66,15 +70,20 @@ pub(crate) fn approval_condition(crd: &Value) -> Option<(&'static str, &'static 
 /// An update may keep what the old CRD has.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateAPIApproval
-pub(super) fn approval(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+pub(super) fn validate_api_approval(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    errors: &mut ErrorList,
+) {
     let object = object.value();
-    let found = state(object);
-    let is_kept = old.is_some_and(|old| state(old.value()) == found);
-    if is_kept || !is_protected(object.text_at(&["spec", "group"])) {
+    let state = api_approval_state(object);
+    let is_unchanged = old.is_some_and(|old| api_approval_state(old.value()) == state);
+    if is_unchanged || !is_protected_community_group(object.text_at(&["spec", "group"])) {
         return;
     }
+
     let path = format!("metadata.annotations[{ANNOTATION}]");
-    match found {
+    match state {
         Approval::Approved | Approval::Bypassed => {}
         Approval::Missing => errors.push(FieldError::required(path, MISSING)),
         Approval::Invalid => {

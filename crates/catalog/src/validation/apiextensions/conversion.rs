@@ -6,44 +6,59 @@ use pintle_meta::{Value, base64};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceConversion
-pub(super) fn conversion(conversion: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_conversion(
+    conversion: &FieldValue<'_>,
+    options: &Options<'_>,
+    errors: &mut ErrorList,
+) {
     if !conversion.is_set() {
         return;
     }
+
     let strategy = conversion.get("strategy");
     match strategy.text() {
         "" => errors.push(strategy.required("")),
         "None" | "Webhook" => {}
         _ => errors.push(strategy.not_supported(&["None", "Webhook"])),
     }
-    let config = conversion.get("webhookClientConfig");
-    let reviews = conversion.get("conversionReviewVersions");
+
+    let client_config = conversion.get("webhookClientConfig");
+    let review_versions = conversion.get("conversionReviewVersions");
     if strategy.text() != "Webhook" {
-        let words = "should not be set when strategy is not set to Webhook";
-        if config.is_set() {
-            errors.push(config.forbidden(words));
+        let detail = "should not be set when strategy is not set to Webhook";
+        if client_config.is_set() {
+            errors.push(client_config.forbidden(detail));
         }
-        if !reviews.is_empty() {
-            errors.push(reviews.forbidden(words));
+        if !review_versions.is_empty() {
+            errors.push(review_versions.forbidden(detail));
         }
         return;
     }
-    if config.is_set() {
-        webhook::client_config(&config, errors);
-        let bundle = config.get("caBundle");
-        if let Some(error) = ca_bundle_error(bundle.text()).filter(|_| !options.allows_invalid_ca_bundle) {
+
+    if client_config.is_set() {
+        webhook::client_config(&client_config, errors);
+        let bundle = client_config.get("caBundle");
+        if !options.allows_invalid_ca_bundle
+            && let Some(error) = ca_bundle_error(bundle.text())
+        {
             errors.push(bundle.invalid(error));
         }
     } else {
-        errors.push(config.required("required when strategy is set to Webhook"));
+        errors.push(client_config.required("required when strategy is set to Webhook"));
     }
-    review_versions(&reviews, options.requires_known_reviews, errors);
+
+    validate_conversion_review_versions(&review_versions, options.requires_known_reviews, errors);
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateConversionReviewVersions
-fn review_versions(versions: &FieldValue<'_>, requires_known: bool, errors: &mut ErrorList) {
+fn validate_conversion_review_versions(
+    versions: &FieldValue<'_>,
+    requires_known: bool,
+    errors: &mut ErrorList,
+) {
     if versions.is_empty() {
-        return errors.push(versions.required(""));
+        errors.push(versions.required(""));
+        return;
     }
     webhook::review_versions(versions, requires_known, errors);
 }

@@ -19,21 +19,22 @@ impl Validation for CustomResourceDefinition {
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let spec = object.get("spec");
         let value = object.value();
-        let wanted =
+        let required_name =
             format!("{}.{}", value.text_at(&["spec", "names", "plural"]), value.text_at(&["spec", "group"]));
         let name_check = |name: &str, is_prefix: bool| {
             let mut messages = pintle_meta::names::name_is_dns_subdomain(name, is_prefix);
-            if name != wanted {
+            if name != required_name {
                 messages.push(r#"must be spec.names.plural+"."+spec.group"#.to_owned());
             }
             messages
         };
         errors.extend(object_meta::validate(value, false, name_check));
-        spec::spec(&spec, &Options::default(), errors);
-        status(object, errors);
-        stored_versions(object, errors);
-        approval::approval(object, None, errors);
-        preserves_unknown_fields(&spec, None, errors);
+
+        spec::validate_spec(&spec, &Options::default(), errors);
+        validate_status(object, errors);
+        validate_stored_versions(object, errors);
+        approval::validate_api_approval(object, None, errors);
+        validate_preserve_unknown_fields(&spec, None, errors);
     }
 
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionUpdate
@@ -47,23 +48,26 @@ impl Validation for CustomResourceDefinition {
     ) {
         metadata_update_with_any_finalizer(object, old, errors);
         if ctx.subresource == "status" {
-            return status(object, errors);
+            validate_status(object, errors);
+            return;
         }
-        let mut of_spec = ErrorList::new();
+
+        let mut spec_errors = ErrorList::new();
         let new_spec = object.get("spec");
         let old_spec = old.get("spec");
-        spec::spec(&new_spec, &Options::strict_after(old), &mut of_spec);
-        if !of_spec.is_empty() {
-            // Only now it matters which errors the old CRD has: finding them takes as long as validation.
-            of_spec = ErrorList::new();
-            spec::spec(&new_spec, &Options::after(old), &mut of_spec);
+        spec::validate_spec(&new_spec, &Options::strict_for_update(old), &mut spec_errors);
+        if !spec_errors.is_empty() {
+            // Finding the errors that the old CRD may keep takes as long as validation, so it is done only on failure.
+            spec_errors = ErrorList::new();
+            spec::validate_spec(&new_spec, &Options::for_update(old), &mut spec_errors);
         }
-        errors.extend(of_spec);
-        immutable_fields(&new_spec, &old_spec, is_established(old), errors);
-        status(object, errors);
-        stored_versions(object, errors);
-        approval::approval(object, Some(old), errors);
-        preserves_unknown_fields(&new_spec, Some(&old_spec), errors);
+        errors.extend(spec_errors);
+
+        validate_immutable_fields(&new_spec, &old_spec, is_established(old), errors);
+        validate_status(object, errors);
+        validate_stored_versions(object, errors);
+        approval::validate_api_approval(object, Some(old), errors);
+        validate_preserve_unknown_fields(&new_spec, Some(&old_spec), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -85,47 +89,52 @@ pub(super) fn is_established(crd: &FieldValue<'_>) -> bool {
 /// Fields on which stored objects depend.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceDefinitionSpecUpdate
-fn immutable_fields(
+fn validate_immutable_fields(
     spec: &FieldValue<'_>,
     old: &FieldValue<'_>,
     is_established: bool,
     errors: &mut ErrorList,
 ) {
-    let fixed: &[&str] = match is_established {
-        true => &["scope", "names.kind", "group", "names.plural"],
-        false => &["group", "names.plural"],
+    let immutable_fields: &[&str] = if is_established {
+        &["scope", "names.kind", "group", "names.plural"]
+    } else {
+        &["group", "names.plural"]
     };
-    for name in fixed {
+    for name in immutable_fields {
         immutable(&spec.get(name), &old.get(name), errors);
     }
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionStatus
-fn status(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_status(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let status = object.get("status");
-    names::names(&status.get("acceptedNames"), errors);
+    names::validate_names(&status.get("acceptedNames"), errors);
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionStoredVersions
-fn stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let status = object.get("status");
     let stored = status.get("storedVersions");
     if stored.is_empty() {
-        return errors.push(stored.invalid("must have at least one stored version"));
+        errors.push(stored.invalid("must have at least one stored version"));
+        return;
     }
+
     let names = || stored.list().iter().map(|name| name.as_str().unwrap_or_default());
-    let last = Lookup::last(names());
+    let last_indexes = Lookup::last(names());
     let mut declared = Lookup::new();
     for version in object.value().items_at(&["spec", "versions"]) {
         let name = version.text_at(&["name"]);
         // A second version of the same name does not count as stored.
-        let is_stored = declared.add(name) && last.has(name);
+        let is_stored = declared.add(name) && last_indexes.has(name);
         if flag_at(version, &["storage"]) && !is_stored {
             errors.push(stored.invalid(format!("must have the storage version {name}")));
         }
     }
+
     for (index, name) in names().enumerate() {
-        if last.get(name) == Some(index) && !declared.has(name) {
+        // A name that is stored several times is reported once, at its last index.
+        if last_indexes.get(name) == Some(index) && !declared.has(name) {
             errors.push(stored.item(index).invalid(format!(
                 "missing from spec.versions; {name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in {name} and removes {name} from status.storedVersions"
             )));
@@ -134,7 +143,11 @@ fn stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validatePreserveUnknownFields
-fn preserves_unknown_fields(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_preserve_unknown_fields(
+    spec: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    errors: &mut ErrorList,
+) {
     const FIELD: &str = "preserveUnknownFields";
     if spec.get(FIELD).flag() && !old.is_some_and(|old| old.get(FIELD).flag()) {
         let detail = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";

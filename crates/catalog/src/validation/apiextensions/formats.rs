@@ -10,14 +10,16 @@ use pintle_schema::validation::FieldValue;
 ///
 /// See upstream: customresourcedefinition.strategy.WarningsOnCreate, customresourcedefinition.strategy.WarningsOnUpdate
 pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-    let known = Lookup::of(old.map(unrecognized).unwrap_or_default().into_iter());
-    let found = unrecognized(object).into_iter().filter(|format| !known.has(*format));
-    found.map(|format| format!("unrecognized format {}", pintle_meta::field::go_quote(format))).collect()
+    let old_formats = Lookup::of(old.map(unrecognized_formats).unwrap_or_default().into_iter());
+    let new_formats = unrecognized_formats(object).into_iter().filter(|format| !old_formats.has(*format));
+    new_formats
+        .map(|format| format!("unrecognized format {}", pintle_meta::field::go_quote(format)))
+        .collect()
 }
 
 /// Formats that are not checked, each once.
-fn unrecognized<'a>(crd: &FieldValue<'a>) -> Vec<&'a str> {
-    let mut found = Vec::new();
+fn unrecognized_formats<'a>(crd: &FieldValue<'a>) -> Vec<&'a str> {
+    let mut formats = Vec::new();
     let mut seen = Lookup::new();
     for schema in crd.value().get("spec").into_iter().flat_map(of_spec) {
         walk::each(schema, &mut |schema: &'a Value| {
@@ -26,9 +28,9 @@ fn unrecognized<'a>(crd: &FieldValue<'a>) -> Vec<&'a str> {
             let is_checked = (ty.is_empty() || SchemaType::parse(ty).is_some())
                 && Format::of(format, SchemaType::parse(ty)).is_some();
             if !format.is_empty() && !is_checked && seen.add(format) {
-                found.push(format);
+                formats.push(format);
             }
         });
     }
-    found
+    formats
 }

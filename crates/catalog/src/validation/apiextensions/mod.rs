@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! custom_resource_definition --> spec --> versions, names, conversion, selectable_fields
-//!                                   \--> schema/ --> structural, completeness, defaults, keywords --> lists, rules, expressions
+//!                                   \--> schema/ --> structural, completeness, defaults, keywords
+//!                                                    keywords --> lists, rules, expressions
 //! ```
 //!
-//! kube-apiserver validates its internal version, whose field paths and values errors show. v1beta1, the storage version,
-//! has the same structure: what all versions have in common is in the spec.
+//! kube-apiserver validates its internal version, whose field paths and values errors show. v1beta1, the storage
+//! version, has the same structure: what all versions have in common is in the spec.
 
 mod approval;
 mod conversion;

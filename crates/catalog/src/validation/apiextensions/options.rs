@@ -50,7 +50,7 @@ impl Default for Options<'_> {
 
 impl<'a> Options<'a> {
     /// Rules for an update of `old`, without exceptions for its schemas.
-    pub(super) fn strict_after(old: &FieldValue<'a>) -> Options<'a> {
+    pub(super) fn strict_for_update(old: &FieldValue<'a>) -> Options<'a> {
         let spec = old.value().get("spec");
         let conversion = spec.and_then(|spec| spec.get("conversion"));
         Options {
@@ -67,9 +67,9 @@ impl<'a> Options<'a> {
     pub(super) fn keeps_schema(&self, version: &str, schema: &Value) -> bool {
         let Some(old) = self.old_spec else { return false };
         let versions = old.items_at(&["versions"]);
-        let own = |version: &'a Value| version.get("schema").filter(|schema| !schema.is_null());
-        let old_schema = if versions.iter().any(|version| own(version).is_some()) {
-            versions.iter().find(|old| old.text_at(&["name"]) == version).and_then(own)
+        let schema_of = |version: &'a Value| version.get("schema").filter(|schema| !schema.is_null());
+        let old_schema = if versions.iter().any(|version| schema_of(version).is_some()) {
+            versions.iter().find(|old| old.text_at(&["name"]) == version).and_then(schema_of)
         } else {
             old.get("validation")
         };
@@ -81,22 +81,24 @@ impl<'a> Options<'a> {
     /// See upstream: apiextensions.requireOpenAPISchema, apiextensions.requireValidPropertyType
     /// See upstream: apiextensions.requireStructuralSchema, apiextensions.requirePrunedDefaults
     /// See upstream: apiextensions.requireAtomicSetType, apiextensions.requireMapListKeysMapSetValidation
-    pub(super) fn after(old: &FieldValue<'a>) -> Options<'a> {
+    pub(super) fn for_update(old: &FieldValue<'a>) -> Options<'a> {
         let spec = old.value().get("spec").unwrap_or(&Value::Null);
         let schemas = || schema::of_spec(spec);
-        let any = |flaw: &dyn Fn(&Value) -> bool| schemas().any(|schema| walk::any(schema, flaw));
+        let any_schema =
+            |predicate: &dyn Fn(&Value) -> bool| schemas().any(|schema| walk::any(schema, predicate));
         let has_unknown_type = |schema: &Value| {
             let ty = schema.text_at(&["type"]);
             !ty.is_empty() && SchemaType::parse(ty).is_none()
         };
+
         Options {
-            requires_schemas: schema::all_versions_have_one(spec),
-            requires_known_types: !any(&has_unknown_type),
+            requires_schemas: schema::all_versions_specify_schema(spec),
+            requires_known_types: !any_schema(&has_unknown_type),
             requires_structural_schemas: schemas().all(is_structural),
             requires_pruned_defaults: !schemas().any(schema::has_unpruned_defaults),
-            requires_atomic_set_items: !any(&lists::has_set_of_granular_items),
-            requires_list_keys: !any(&lists::has_missing_keys),
-            ..Options::strict_after(old)
+            requires_atomic_set_items: !any_schema(&lists::has_non_atomic_set_type),
+            requires_list_keys: !any_schema(&lists::has_invalid_map_list_keys),
+            ..Options::strict_for_update(old)
         }
     }
 }

@@ -14,7 +14,7 @@ const FIELDS_MAX: usize = 8;
 /// Selectable fields in `holder`, whose schema is `schema`.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceSelectableFields
-pub(super) fn selectable_fields(
+pub(super) fn validate_selectable_fields(
     holder: &FieldValue<'_>,
     location: SchemaLocation,
     schema: Option<&Structural>,
@@ -25,7 +25,8 @@ pub(super) fn selectable_fields(
     if fields.is_empty() {
         return;
     }
-    let (schema_path, words) = match location {
+
+    let (schema_path, detail) = match location {
         SchemaLocation::Spec => {
             ("validation.openAPIV3Schema", "may only be set when validations.schema is included")
         }
@@ -37,10 +38,11 @@ pub(super) fn selectable_fields(
     let Some(schema) = schema else {
         // A schema that does not compile has its own errors.
         if !holder.get(schema_path).is_set() {
-            errors.push(FieldError::invalid(fields.path(), &"".into(), words));
+            errors.push(FieldError::invalid(fields.path(), &"".into(), detail));
         }
         return;
     };
+
     let mut seen = HashSet::new();
     for field in fields.items() {
         let path = field.get("jsonPath");
@@ -48,33 +50,35 @@ pub(super) fn selectable_fields(
             errors.push(path.required(""));
             continue;
         }
-        let (name, found) = match find(path.text(), schema) {
-            Ok(found) => found,
+        let (normalized_path, field_schema) = match resolve_path(path.text(), schema) {
+            Ok(resolved) => resolved,
             Err(error) => {
                 errors.push(path.invalid(format!("is an invalid path: {error}")));
                 continue;
             }
         };
-        if name.split(['.', '[']).next() == Some("metadata") {
+
+        if normalized_path.split(['.', '[']).next() == Some("metadata") {
             errors.push(path.invalid("must not point to fields in metadata"));
         }
-        if !matches!(found.ty, Some(SchemaType::String | SchemaType::Boolean | SchemaType::Integer)) {
+        if !matches!(field_schema.ty, Some(SchemaType::String | SchemaType::Boolean | SchemaType::Integer)) {
             errors.push(path.invalid("must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed."));
         }
-        if !seen.insert(name) {
+        if !seen.insert(normalized_path) {
             errors.push(path.duplicate());
         }
     }
+
     if seen.len() > FIELDS_MAX && !had_too_many(holder, location, options) {
         errors.push(FieldError::too_many(fields.path(), seen.len(), FIELDS_MAX));
     }
 }
 
-/// Field at a path without brackets.
-fn find<'a>(path: &str, schema: &'a Structural) -> Result<(String, &'a Structural), String> {
-    let dots = path.split('[').next().unwrap_or_default();
-    let found = find_field(dots, schema).map_err(|error| error.to_string())?;
-    if dots == path { Ok(found) } else { Err("array notation is not allowed".to_owned()) }
+/// Normalized path and schema of the field at a path without brackets.
+fn resolve_path<'a>(path: &str, schema: &'a Structural) -> Result<(String, &'a Structural), String> {
+    let dotted_prefix = path.split('[').next().unwrap_or_default();
+    let found = find_field(dotted_prefix, schema).map_err(|error| error.to_string())?;
+    if dotted_prefix == path { Ok(found) } else { Err("array notation is not allowed".to_owned()) }
 }
 
 /// Whether an update keeps too many fields.
@@ -88,6 +92,7 @@ fn had_too_many(holder: &FieldValue<'_>, location: SchemaLocation, options: &Opt
             old.items_at(&["versions"]).iter().find(|version| version.text_at(&["name"]) == name)
         }
     });
+
     let fields = |holder: &Value| holder.get("selectableFields").cloned().unwrap_or_default();
     old.is_some_and(|old| {
         let old = fields(old);

@@ -27,9 +27,9 @@ fn schema(schema: &str) -> String {
 /// Compares the errors of a schema with `wanted`, which are paths in it and messages.
 #[track_caller]
 fn check_schema(text: &str, wanted: &[&str]) {
-    let found = create_errors(ValidationContext::default(), KIND, &schema(text));
+    let errors = create_errors(ValidationContext::default(), KIND, &schema(text));
     let wanted: Vec<String> = wanted.iter().map(|error| format!("{SCHEMA}{error}")).collect();
-    assert_eq!(found, wanted, "{text}");
+    assert_eq!(errors, wanted, "{text}");
 }
 
 #[test]
@@ -50,13 +50,15 @@ fn names_and_group() {
             "status.storedVersions: Invalid value: null: must have at least one stored version",
         ],
     );
-    let odd = schema(r#"{"type":"object"}"#).replace(r#""scope":"Namespaced""#, r#""scope":"Foo""#).replace(
-        r#""kind":"Tab""#,
-        r#""kind":"T b","listKind":"T b","shortNames":["ok","N"],"categories":["a b"]"#,
-    );
+
+    let invalid =
+        schema(r#"{"type":"object"}"#).replace(r#""scope":"Namespaced""#, r#""scope":"Foo""#).replace(
+            r#""kind":"Tab""#,
+            r#""kind":"T b","listKind":"T b","shortNames":["ok","N"],"categories":["a b"]"#,
+        );
     check_create(
         KIND,
-        &odd,
+        &invalid,
         &[
             r#"spec.scope: Unsupported value: "Foo": supported values: "Cluster", "Namespaced""#,
             &format!(r#"spec.names.singular: Invalid value: "t b": {LABEL}"#),
@@ -80,11 +82,12 @@ fn versions_have_schemas_and_one_is_stored() {
         &version(r#""deprecated":false"#),
         &["spec.versions[0].schema.openAPIV3Schema: Required value"],
     );
-    let two = r#""versions":[{"name":"v1","served":true,"storage":true},{"name":"v1","served":true,"storage":true}]"#;
-    let found = create_errors(ValidationContext::default(), KIND, &crd(two));
-    assert!(found.iter().any(|error| error.ends_with("must contain unique version names")), "{found:?}");
+
+    let two_versions = r#""versions":[{"name":"v1","served":true,"storage":true},{"name":"v1","served":true,"storage":true}]"#;
+    let errors = create_errors(ValidationContext::default(), KIND, &crd(two_versions));
+    assert!(errors.iter().any(|error| error.ends_with("must contain unique version names")), "{errors:?}");
     let storage = "must have exactly one version marked as storage version";
-    assert!(found.iter().any(|error| error.ends_with(storage)), "{found:?}");
+    assert!(errors.iter().any(|error| error.ends_with(storage)), "{errors:?}");
 }
 
 #[test]
@@ -133,6 +136,7 @@ fn versions_with_different_schemas_can_have_the_same_selectable_fields() {
             rest(ty)
         ))
     };
+
     check_create(KIND, &versions("string"), &[]);
     check_create(KIND, &versions("integer"), &[]);
     check_update(KIND, "", &versions("integer"), &versions("boolean"), &[]);
@@ -143,13 +147,14 @@ fn versions_with_different_schemas_can_have_the_same_selectable_fields() {
 
 #[test]
 fn conversion_webhooks() {
-    let with = |conversion: &str| {
+    let with_conversion = |conversion: &str| {
         schema(r#"{"type":"object"}"#)
             .replace(r#""versions""#, &format!(r#""conversion":{conversion},"versions""#))
     };
+
     check_create(
         KIND,
-        &with(r#"{"strategy":"Webhook"}"#),
+        &with_conversion(r#"{"strategy":"Webhook"}"#),
         &[
             "spec.conversion.webhookClientConfig: Required value: required when strategy is set to Webhook",
             "spec.conversion.conversionReviewVersions: Required value",
@@ -157,7 +162,7 @@ fn conversion_webhooks() {
     );
     check_create(
         KIND,
-        &with(
+        &with_conversion(
             r#"{"strategy":"Webhook","webhook":{"clientConfig":{"url":"http://a","caBundle":"YWJj"},
                 "conversionReviewVersions":["v2","v2","A"]}}"#,
         ),
@@ -168,10 +173,11 @@ fn conversion_webhooks() {
             r#"spec.conversion.conversionReviewVersions: Invalid value: ["v2","v2","A"]: must include at least one of v1, v1beta1"#,
         ],
     );
+
     let unused = "should not be set when strategy is not set to Webhook";
     check_create(
         KIND,
-        &with(
+        &with_conversion(
             r#"{"strategy":"None","webhook":{"clientConfig":{"url":"https://a"},"conversionReviewVersions":["v1"]}}"#,
         ),
         &[
@@ -183,25 +189,27 @@ fn conversion_webhooks() {
 
 #[test]
 fn groups_of_kubernetes_need_approval() {
-    let with = |annotations: &str| {
+    let with_annotations = |annotations: &str| {
         schema(r#"{"type":"object"}"#)
             .replace("example.com", "a.k8s.io")
             .replace(r#""metadata":{"#, &format!(r#""metadata":{{"annotations":{annotations},"#))
     };
+
     let url = r#"{"api-approved.kubernetes.io":"https://github.com/kubernetes/kubernetes/pull/1"}"#;
-    check_create(KIND, &with(url), &[]);
-    check_create(KIND, &with(r#"{"api-approved.kubernetes.io":"unapproved, a test"}"#), &[]);
+    check_create(KIND, &with_annotations(url), &[]);
+    check_create(KIND, &with_annotations(r#"{"api-approved.kubernetes.io":"unapproved, a test"}"#), &[]);
     let missing = r#"metadata.annotations[api-approved.kubernetes.io]: Required value: protected groups must have approval annotation "api-approved.kubernetes.io", see https://github.com/kubernetes/enhancements/pull/1111"#;
-    check_create(KIND, &with("{}"), &[missing]);
+    check_create(KIND, &with_annotations("{}"), &[missing]);
     check_create(
         KIND,
-        &with(r#"{"api-approved.kubernetes.io":"foo"}"#),
+        &with_annotations(r#"{"api-approved.kubernetes.io":"foo"}"#),
         &[
             r#"metadata.annotations[api-approved.kubernetes.io]: Invalid value: "foo": protected groups must have approval annotation "api-approved.kubernetes.io" with either a URL or a reason starting with "unapproved", see https://github.com/kubernetes/enhancements/pull/1111"#,
         ],
     );
-    check_update(KIND, "", &with("{}"), &with("{}"), &[]);
-    check_update(KIND, "", &with(url), &with("{}"), &[missing]);
+
+    check_update(KIND, "", &with_annotations("{}"), &with_annotations("{}"), &[]);
+    check_update(KIND, "", &with_annotations(url), &with_annotations("{}"), &[missing]);
 }
 
 #[test]
@@ -224,14 +232,15 @@ fn root_of_a_schema() {
             ".properties[metadata]: Forbidden: must not specify anything other than name and generateName, but metadata is implicitly specified",
         ],
     );
-    let beside_status = schema(r#"{"type":"object","oneOf":[{"required":["a"]}]}"#)
+
+    let with_status = schema(r#"{"type":"object","oneOf":[{"required":["a"]}]}"#)
         .replace(r#""storage":true,"#, r#""storage":true,"subresources":{"status":{}},"#);
-    let found = create_errors(ValidationContext::default(), KIND, &beside_status);
+    let errors = create_errors(ValidationContext::default(), KIND, &with_status);
     let start = format!(
         r#"{SCHEMA}: Invalid value: {{"ID":"","Schema":"","Ref":null,"Description":"","Type":"object""#
     );
-    assert!(found[0].starts_with(&start), "{found:?}");
-    assert!(found[0].contains(": only [Description Type Format "), "{found:?}");
+    assert!(errors[0].starts_with(&start), "{errors:?}");
+    assert!(errors[0].contains(": only [Description Type Format "), "{errors:?}");
 }
 
 #[test]
@@ -371,6 +380,7 @@ fn rules_in_metadata_have_the_type_that_rules_above_see() {
                 "name":{{"type":"string","maxLength":40,"x-kubernetes-validations":[{{"rule":"self.contains(self)"}}]}}}}}}}}}}"#
         ))
     };
+
     check_create(KIND, &root(""), &[]);
 
     let with_rule = root(r#""x-kubernetes-validations":[{"rule":"true"}],"#);
@@ -382,9 +392,10 @@ fn rules_in_metadata_have_the_type_that_rules_above_see() {
 #[test]
 fn update_keeps_errors_of_old_schema() {
     let set = r#"{"type":"object","properties":{"a":{"type":"array","items":{"type":"object"},"x-kubernetes-list-type":"set"}}}"#;
-    let more = set.replacen(r#""a":"#, r#""b":{"type":"string"},"a":"#, 1);
+    let extended = set.replacen(r#""a":"#, r#""b":{"type":"string"},"a":"#, 1);
+
     assert_eq!(create_errors(ValidationContext::default(), KIND, &schema(set)).len(), 1);
-    check_update(KIND, "", &schema(set), &schema(&more), &[]);
+    check_update(KIND, "", &schema(set), &schema(&extended), &[]);
     check_update(
         KIND,
         "",
@@ -400,6 +411,7 @@ fn update_keeps_errors_of_old_schema() {
 fn established_crd_keeps_scope_and_kind() {
     let old = schema(r#"{"type":"object"}"#);
     let changed = |from: &str, to: &str| schema(r#"{"type":"object"}"#).replace(from, to);
+
     assert_eq!(update_errors(KIND, &old, &changed("Namespaced", "Cluster")), [""; 0]);
     let group = changed(r#""group":"example.com""#, r#""group":"a.com""#);
     assert_eq!(

@@ -24,15 +24,17 @@ impl Validation for ApiService {
         let version = spec.get("version");
         let validate_name = |name: &str, _prefix: bool| name_errors(name, group.text(), version.text());
         errors.extend(object_meta::validate(object.value(), false, validate_name));
+
         if !group.text().is_empty() {
             errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
         } else if version.text() != "v1" {
             errors.push(group.required("only v1 may have an empty group and it better be legacy kube"));
         }
         errors.extend(version.each_invalid(names::dns1035_label(version.text())));
-        priority(&spec.get("groupPriorityMinimum"), GROUP_PRIORITY_MAX, errors);
-        priority(&spec.get("versionPriority"), VERSION_PRIORITY_MAX, errors);
-        server(&spec, errors);
+
+        validate_priority(&spec.get("groupPriorityMinimum"), GROUP_PRIORITY_MAX, errors);
+        validate_priority(&spec.get("versionPriority"), VERSION_PRIORITY_MAX, errors);
+        validate_service(&spec, errors);
     }
 
     /// Upstream: kube-aggregator/apis/apiregistration.ValidateAPIServiceUpdate
@@ -50,6 +52,7 @@ impl Validation for ApiService {
             self.validate(object, ctx, errors);
             return;
         }
+
         for condition in object.get("status.conditions").items() {
             let status = condition.get("status");
             if !matches!(status.text(), "True" | "False" | "Unknown") {
@@ -66,42 +69,46 @@ fn name_errors(name: &str, group: &str, version: &str) -> Vec<String> {
     if !errors.is_empty() || is_expected {
         return errors;
     }
-    let own = go_quote(&format!("{version}.{group}"));
-    vec![format!("must be `spec.version+\".\"+spec.group`: {own}")]
+
+    let required_name = go_quote(&format!("{version}.{group}"));
+    vec![format!("must be `spec.version+\".\"+spec.group`: {required_name}")]
 }
 
-fn priority(field: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
+fn validate_priority(field: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
     if !(1..=max).contains(&field.int()) {
         errors.push(field.invalid(format!("must be positive and less than {max}")));
     }
 }
 
 /// Service of an extension API server. Without one the API is served locally.
-fn server(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_service(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let service = spec.get("service");
     let bundle = spec.get("caBundle");
     let insecure = spec.get("insecureSkipTLSVerify");
     if !service.is_set() {
         if !bundle.text().is_empty() {
             let size = base64::decode(bundle.text().as_bytes()).map_or(0, |bytes| bytes.len());
-            let shown = format!("{size} bytes").into();
-            errors.push(bundle.with_value(&shown).invalid("local APIServices may not have a caBundle"));
+            let summary = format!("{size} bytes").into();
+            errors.push(bundle.with_value(&summary).invalid("local APIServices may not have a caBundle"));
         }
         if insecure.flag() {
             errors.push(insecure.invalid("local APIServices may not have insecureSkipTLSVerify"));
         }
         return;
     }
+
     for member in ["namespace", "name"] {
         if service.get(member).text().is_empty() {
             errors.push(service.get(member).required(""));
         }
     }
+
     let port = service.get("port");
-    let problems = names::port_number(port.int());
-    if !problems.is_empty() {
-        errors.push(port.invalid(format!("port is not valid: {}", problems.join(", "))));
+    let messages = names::port_number(port.int());
+    if !messages.is_empty() {
+        errors.push(port.invalid(format!("port is not valid: {}", messages.join(", "))));
     }
+
     if insecure.flag() && !bundle.text().is_empty() {
         errors.push(insecure.invalid("may not be true if caBundle is present"));
     }
@@ -120,6 +127,7 @@ mod tests {
                 r#"{{"metadata":{{"name":"{name}"}},"spec":{{"group":"a.b","version":"v1","groupPriorityMinimum":1,"versionPriority":1}}}}"#
             )
         };
+
         check_create(KIND, &named("v1.a.b"), &[]);
         check_create(
             KIND,
@@ -130,29 +138,32 @@ mod tests {
 
     #[test]
     fn extension_server_needs_service() {
-        let with = |more: &str| {
+        let with_spec = |more: &str| {
             format!(
                 r#"{{"metadata":{{"name":"v2."}},"spec":{{"version":"v2","groupPriorityMinimum":20001,"versionPriority":0,{more}}}}}"#
             )
         };
-        let always = [
+
+        let common = [
             "spec.group: Required value: only v1 may have an empty group and it better be legacy kube",
             "spec.groupPriorityMinimum: Invalid value: 20001: must be positive and less than 20000",
             "spec.versionPriority: Invalid value: 0: must be positive and less than 1000",
         ];
+
         let local = [
             "spec.caBundle: Invalid value: \"1 bytes\": local APIServices may not have a caBundle",
             "spec.insecureSkipTLSVerify: Invalid value: true: local APIServices may not have insecureSkipTLSVerify",
         ];
         let both = r#""caBundle":"YQ==","insecureSkipTLSVerify":true"#;
-        check_create(KIND, &with(both), &[&always[..], &local[..]].concat());
+        check_create(KIND, &with_spec(both), &[&common[..], &local[..]].concat());
+
         let remote = [
             "spec.service.namespace: Required value",
             "spec.service.port: Invalid value: 70000: port is not valid: must be between 1 and 65535, inclusive",
             "spec.insecureSkipTLSVerify: Invalid value: true: may not be true if caBundle is present",
         ];
         let service = format!(r#"{both},"service":{{"name":"s","port":70000}}"#);
-        check_create(KIND, &with(&service), &[&always[..], &remote[..]].concat());
+        check_create(KIND, &with_spec(&service), &[&common[..], &remote[..]].concat());
     }
 
     #[test]

@@ -12,7 +12,7 @@ impl Validation for StorageVersion {
     /// Upstream: apiserverinternal.ValidateStorageVersion
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, &ValidationContext { name_check: |name, _| name_errors(name), ..*ctx }, errors);
-        status(&object.get("status"), errors);
+        validate_storage_version_status(&object.get("status"), errors);
     }
 
     /// Upstream: apiserverinternal.ValidateStorageVersionStatusUpdate
@@ -24,7 +24,7 @@ impl Validation for StorageVersion {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            status(&object.get("status"), errors);
+            validate_storage_version_status(&object.get("status"), errors);
         }
     }
 }
@@ -40,7 +40,7 @@ fn name_errors(name: &str) -> Vec<String> {
 }
 
 /// Upstream: apiserverinternal.validateStorageVersionStatus
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_storage_version_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     let servers = status.get("storageVersions");
     let mut ids = Lookup::new();
     for (server, value) in servers.items().zip(servers.list()) {
@@ -48,37 +48,43 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
         if !ids.add(value.text_at(&["apiServerID"])) {
             errors.push(id.duplicate());
         }
-        server_versions(&server, errors);
+        validate_server_storage_version(&server, errors);
     }
-    common_encoding_version(&servers, &status.get("commonEncodingVersion"), errors);
-    conditions(status, errors);
+
+    validate_common_version(&servers, &status.get("commonEncodingVersion"), errors);
+    validate_conditions(status, errors);
 }
 
 /// Upstream: apiserverinternal.validateServerStorageVersion
-fn server_versions(server: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_server_storage_version(server: &FieldValue<'_>, errors: &mut ErrorList) {
     let id = server.get("apiServerID");
-    let written = server.get("encodingVersion");
-    let read = server.get("decodableVersions");
-    let served = server.get("servedVersions");
+    let encoding_version = server.get("encodingVersion");
+    let decodable_versions = server.get("decodableVersions");
+    let served_versions = server.get("servedVersions");
+
     errors.extend(id.each_invalid(names::dns1123_subdomain(id.text())));
-    api_version(&written, errors);
-    read.items().for_each(|version| api_version(&version, errors));
-    if !read.items().any(|version| version.text() == written.text()) {
-        let detail = format!("decodableVersions must include encodingVersion {}", written.text());
-        errors.push(read.invalid(detail));
+    validate_api_version(&encoding_version, errors);
+    decodable_versions.items().for_each(|version| validate_api_version(&version, errors));
+
+    if !decodable_versions.items().any(|version| version.text() == encoding_version.text()) {
+        let detail = format!("decodableVersions must include encodingVersion {}", encoding_version.text());
+        errors.push(decodable_versions.invalid(detail));
     }
-    let known = Lookup::of(read.list().iter().map(|version| version.as_str().unwrap_or_default()));
-    for version in served.items() {
-        api_version(&version, errors);
-        if !known.has(version.text()) {
-            let all: Vec<&str> = read.items().map(|version| version.text()).collect();
-            let reported = errors.len();
+
+    let decodable =
+        Lookup::of(decodable_versions.list().iter().map(|version| version.as_str().unwrap_or_default()));
+    for version in served_versions.items() {
+        validate_api_version(&version, errors);
+        if !decodable.has(version.text()) {
+            let version_names: Vec<&str> = decodable_versions.items().map(|version| version.text()).collect();
+            let errors_before = errors.len();
             errors.push(version.invalid(format!(
                 "individual served version : {} must be included in decodableVersions : [{}]",
                 version.text(),
-                all.join(" ")
+                version_names.join(" ")
             )));
-            if errors.len() == reported {
+            // Each error repeats the whole list, so stop at the first one that is dropped for its size.
+            if errors.len() == errors_before {
                 break;
             }
         }
@@ -88,19 +94,24 @@ fn server_versions(server: &FieldValue<'_>, errors: &mut ErrorList) {
 /// `commonEncodingVersion`: set if all servers encode in the same version.
 ///
 /// Upstream: apiserverinternal.validateCommonVersion
-fn common_encoding_version(servers: &FieldValue<'_>, reported: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_common_version(
+    servers: &FieldValue<'_>,
+    common_version: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     let mut versions = servers.list().iter().map(|server| server.text_at(&["encodingVersion"]));
     let first = versions.next();
     let actual = first.filter(|first| versions.all(|version| version == *first));
-    match (actual, reported.is_set()) {
-        (None, true) => errors.push(reported.invalid(
+
+    match (actual, common_version.is_set()) {
+        (None, true) => errors.push(common_version.invalid(
             "should be nil if servers do not agree on the same encoding version, or if there is no server reporting the supported versions yet",
         )),
         (Some(actual), false) => {
-            errors.push(reported.invalid(format!("the common encoding version is {actual}")));
+            errors.push(common_version.invalid(format!("the common encoding version is {actual}")));
         }
-        (Some(actual), true) if actual != reported.text() => {
-            errors.push(reported.invalid(format!("the actual common encoding version is {actual}")));
+        (Some(actual), true) if actual != common_version.text() => {
+            errors.push(common_version.invalid(format!("the actual common encoding version is {actual}")));
         }
         _ => {}
     }
@@ -109,22 +120,25 @@ fn common_encoding_version(servers: &FieldValue<'_>, reported: &FieldValue<'_>, 
 /// kube-apiserver reports the path `status[0]`, and shows the type where the status is invalid.
 ///
 /// Upstream: apiserverinternal.validateStorageVersionCondition
-fn conditions(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_conditions(status: &FieldValue<'_>, errors: &mut ErrorList) {
     let conditions = status.get("conditions");
     for (index, condition) in conditions.items().enumerate() {
         let ty = condition.get("type");
         let path = |member: &str| format!("{}[{index}].{member}", status.path());
         let invalid = |member: &str, detail: String| FieldError::invalid(path(member), ty.value(), detail);
-        let before =
-            conditions.list()[..index].iter().rposition(|before| before.get("type") == Some(ty.value()));
-        if let Some(at) = before {
-            let detail =
-                format!("the type of the condition is not unique, it also appears in conditions[{at}]");
+
+        let earlier = &conditions.list()[..index];
+        if let Some(other_index) = earlier.iter().rposition(|other| other.get("type") == Some(ty.value())) {
+            let detail = format!(
+                "the type of the condition is not unique, it also appears in conditions[{other_index}]"
+            );
             errors.push(invalid("type", detail));
         }
+
         errors.extend(names::qualified_name(ty.text()).into_iter().map(|text| invalid("type", text)));
-        let problems = names::qualified_name(condition.get("status").text());
-        errors.extend(problems.into_iter().map(|text| invalid("status", text)));
+        let messages = names::qualified_name(condition.get("status").text());
+        errors.extend(messages.into_iter().map(|text| invalid("status", text)));
+
         for member in ["reason", "message"] {
             if condition.get(member).text().is_empty() {
                 errors.push(FieldError::required(path(member), ""));
@@ -134,32 +148,32 @@ fn conditions(status: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// `v1` or `group/v1`
-fn api_version(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    let problems = api_version_problems(field.text());
-    if !problems.is_empty() {
-        errors.push(field.invalid(problems.join(",")));
+fn validate_api_version(field: &FieldValue<'_>, errors: &mut ErrorList) {
+    let messages = api_version_errors(field.text());
+    if !messages.is_empty() {
+        errors.push(field.invalid(messages.join(",")));
     }
 }
 
-fn api_version_problems(text: &str) -> Vec<String> {
-    let part = |name: &str, text: &str, rule: fn(&str) -> Vec<String>| match text {
+fn api_version_errors(text: &str) -> Vec<String> {
+    let part_errors = |name: &str, text: &str, rule: fn(&str) -> Vec<String>| match text {
         "" => vec![format!("{name} part: must be non-empty")],
-        _ => rule(text).into_iter().map(|problem| format!("{name} part: {problem}")).collect(),
+        _ => rule(text).into_iter().map(|message| format!("{name} part: {message}")).collect(),
     };
+
     match text.split_once('/') {
-        None => part("version", text, names::dns1035_label),
+        None => part_errors("version", text, names::dns1035_label),
         Some((_, rest)) if rest.contains('/') => {
             let rule = "a DNS-1035 label, which must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character";
-            let reported =
-                names::regex_message(rule, "^[a-z]([-a-z0-9]*[a-z0-9])?$", &["my-name", "abc-123"]);
+            let message = names::regex_message(rule, "^[a-z]([-a-z0-9]*[a-z0-9])?$", &["my-name", "abc-123"]);
             vec![format!(
-                "an apiVersion is {reported} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyVersion')"
+                "an apiVersion is {message} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyVersion')"
             )]
         }
         Some((group, version)) => {
-            let mut problems = part("group", group, names::dns1123_subdomain);
-            problems.extend(part("version", version, names::dns1035_label));
-            problems
+            let mut messages = part_errors("group", group, names::dns1123_subdomain);
+            messages.extend(part_errors("version", version, names::dns1035_label));
+            messages
         }
     }
 }

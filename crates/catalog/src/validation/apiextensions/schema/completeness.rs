@@ -4,42 +4,52 @@ use super::{as_schema, has};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// See upstream: apiserver/schema.validateStructuralCompleteness
-pub(super) fn completeness(schema: &FieldValue<'_>, errors: &mut ErrorList) {
-    nested(schema, schema, errors);
+pub(super) fn validate_structural_completeness(schema: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_value_validation_completeness(schema, schema, errors);
 }
 
 /// Restrictions in `rules` of the value that `declared` describes.
 ///
 /// See upstream: apiserver/schema.validateValueValidationCompleteness
-fn nested(rules: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_value_validation_completeness(
+    rules: &FieldValue<'_>,
+    declared: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     for name in ["allOf", "anyOf", "oneOf"] {
         if has(rules, name) {
-            let all = rules.get(name);
-            all.items().for_each(|one| one_rule(&one, declared, errors));
+            let junctor = rules.get(name);
+            junctor.items().for_each(|rule| validate_nested_completeness(&rule, declared, errors));
         }
     }
     if has(rules, "not") {
-        one_rule(&rules.get("not"), declared, errors);
+        validate_nested_completeness(&rules.get("not"), declared, errors);
     }
 }
 
 /// See upstream: apiserver/schema.validateNestedValueValidationCompleteness
-fn one_rule(rule: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_nested_completeness(rule: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorList) {
     if errors.is_full() {
         return;
     }
     if !declared.is_set() {
-        return errors.push(declared.required(format!("because it is defined in {}", rule.path())));
+        errors.push(declared.required(format!("because it is defined in {}", rule.path())));
+        return;
     }
-    nested(rule, declared, errors);
+
+    validate_value_validation_completeness(rule, declared, errors);
     if has(rule, "items") {
         as_schema(&rule.get("items"), |rule| {
-            as_schema(&declared.get("items"), |declared| one_rule(rule, declared, errors));
+            as_schema(&declared.get("items"), |declared| {
+                validate_nested_completeness(rule, declared, errors)
+            });
         });
     }
     if has(rule, "properties") {
         let rules = rule.get("properties");
         let properties = declared.get("properties");
-        rules.entries().for_each(|(name, rule)| one_rule(&rule, &properties.key(name), errors));
+        rules
+            .entries()
+            .for_each(|(name, rule)| validate_nested_completeness(&rule, &properties.key(name), errors));
     }
 }

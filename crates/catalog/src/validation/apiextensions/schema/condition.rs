@@ -32,7 +32,7 @@ pub(crate) fn non_structural_condition(crd: &Value) -> Option<(&'static str, &'s
             let message = format!("failed to check validation schema for version {name}: {error}");
             return Some(("Unknown", "StructuralError", message));
         }
-        errors.extend(structural::errors(&schema));
+        errors.extend(structural::validate_structural(&schema));
     }
 
     if errors.is_empty() {

@@ -23,7 +23,7 @@ static ANY_OBJECT: LazyLock<Arc<Structural>> = LazyLock::new(|| {
 });
 
 /// See upstream: apiserver/schema/defaulting.ValidateDefaults
-pub(super) fn defaults(
+pub(super) fn validate_defaults(
     schema: &FieldValue<'_>,
     compiled: &Structural,
     options: &Options<'_>,
@@ -31,7 +31,7 @@ pub(super) fn defaults(
 ) {
     let mut walker =
         Walker { options, steps: Vec::new(), checks: Checks::default(), budget: Budget::default(), errors };
-    walker.schema(schema, &Arc::new(compiled.of_resource()), None, true, false);
+    walker.validate_schema(schema, &Arc::new(compiled.of_resource()), None, true, false);
 }
 
 struct Walker<'a> {
@@ -48,7 +48,7 @@ impl Walker<'_> {
     /// `rules` are those of the schema, if they have been compiled for a default above it.
     ///
     /// See upstream: apiserver/schema/defaulting.validate
-    fn schema(
+    fn validate_schema(
         &mut self,
         field: &FieldValue<'_>,
         schema: &Arc<Structural>,
@@ -64,16 +64,17 @@ impl Walker<'_> {
             if has_default && rules.is_none() { ValidationRules::of_value(schema, is_object) } else { None };
         let rules = rules.or(own_rules.as_ref());
 
-        let above = if is_object { std::mem::take(&mut self.steps) } else { Vec::new() };
+        let outer_steps = if is_object { std::mem::take(&mut self.steps) } else { Vec::new() };
         let in_metadata = in_metadata && !is_object;
         if has_default {
-            self.default(&field.get("default"), schema, rules, in_metadata);
+            self.validate_default(&field.get("default"), schema, rules, in_metadata);
         }
+
         // Values of maps have no defaults in metadata, and upstream does not look at others.
         if let Some(items) = &schema.items {
             self.steps.push(None);
             as_schema(&field.get("items"), |field| {
-                self.schema(
+                self.validate_schema(
                     field,
                     items,
                     rules.and_then(ValidationRules::of_items),
@@ -83,6 +84,7 @@ impl Walker<'_> {
             });
             self.steps.pop();
         }
+
         let properties = field.get("properties");
         for (name, property) in &schema.properties {
             let is_metadata = is_object && matches!(name.as_str(), "metadata" | "apiVersion" | "kind");
@@ -90,15 +92,22 @@ impl Walker<'_> {
             let field = properties.key(name);
             // Above, metadata has a type of its own, whatever its schema says.
             let rules = if is_metadata { None } else { rules.and_then(|rules| rules.of_property(name)) };
-            self.schema(&field, property, rules, property.embedded_resource, in_metadata || is_metadata);
+            self.validate_schema(
+                &field,
+                property,
+                rules,
+                property.embedded_resource,
+                in_metadata || is_metadata,
+            );
             self.steps.pop();
         }
+
         if is_object {
-            self.steps = above;
+            self.steps = outer_steps;
         }
     }
 
-    fn default(
+    fn validate_default(
         &mut self,
         field: &FieldValue<'_>,
         schema: &Arc<Structural>,
@@ -107,62 +116,67 @@ impl Walker<'_> {
     ) {
         let errors_before = self.errors.len();
         if in_metadata {
-            if let Err(detail) = self.metadata_error(&schema.default) {
+            if let Err(detail) = self.check_metadata(&schema.default) {
                 let detail = format!("must result in valid metadata: {detail}");
                 self.errors.push(FieldError::invalid(field.path(), &schema.default, detail));
+            }
+            if self.errors.len() > errors_before {
+                return;
             }
         } else {
             if self.options.requires_pruned_defaults && has_unknown_members(schema, &schema.default) {
                 let detail = "must not have unknown fields";
                 self.errors.push(FieldError::invalid(field.path(), &schema.default, detail));
             }
-            let found = embedded_errors(schema, &schema.default);
-            if !found.is_empty() {
-                return self.errors.extend(found.into_iter().map(|error| below(&field.path(), error)));
+
+            let metadata_errors = embedded_errors(schema, &schema.default);
+            if !metadata_errors.is_empty() {
+                self.errors
+                    .extend(metadata_errors.into_iter().map(|error| with_path_prefix(&field.path(), error)));
+                return;
             }
         }
-        if in_metadata && self.errors.len() > errors_before {
-            return;
-        }
+
         let errors_before = self.errors.len();
         default_errors(schema, field, &mut self.checks, self.errors);
         if let Some(rules) = rules
             && self.errors.len() == errors_before
         {
-            self.rules(field, rules, &schema.default);
+            self.validate_rules(field, rules, &schema.default);
         }
     }
 
     /// Errors of the rules that a default breaks, as a new value and as one that does not change.
-    fn rules(&mut self, field: &FieldValue<'_>, rules: &ValidationRules, default: &Value) {
+    fn validate_rules(&mut self, field: &FieldValue<'_>, rules: &ValidationRules, default: &Value) {
         let mut as_new = ErrorList::new();
         let mut as_unchanged = ErrorList::new();
-        let left = rules.validate_within(self.budget, default, None, &mut as_new);
+        let left_as_new = rules.validate_within(self.budget, default, None, &mut as_new);
         // Warnings are about values that have not changed, which the other run reports as errors.
-        self.budget =
-            left.least(rules.validate_within(self.budget, default, Some(default), &mut as_unchanged));
+        let left_as_unchanged = rules.validate_within(self.budget, default, Some(default), &mut as_unchanged);
+        self.budget = left_as_new.least(left_as_unchanged);
 
-        let known: HashSet<String> = as_new.iter().map(ToString::to_string).collect();
-        let others = as_unchanged.into_iter().filter(|error| !known.contains(&error.to_string()));
-        self.errors.extend(as_new.into_iter().chain(others).map(|error| below(&field.path(), error)));
+        let reported: HashSet<String> = as_new.iter().map(ToString::to_string).collect();
+        let others = as_unchanged.into_iter().filter(|error| !reported.contains(&error.to_string()));
+        self.errors
+            .extend(as_new.into_iter().chain(others).map(|error| with_path_prefix(&field.path(), error)));
     }
 
     /// Error of an object that only has this default in its metadata.
-    fn metadata_error(&self, default: &Value) -> Result<(), String> {
+    fn check_metadata(&self, default: &Value) -> Result<(), String> {
         let wrap = |inner: Value, step: &Option<String>| match step {
             Some(name) => Value::from([(name.as_str(), inner)]),
             None => [inner].into_iter().collect(),
         };
         let mut object = self.steps.iter().rev().fold(default.clone(), wrap);
+
         for (name, value) in [("kind", "Validation"), ("apiVersion", "validation/v1")] {
             if let Some(map) = object.as_map_mut().filter(|map| !map.contains_key(name)) {
                 map.insert(name, value);
             }
         }
-        match embedded_errors(&ANY_OBJECT, &object) {
-            errors if errors.is_empty() => Ok(()),
-            errors => Err(aggregate(errors)),
-        }
+
+        let errors = embedded_errors(&ANY_OBJECT, &object);
+        if errors.is_empty() { Ok(()) } else { Err(aggregate(errors)) }
     }
 }
 
@@ -175,13 +189,14 @@ fn embedded_errors(schema: &Structural, value: &Value) -> Vec<FieldError> {
     if let Err(error) = coerced {
         return vec![error];
     }
+
     let mut errors = ErrorList::new();
     validate_embedded_metadata(schema, &value, &mut errors);
     errors.into_vec()
 }
 
 /// The same error below `path`.
-fn below(path: &str, error: FieldError) -> FieldError {
+fn with_path_prefix(path: &str, error: FieldError) -> FieldError {
     if error.path == "<nil>" {
         return FieldError { path: path.to_owned(), ..error };
     }

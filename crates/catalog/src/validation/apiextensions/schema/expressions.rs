@@ -40,49 +40,53 @@ impl Expressions {
         if self.errors.is_full() {
             return;
         }
+
         let rules = node.field.get("x-kubernetes-validations");
         let is_resource = node.is_root || schema.embedded_resource;
         let Some(ty) = node.inherited_type.cloned().or_else(|| declared_type(schema, is_resource)) else {
             let detail = "internal error: failed to construct type information for x-kubernetes-validations rules: unable to convert structural schema to CEL declarations";
-            return self.errors.push(FieldError::new(FieldErrorKind::Internal, rules.path(), detail));
+            self.errors.push(FieldError::new(FieldErrorKind::Internal, rules.path(), detail));
+            return;
         };
+
         // Without limits above, as many values as fit in a request.
-        let most_values = node.most_values.unwrap_or(REQUEST_MAX / ty.min_size.saturating_add(1));
+        let max_cardinality = node.max_cardinality.unwrap_or(REQUEST_MAX / ty.min_size.saturating_add(1));
         for (rule, compiled) in rules.items().zip(compile(schema, &schema.rules, &ty)) {
-            let cost = compiled.max_cost.saturating_mul(most_values);
-            self.observe(&rule.get("rule"), "estimated rule cost", cost);
-            self.rule(&rule, &compiled);
-            self.old_self(node, &rule, &compiled);
+            let cost = compiled.max_cost.saturating_mul(max_cardinality);
+            self.observe_cost(&rule.get("rule"), "estimated rule cost", cost);
+            self.validate_rule(&rule, &compiled);
+            self.validate_old_self(node, &rule, &compiled);
             if self.errors.is_full() {
                 return;
             }
         }
     }
 
-    fn rule(&mut self, rule: &FieldValue<'_>, compiled: &CompiledRule) {
+    fn validate_rule(&mut self, rule: &FieldValue<'_>, compiled: &CompiledRule) {
         // Errors of expressions show the whole rule.
         if let Some(Err(error)) = &compiled.program {
             self.errors.push(rule.reported_at(&rule.get("rule")).invalid(error.as_str()));
         }
+
         let message = rule.get("messageExpression");
         match &compiled.message_expression {
             Some(Err(error)) => self.errors.push(rule.reported_at(&message).invalid(error.as_str())),
             Some(Ok(_)) => {
-                self.observe(&message, "estimated messageExpression cost", compiled.message_max_cost);
+                self.observe_cost(&message, "estimated messageExpression cost", compiled.message_max_cost);
             }
             None => {}
         }
     }
 
-    fn old_self(&mut self, node: &SchemaNode<'_>, rule: &FieldValue<'_>, compiled: &CompiledRule) {
-        let optional = rule.get("optionalOldSelf");
+    fn validate_old_self(&mut self, node: &SchemaNode<'_>, rule: &FieldValue<'_>, compiled: &CompiledRule) {
+        let optional_old_self = rule.get("optionalOldSelf");
         match node.uncorrelatable {
             Some(list) if compiled.uses_old_self => self.errors.push(rule.get("rule").invalid(format!(
                 "oldSelf cannot be used on the uncorrelatable portion of the schema within {}",
                 list.path()
             ))),
-            _ if !compiled.uses_old_self && optional.is_set() => {
-                self.errors.push(optional.invalid("may not be set if oldSelf is not used in rule"));
+            _ if !compiled.uses_old_self && optional_old_self.is_set() => {
+                self.errors.push(optional_old_self.invalid("may not be set if oldSelf is not used in rule"));
             }
             _ => {}
         }
@@ -91,13 +95,16 @@ impl Expressions {
     /// Adds the cost of an expression.
     ///
     /// See upstream: apiextensions.TotalCost.ObserveExpressionCost
-    fn observe(&mut self, expression: &FieldValue<'_>, name: &str, cost: u64) {
+    fn observe_cost(&mut self, expression: &FieldValue<'_>, name: &str, cost: u64) {
         if cost > EXPRESSION_COST_MAX && !self.is_unchanged {
-            self.errors.push(expression.forbidden(too_expensive(name, cost, EXPRESSION_COST_MAX)));
+            self.errors.push(expression.forbidden(cost_error_message(name, cost, EXPRESSION_COST_MAX)));
         }
+
         self.cost = self.cost.saturating_add(cost);
-        let is_named = self.most_expensive.get(NAMED_MAX - 1).is_none_or(|(least, _)| cost > *least);
-        if cost >= SCHEMA_COST_MAX / 100 && is_named {
+        let is_among_most_expensive =
+            self.most_expensive.get(NAMED_MAX - 1).is_none_or(|(least, _)| cost > *least);
+        // An expression that uses less than 1% of the schema's limit is not worth naming in the error.
+        if cost >= SCHEMA_COST_MAX / 100 && is_among_most_expensive {
             self.most_expensive.push((cost, expression.path()));
             self.most_expensive.sort_by_key(|(cost, _)| std::cmp::Reverse(*cost));
             self.most_expensive.truncate(NAMED_MAX);
@@ -110,23 +117,26 @@ impl Expressions {
         if self.cost <= SCHEMA_COST_MAX {
             return;
         }
+
         for (_, path) in self.most_expensive {
             let detail =
                 "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema";
             errors.push(FieldError::forbidden(path, detail));
         }
         let name = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema";
-        errors.push(schema.forbidden(too_expensive(name, self.cost, SCHEMA_COST_MAX)));
+        errors.push(schema.forbidden(cost_error_message(name, self.cost, SCHEMA_COST_MAX)));
     }
 }
 
 /// See upstream: apiextensions.getCostErrorMessage
-fn too_expensive(name: &str, cost: u64, limit: u64) -> String {
+fn cost_error_message(name: &str, cost: u64, limit: u64) -> String {
     let factor = cost as f64 / limit as f64;
-    let factor = match factor {
-        _ if factor > 100.0 => "more than 100x".to_owned(),
-        _ if factor < 1.5 => format!("{factor:.6}x"),
-        _ => format!("{factor:.1}x"),
+    let factor = if factor > 100.0 {
+        "more than 100x".to_owned()
+    } else if factor < 1.5 {
+        format!("{factor:.6}x")
+    } else {
+        format!("{factor:.1}x")
     };
     format!(
         "{name} exceeds budget by factor of {factor} (try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared)"

@@ -2,7 +2,7 @@
 
 use super::super::options::Options;
 use super::expressions::Expressions;
-use super::rules::{SchemaNode, rules};
+use super::rules::{SchemaNode, validate_rules};
 use super::{as_schema, flag, has, lists, text};
 use pintle_cel::{DeclaredKind, DeclaredType};
 use pintle_meta::Value;
@@ -13,8 +13,9 @@ use pintle_schema::validation_rules::declared_type;
 /// Types, sorted.
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 
-/// Errors of a schema: first those of its keywords, then those of `expressions`, which is `None` if they are not checked.
-pub(super) fn keywords(
+/// Errors of a schema: first those of its keywords, then those of `expressions`, which is `None` if they are not
+/// checked.
+pub(super) fn validate_keywords(
     schema: &FieldValue<'_>,
     compiled: Option<&Structural>,
     expressions: Option<Expressions>,
@@ -23,7 +24,11 @@ pub(super) fn keywords(
 ) {
     let mut walker = Walker { options, errors: ErrorList::new(), expressions };
     let node = SchemaNode::root(schema, compiled);
-    walker.schema(&node, Scope { no_defaults: None, in_metadata: false, is_root: true, rules_above: 0 });
+    walker.validate_schema(
+        &node,
+        Scope { no_defaults: None, in_metadata: false, is_root: true, rules_above: 0 },
+    );
+
     errors.extend(walker.errors);
     if let Some(expressions) = walker.expressions {
         expressions.finish(schema, errors);
@@ -50,78 +55,90 @@ struct Walker<'a> {
 
 impl Walker<'_> {
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
-    fn schema(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
+    fn validate_schema(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
         if self.errors.is_full() {
             return;
         }
+
         let schema = node.field;
         let errors_before = self.errors.len();
         let has_rules = has(schema, "x-kubernetes-validations");
         let rules_above = scope.rules_above;
         let scope = Scope { rules_above: rules_above + usize::from(has_rules), ..scope };
 
-        self.supported(schema, scope);
+        self.validate_supported(schema, scope);
         if flag(schema, "uniqueItems") {
             self.errors.push(schema.get("uniqueItems").forbidden(
                 "uniqueItems cannot be set to true since the runtime complexity becomes quadratic",
             ));
         }
+
         let scope_below = Scope { is_root: false, ..scope };
-        self.members(node, scope);
+        self.validate_members(node, scope);
         if has(schema, "not") {
-            self.nested(&schema.get("not"), scope_below);
+            self.validate_nested(&schema.get("not"), scope_below);
         }
         for name in ["allOf", "oneOf", "anyOf"] {
             if has(schema, name) {
-                schema.get(name).items().for_each(|one| self.nested(&one, scope_below));
+                schema.get(name).items().for_each(|subschema| self.validate_nested(&subschema, scope_below));
             }
         }
         if has(schema, "definitions") {
-            schema.get("definitions").entries().for_each(|(_, one)| self.nested(&one, scope_below));
+            schema
+                .get("definitions")
+                .entries()
+                .for_each(|(_, subschema)| self.validate_nested(&subschema, scope_below));
         }
-        self.items(node, scope_below);
+        self.validate_items(node, scope_below);
+
         if let Some(Value::Bool(false)) = schema.value().get("x-kubernetes-preserve-unknown-fields") {
             let field = schema.get("x-kubernetes-preserve-unknown-fields");
             self.errors.push(field.invalid("must be true or undefined"));
         }
-        lists::map_type(schema, &mut self.errors);
-        lists::list_type(schema, self.options.requires_atomic_set_items, &mut self.errors);
+        lists::validate_map_type(schema, &mut self.errors);
+        lists::validate_list_type(schema, self.options.requires_atomic_set_items, &mut self.errors);
         if self.options.requires_list_keys {
-            lists::keys(schema, &mut self.errors);
+            lists::validate_map_list_keys(schema, &mut self.errors);
         }
+
         if !has_rules || self.errors.is_full() {
             return;
         }
-        rules(node, rules_above, &mut self.errors);
-        // Errors of the schema would lead to errors of expressions that help nobody.
-        if let Some(expressions) = self.expressions.as_mut().filter(|_| self.errors.len() == errors_before) {
+        validate_rules(node, rules_above, &mut self.errors);
+        // Expressions are compiled only for a schema without errors, which would cause misleading ones in them.
+        if self.errors.len() == errors_before
+            && let Some(expressions) = &mut self.expressions
+        {
             expressions.check(node);
         }
     }
 
     /// `additionalProperties` and `properties`.
-    fn members(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
+    fn validate_members(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
         let schema = node.field;
-        let values = schema.value().get("additionalProperties");
         let properties = schema.get("properties");
-        let values = values.filter(|values| !values.is_null());
-        if values.is_some_and(|values| *values != Value::Bool(true)) && !properties.is_empty() {
-            self.errors.push(
-                schema
-                    .get("additionalProperties")
-                    .forbidden("additionalProperties and properties are mutual exclusive"),
-            );
+        let additional =
+            schema.value().get("additionalProperties").filter(|additional| !additional.is_null());
+        if additional.is_some_and(|additional| *additional != Value::Bool(true)) && !properties.is_empty() {
+            let detail = "additionalProperties and properties are mutual exclusive";
+            self.errors.push(schema.get("additionalProperties").forbidden(detail));
         }
-        if values.is_some_and(|values| values.as_map().is_some()) {
-            let no_defaults = match scope.in_metadata {
-                true => Some("inside additionalProperties applying to object metadata"),
-                false => scope.no_defaults,
+
+        if additional.is_some_and(|additional| additional.as_map().is_some()) {
+            let no_defaults = if scope.in_metadata {
+                Some("inside additionalProperties applying to object metadata")
+            } else {
+                scope.no_defaults
             };
             let compiled = node.compiled.and_then(Structural::values).map(|values| &**values);
             as_schema(&schema.get("additionalProperties"), |field| {
-                self.schema(&node.below(field, compiled), Scope { no_defaults, is_root: false, ..scope });
+                self.validate_schema(
+                    &node.below(field, compiled),
+                    Scope { no_defaults, is_root: false, ..scope },
+                );
             });
         }
+
         let is_object = scope.is_root || flag(schema, "x-kubernetes-embedded-resource");
         let object_type = match node.compiled {
             Some(schema) if is_object && scope.rules_above > 0 => declared_type(schema, true),
@@ -129,12 +146,14 @@ impl Walker<'_> {
         };
         let has_known_map_type = !has(schema, "x-kubernetes-map-type")
             || matches!(text(schema, "x-kubernetes-map-type"), "atomic" | "granular");
+
         for (name, field) in properties.entries() {
             let is_metadata = is_object && matches!(name, "metadata" | "kind" | "apiVersion");
             let reason = format!("in top-level {name}");
             let no_defaults =
                 if is_metadata && scope.is_root { Some(reason.as_str()) } else { scope.no_defaults };
             let in_metadata = scope.in_metadata || is_metadata;
+
             let compiled = node.compiled.and_then(|schema| schema.property(name)).map(|property| &**property);
             let mut below = node.below(&field, compiled);
             let parent_type = if is_metadata { object_type.as_ref() } else { node.inherited_type };
@@ -142,16 +161,17 @@ impl Walker<'_> {
             if !has_known_map_type {
                 below.uncorrelatable = below.uncorrelatable.or(Some(schema));
             }
-            self.schema(&below, Scope { no_defaults, in_metadata, is_root: false, ..scope });
+            self.validate_schema(&below, Scope { no_defaults, in_metadata, is_root: false, ..scope });
         }
     }
 
-    fn items(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
+    fn validate_items(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
         let schema = node.field;
         let items = schema.get("items");
         if items.value().as_map().is_none() {
             return;
         }
+
         // Items are only found in the old object by their keys.
         let is_correlatable = text(schema, "x-kubernetes-list-type") == "map";
         let compiled = node.compiled.and_then(|schema| schema.items.as_deref());
@@ -160,28 +180,31 @@ impl Walker<'_> {
             if !is_correlatable {
                 below.uncorrelatable = below.uncorrelatable.or(Some(schema));
             }
-            self.schema(&below, scope);
+            self.validate_schema(&below, scope);
         });
     }
 
     /// Schema that only restricts values: it cannot have expressions.
-    fn nested(&mut self, field: &FieldValue<'_>, scope: Scope<'_>) {
+    fn validate_nested(&mut self, field: &FieldValue<'_>, scope: Scope<'_>) {
         let expressions = self.expressions.take();
-        self.schema(&SchemaNode::root(field, None), scope);
+        self.validate_schema(&SchemaNode::root(field, None), scope);
         self.expressions = expressions;
     }
 
     /// Upstream: apiextensions-apiserver/apis/apiextensions.specStandardValidatorV3.validate
-    fn supported(&mut self, schema: &FieldValue<'_>, scope: Scope<'_>) {
+    fn validate_supported(&mut self, schema: &FieldValue<'_>, scope: Scope<'_>) {
         const UNSUPPORTED: [&str; 6] =
             ["id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref"];
         let ty = text(schema, "type");
         if self.options.requires_known_types && !ty.is_empty() && SchemaType::parse(ty).is_none() {
             self.errors.push(schema.get("type").not_supported(&TYPES));
         }
-        if let Some(reason) = scope.no_defaults.filter(|_| has(schema, "default")) {
+        if let Some(reason) = scope.no_defaults
+            && has(schema, "default")
+        {
             self.errors.push(schema.get("default").forbidden(format!("must not be set {reason}")));
         }
+
         for name in UNSUPPORTED {
             let value = schema.value().get(name);
             let is_set = match value.map(Value::plain) {
@@ -194,6 +217,7 @@ impl Walker<'_> {
                 self.errors.push(schema.get(name).forbidden(format!("{name} is not supported")));
             }
         }
+
         if ty == "null" {
             let detail = "type cannot be set to null, use nullable as an alternative";
             self.errors.push(schema.get("type").forbidden(detail));

@@ -9,10 +9,10 @@ const LIST_TYPE: &str = "x-kubernetes-list-type";
 const LIST_KEYS: &str = "x-kubernetes-list-map-keys";
 const MAP_TYPE: &str = "x-kubernetes-map-type";
 
-/// `type` of a schema with a topology must fit.
-fn needs_type(schema: &FieldValue<'_>, wanted: &str, extension: &str, errors: &mut ErrorList) {
+/// Reports a `type` that is not the one that `extension` requires.
+fn report_wrong_type(schema: &FieldValue<'_>, required_type: &str, extension: &str, errors: &mut ErrorList) {
     let ty = schema.get("type");
-    let detail = format!("must be {wanted} if {extension} is specified");
+    let detail = format!("must be {required_type} if {extension} is specified");
     match text(schema, "type") {
         "" => errors.push(ty.required(detail)),
         _ => errors.push(ty.invalid(detail)),
@@ -20,12 +20,13 @@ fn needs_type(schema: &FieldValue<'_>, wanted: &str, extension: &str, errors: &m
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
-pub(super) fn map_type(schema: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_map_type(schema: &FieldValue<'_>, errors: &mut ErrorList) {
     if !has(schema, MAP_TYPE) {
         return;
     }
+
     if text(schema, "type") != "object" {
-        needs_type(schema, "object", MAP_TYPE, errors);
+        report_wrong_type(schema, "object", MAP_TYPE, errors);
     }
     if !matches!(text(schema, MAP_TYPE), "atomic" | "granular") {
         errors.push(schema.get(MAP_TYPE).not_supported(&["atomic", "granular"]));
@@ -33,23 +34,30 @@ pub(super) fn map_type(schema: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
-pub(super) fn list_type(schema: &FieldValue<'_>, requires_atomic_items: bool, errors: &mut ErrorList) {
+pub(super) fn validate_list_type(
+    schema: &FieldValue<'_>,
+    requires_atomic_items: bool,
+    errors: &mut ErrorList,
+) {
     let list_type = text(schema, LIST_TYPE);
     let items = schema.get("items");
     if has(schema, LIST_TYPE) && text(schema, "type") != "array" {
-        needs_type(schema, "array", LIST_TYPE, errors);
+        report_wrong_type(schema, "array", LIST_TYPE, errors);
     } else if requires_atomic_items && list_type == "set" {
-        set_items(&items, errors);
+        validate_set_items(&items, errors);
     }
+
     if has(schema, LIST_TYPE) && !matches!(list_type, "atomic" | "set" | "map") {
         errors.push(schema.get(LIST_TYPE).not_supported(&["atomic", "set", "map"]));
     }
+
     let keys = schema.get(LIST_KEYS);
     if !keys.is_empty() && list_type != "map" {
         let field = schema.get(LIST_TYPE);
-        let words = "must be map if x-kubernetes-list-map-keys is non-empty";
-        errors.push(if has(schema, LIST_TYPE) { field.invalid(words) } else { field.required(words) });
+        let detail = "must be map if x-kubernetes-list-map-keys is non-empty";
+        errors.push(if has(schema, LIST_TYPE) { field.invalid(detail) } else { field.required(detail) });
     }
+
     if list_type != "map" {
         return;
     }
@@ -57,21 +65,24 @@ pub(super) fn list_type(schema: &FieldValue<'_>, requires_atomic_items: bool, er
         errors.push(keys.required("must not be empty if x-kubernetes-list-type is map"));
     }
     if !items.is_set() {
-        return errors.push(items.required("must have a schema if x-kubernetes-list-type is map"));
+        errors.push(items.required("must have a schema if x-kubernetes-list-type is map"));
+        return;
     }
     if items.value().as_map().is_none() {
-        let words = "must only have a single schema if x-kubernetes-list-type is map";
-        return errors.push(items.invalid(words));
+        let detail = "must only have a single schema if x-kubernetes-list-type is map";
+        errors.push(items.invalid(detail));
+        return;
     }
-    as_schema(&items, |items| map_items(items, &keys, errors));
+    as_schema(&items, |items| validate_map_items(items, &keys, errors));
 }
 
 /// Items of a set must be atomic.
-fn set_items(items: &FieldValue<'_>, errors: &mut ErrorList) {
-    const WORDS: &str = "must be atomic as item of a list with x-kubernetes-list-type=set";
+fn validate_set_items(items: &FieldValue<'_>, errors: &mut ErrorList) {
+    const DETAIL: &str = "must be atomic as item of a list with x-kubernetes-list-type=set";
     if items.value().as_map().is_none() {
         return;
     }
+
     as_schema(items, |items| {
         // Errors about maps show the list type, too.
         let list_type = items.value().get(LIST_TYPE).unwrap_or(&Value::Null);
@@ -80,16 +91,18 @@ fn set_items(items: &FieldValue<'_>, errors: &mut ErrorList) {
             "object" if text(items, MAP_TYPE) != "atomic" => MAP_TYPE,
             _ => return,
         };
-        errors.push(FieldError::invalid(items.get(name).path(), list_type, WORDS));
+        errors.push(FieldError::invalid(items.get(name).path(), list_type, DETAIL));
     });
 }
 
 /// Items of a list of type `map`.
-fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorList) {
     if text(items, "type") != "object" {
-        let words = "must be object if parent array's x-kubernetes-list-type is map";
-        return errors.push(items.get("type").invalid(words));
+        let detail = "must be object if parent array's x-kubernetes-list-type is map";
+        errors.push(items.get("type").invalid(detail));
+        return;
     }
+
     let properties = items.get("properties");
     let mut seen = Lookup::new();
     for key in keys.list().iter().filter_map(Value::as_str) {
@@ -113,17 +126,19 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
 /// Items of sets and maps cannot be null, and those of maps always have their keys.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateMapListKeysMapSet
-pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_map_list_keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
     let list_type = text(schema, LIST_TYPE);
     let items = schema.get("items");
     if !matches!(list_type, "set" | "map") || items.value().as_map().is_none() {
         return;
     }
+
     as_schema(&items, |items| {
         if items.get("nullable").flag() {
             let detail = format!("cannot be nullable when x-kubernetes-list-type is {list_type}");
             errors.push(items.get("nullable").forbidden(detail));
         }
+
         if list_type != "map" {
             return;
         }
@@ -143,11 +158,8 @@ pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
                 errors.push(property.get("default").required("this property is in x-kubernetes-list-map-keys, so it must have a default or be a required property"));
             }
             if property.get("nullable").flag() {
-                errors.push(
-                    property.get("nullable").forbidden(
-                        "this property is in x-kubernetes-list-map-keys, so it cannot be nullable",
-                    ),
-                );
+                let detail = "this property is in x-kubernetes-list-map-keys, so it cannot be nullable";
+                errors.push(property.get("nullable").forbidden(detail));
             }
         }
     });
@@ -156,10 +168,10 @@ pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Whether a schema is that of a set whose items are not atomic.
 ///
 /// See upstream: apiextensions.hasNonAtomicSetType
-pub(in super::super) fn has_set_of_granular_items(schema: &Value) -> bool {
+pub(in super::super) fn has_non_atomic_set_type(schema: &Value) -> bool {
     let mut errors = ErrorList::new();
     if schema.text_at(&[LIST_TYPE]) == "set" {
-        set_items(&FieldValue::root(schema, *super::SCHEMA).get("items"), &mut errors);
+        validate_set_items(&FieldValue::root(schema, *super::SCHEMA).get("items"), &mut errors);
     }
     !errors.is_empty()
 }
@@ -167,8 +179,8 @@ pub(in super::super) fn has_set_of_granular_items(schema: &Value) -> bool {
 /// Whether a schema is that of a list whose items can be null, or without their keys.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.hasInvalidMapListKeysMapSet
-pub(in super::super) fn has_missing_keys(schema: &Value) -> bool {
+pub(in super::super) fn has_invalid_map_list_keys(schema: &Value) -> bool {
     let mut errors = ErrorList::new();
-    keys(&FieldValue::root(schema, *super::SCHEMA), &mut errors);
+    validate_map_list_keys(&FieldValue::root(schema, *super::SCHEMA), &mut errors);
     !errors.is_empty()
 }

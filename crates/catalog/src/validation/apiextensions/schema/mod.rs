@@ -31,7 +31,7 @@ static SCHEMA: LazyLock<&'static Struct> = LazyLock::new(|| {
 /// Validates the schema in the CustomResourceValidation of a version, and returns it compiled if it can be.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceDefinitionValidation
-pub(super) fn validation(
+pub(super) fn validate_schema(
     holder: &FieldValue<'_>,
     version: &str,
     has_status: bool,
@@ -42,9 +42,11 @@ pub(super) fn validation(
     if !schema.is_set() {
         return None;
     }
+
     let errors_before = errors.len();
-    root::root(&schema, has_status, errors);
-    let errors_of_root = errors.len();
+    root::validate_root(&schema, has_status, errors);
+    let errors_after_root = errors.len();
+
     let compiled = if options.requires_known_types {
         Structural::compile_with_unknown_types(schema.value())
     } else {
@@ -53,24 +55,29 @@ pub(super) fn validation(
     if options.requires_structural_schemas
         && let Ok(compiled) = &compiled
     {
-        let found = structural::errors(&schema);
-        if found.is_empty() {
-            defaults::defaults(&schema, compiled, options, errors);
+        let structural_errors = structural::validate_structural(&schema);
+        if structural_errors.is_empty() {
+            defaults::validate_defaults(&schema, compiled, options, errors);
         } else {
-            errors.extend(found);
+            errors.extend(structural_errors);
         }
     }
-    let has_structural_errors = errors.len() > errors_of_root;
+    let has_structural_errors = errors.len() > errors_after_root;
+
     // Rules are compiled for valid structural schemas only: their errors would not help otherwise.
     let checks_expressions =
         options.requires_structural_schemas && compiled.is_ok() && !has_structural_errors;
-    let expressions =
-        checks_expressions.then(|| Expressions::new(options.keeps_schema(version, holder.value())));
-    keywords::keywords(&schema, compiled.as_deref().ok(), expressions, options, errors);
+    let expressions = if checks_expressions {
+        Some(Expressions::new(options.keeps_schema(version, holder.value())))
+    } else {
+        None
+    };
+    keywords::validate_keywords(&schema, compiled.as_deref().ok(), expressions, options, errors);
+
     match compiled {
         Ok(compiled) => Some(compiled),
         Err(error) => {
-            // The same mistake has a better message above, if it is one that kube-apiserver names.
+            // The compile error is a fallback: the checks above report most mistakes in kube-apiserver's words.
             if options.requires_structural_schemas && errors.len() == errors_before {
                 errors.push(FieldError::invalid(schema.path(), &"".into(), error));
             }
@@ -79,10 +86,10 @@ pub(super) fn validation(
     }
 }
 
-/// Calls `work` with a field that is a schema, although its type allows other values too.
-fn as_schema(field: &FieldValue<'_>, work: impl FnOnce(&FieldValue<'_>)) {
+/// Calls `visit` with a field that is a schema, although its type allows other values too.
+fn as_schema(field: &FieldValue<'_>, visit: impl FnOnce(&FieldValue<'_>)) {
     let schema = FieldValue::root(field.value(), *SCHEMA);
-    work(&schema.reported_at(field));
+    visit(&schema.reported_at(field));
 }
 
 /// Text of a member of a schema, or "".
@@ -109,7 +116,7 @@ pub(super) fn of_spec(spec: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// See upstream: apiextensions.allVersionsSpecifyOpenAPISchema
-pub(super) fn all_versions_have_one(spec: &Value) -> bool {
+pub(super) fn all_versions_specify_schema(spec: &Value) -> bool {
     is_set(spec, &["validation", "openAPIV3Schema"])
         || spec.items_at(&["versions"]).iter().all(|version| is_set(version, &["schema", "openAPIV3Schema"]))
 }
@@ -122,7 +129,7 @@ pub(super) fn has_defaults(schema: &Value) -> bool {
 /// Whether a schema uses extensions that need a structural schema.
 ///
 /// See upstream: apiextensions.schemaHasKubernetesExtensions
-pub(super) fn has_extensions(schema: &Value) -> bool {
+pub(super) fn has_kubernetes_extensions(schema: &Value) -> bool {
     const EXTENSIONS: [&str; 6] = [
         "x-kubernetes-embedded-resource",
         "x-kubernetes-preserve-unknown-fields",
@@ -139,7 +146,8 @@ pub(super) fn has_extensions(schema: &Value) -> bool {
 ///
 /// See upstream: apiextensions.schemaIsNonStructural
 pub(super) fn is_structural(schema: &Value) -> bool {
-    Structural::compile(schema).is_ok() && structural::errors(&FieldValue::root(schema, *SCHEMA)).is_empty()
+    Structural::compile(schema).is_ok()
+        && structural::validate_structural(&FieldValue::root(schema, *SCHEMA)).is_empty()
 }
 
 /// Whether a stored schema has a default with unknown fields.
@@ -147,12 +155,13 @@ pub(super) fn is_structural(schema: &Value) -> bool {
 /// See upstream: apiextensions.schemaHasUnprunedDefaults
 pub(super) fn has_unpruned_defaults(schema: &Value) -> bool {
     fn is_unpruned(schema: &Structural) -> bool {
-        let mut below =
+        let mut children =
             schema.properties.iter().map(|(_, schema)| schema).chain(&schema.items).chain(schema.values());
-        has_unknown_members(schema, &schema.default) || below.any(|schema| is_unpruned(schema))
+        has_unknown_members(schema, &schema.default) || children.any(|schema| is_unpruned(schema))
     }
     // kube-apiserver gives up if the default of the root is no object.
     let is_searched = |schema: &Structural| matches!(schema.default, Value::Null | Value::Map(_));
+
     has_defaults(schema)
         && Structural::compile(schema).is_ok_and(|schema| is_searched(&schema) && is_unpruned(&schema))
 }

@@ -30,7 +30,7 @@ pub(super) struct SchemaNode<'a> {
     pub(super) is_root: bool,
     /// Highest number of values that an object can have for this schema; `None` if a list or map above has no
     /// limit.
-    pub(super) most_values: Option<u64>,
+    pub(super) max_cardinality: Option<u64>,
     /// The highest list above whose items cannot be found in an old object: rules below it have no `oldSelf`.
     pub(super) uncorrelatable: Option<&'a FieldValue<'a>>,
 }
@@ -43,7 +43,7 @@ impl<'a> SchemaNode<'a> {
             compiled,
             inherited_type: None,
             is_root: true,
-            most_values: Some(1),
+            max_cardinality: Some(1),
             uncorrelatable: None,
         }
     }
@@ -62,23 +62,24 @@ impl<'a> SchemaNode<'a> {
             compiled,
             inherited_type: None,
             is_root: false,
-            most_values: self.most_values_below(),
+            max_cardinality: self.max_cardinality_below(),
             uncorrelatable: self.uncorrelatable,
         }
     }
 
     /// See upstream: apiextensions.CELSchemaContext.childContext, apiextensions.extractMaxElements
-    fn most_values_below(&self) -> Option<u64> {
+    fn max_cardinality_below(&self) -> Option<u64> {
         let limit = |name: &str| {
             let limit = self.field.value().get(name).and_then(Value::as_int)?;
             Some(u64::try_from(limit).unwrap_or_default())
         };
-        let most = match text(self.field, "type") {
+
+        let max_elements = match text(self.field, "type") {
             "object" if has(self.field, "additionalProperties") => limit("maxProperties")?,
             "array" => limit("maxItems")?,
             _ => 1,
         };
-        Some(self.most_values?.saturating_mul(most))
+        Some(self.max_cardinality?.saturating_mul(max_elements))
     }
 }
 
@@ -86,16 +87,18 @@ impl<'a> SchemaNode<'a> {
 /// rules.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
-pub(super) fn rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut ErrorList) {
+pub(super) fn validate_rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut ErrorList) {
     let rules = node.field.get("x-kubernetes-validations");
     // Only for schemas that are not compiled yet. Those that do not compile have other errors.
     let compiled = LazyCell::new(|| {
         if rules_above < COMPILATIONS_MAX { Structural::compile(node.field.value()).ok() } else { None }
     });
+
     for rule in rules.items() {
         if errors.is_full() {
             return;
         }
+
         let expression = rule.get("rule");
         let message = rule.get("message");
         let has_expression = !is_blank(&expression);
@@ -109,20 +112,23 @@ pub(super) fn rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut Erro
         } else if has_line_break(expression.text().trim()) && !has_message {
             errors.push(message.required("message must be specified if rule contains line breaks"));
         }
-        let of_message = rule.get("messageExpression");
-        if !of_message.is_empty() && is_blank(&of_message) {
-            errors.push(of_message.required("messageExpression must be non-empty if specified"));
+
+        let message_expression = rule.get("messageExpression");
+        if !message_expression.is_empty() && is_blank(&message_expression) {
+            errors.push(message_expression.required("messageExpression must be non-empty if specified"));
         }
+
         let reason = rule.get("reason");
         if reason.is_set() && !REASONS.contains(&reason.text()) {
             errors.push(reason.not_supported(&REASONS));
         }
-        field_path(&rule.get("fieldPath"), || node.compiled.or_else(|| compiled.as_deref()), errors);
+
+        validate_field_path(&rule.get("fieldPath"), || node.compiled.or_else(|| compiled.as_deref()), errors);
     }
 }
 
 /// `schema` returns the schema of the rule; `None` if it does not compile.
-fn field_path<'a>(
+fn validate_field_path<'a>(
     path: &FieldValue<'_>,
     schema: impl FnOnce() -> Option<&'a Structural>,
     errors: &mut ErrorList,
@@ -130,6 +136,7 @@ fn field_path<'a>(
     if path.is_empty() {
         return;
     }
+
     if is_blank(path) {
         errors.push(path.invalid("must be non-empty if specified"));
     }

@@ -16,71 +16,82 @@ enum Level {
 /// Errors sorted by their text.
 ///
 /// See upstream: apiserver/schema.ValidateStructural
-pub(super) fn errors(schema: &FieldValue<'_>) -> Vec<FieldError> {
+pub(super) fn validate_structural(schema: &FieldValue<'_>) -> Vec<FieldError> {
     let mut errors = ErrorList::new();
-    invariants(schema, Level::Root, &mut errors);
-    completeness::completeness(schema, &mut errors);
+    validate_structural_invariants(schema, Level::Root, &mut errors);
+    completeness::validate_structural_completeness(schema, &mut errors);
+
     let mut errors = errors.into_vec();
     errors.sort_by_cached_key(ToString::to_string);
     errors
 }
 
 /// See upstream: apiserver/schema.validateStructuralInvariants
-fn invariants(schema: &FieldValue<'_>, level: Level, errors: &mut ErrorList) {
+fn validate_structural_invariants(schema: &FieldValue<'_>, level: Level, errors: &mut ErrorList) {
     if errors.is_full() {
         return;
     }
+
     let ty = text(schema, "type");
     let properties = schema.get("properties");
     let items = schema.get("items");
     if items.is_set() {
-        as_schema(&items, |items| invariants(items, Level::Item, errors));
+        as_schema(&items, |items| validate_structural_invariants(items, Level::Item, errors));
     } else if ty == "array" {
         errors.push(items.required("must be specified"));
     }
-    properties.entries().for_each(|(_, property)| invariants(&property, Level::Field, errors));
-    let values = schema.get("additionalProperties");
-    if values.is_set() {
+    properties
+        .entries()
+        .for_each(|(_, property)| validate_structural_invariants(&property, Level::Field, errors));
+
+    let additional = schema.get("additionalProperties");
+    if additional.is_set() {
         if level == Level::Root {
-            errors.push(values.forbidden("must not be used at the root"));
+            errors.push(additional.forbidden("must not be used at the root"));
         }
-        if values.value().as_map().is_some() {
-            as_schema(&values, |values| invariants(values, Level::Field, errors));
+        if additional.value().as_map().is_some() {
+            as_schema(&additional, |additional| {
+                validate_structural_invariants(additional, Level::Field, errors)
+            });
         }
     }
+
     let int_or_string = flag(schema, "x-kubernetes-int-or-string");
-    let preserves = flag(schema, "x-kubernetes-preserve-unknown-fields");
+    let preserves_unknown_fields = flag(schema, "x-kubernetes-preserve-unknown-fields");
     let is_embedded = flag(schema, "x-kubernetes-embedded-resource");
     for name in ["x-kubernetes-preserve-unknown-fields", "x-kubernetes-embedded-resource"] {
         if int_or_string && flag(schema, name) {
             errors.push(schema.get(name).invalid("must be false if x-kubernetes-int-or-string is true"));
         }
     }
+
     let skips = Skips {
         any_of: is_int_or_string(schema.value().get("anyOf")),
         first_all_of: is_int_or_string(first_any_of(schema.value())),
     };
-    value_rules(schema, skips, errors);
+    validate_value_validation(schema, skips, errors);
 
     let type_field = schema.get("type");
     if is_embedded && ty != "object" {
-        let words = "must be object if x-kubernetes-embedded-resource is true";
-        errors.push(if ty.is_empty() { type_field.required(words) } else { type_field.invalid(words) });
-    } else if ty.is_empty() && !int_or_string && !preserves {
+        let detail = "must be object if x-kubernetes-embedded-resource is true";
+        errors.push(if ty.is_empty() { type_field.required(detail) } else { type_field.invalid(detail) });
+    } else if ty.is_empty() && !int_or_string && !preserves_unknown_fields {
         errors.push(type_field.required(match level {
             Level::Root => "must not be empty at the root",
             Level::Item => "must not be empty for specified array items",
             Level::Field => "must not be empty for specified object fields",
         }));
     }
-    if is_embedded && values.is_set() {
-        errors.push(values.forbidden("must not be used if x-kubernetes-embedded-resource is set"));
+
+    if is_embedded && additional.is_set() {
+        errors.push(additional.forbidden("must not be used if x-kubernetes-embedded-resource is set"));
     }
     if level == Level::Root && !matches!(ty, "" | "object") {
         errors.push(type_field.invalid("must be object at the root"));
     }
-    object_members(&properties, level, is_embedded, errors);
-    if is_embedded && !preserves && properties.is_empty() {
+
+    validate_metadata_invariants(&properties, level, is_embedded, errors);
+    if is_embedded && !preserves_unknown_fields && properties.is_empty() {
         errors.push(properties.required(
             "must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields",
         ));
@@ -90,7 +101,12 @@ fn invariants(schema: &FieldValue<'_>, level: Level, errors: &mut ErrorList) {
 /// `kind`, `apiVersion` and `metadata` of an object.
 ///
 /// See upstream: apiserver/schema.validateStructuralMetadataInvariants
-fn object_members(properties: &FieldValue<'_>, level: Level, is_embedded: bool, errors: &mut ErrorList) {
+fn validate_metadata_invariants(
+    properties: &FieldValue<'_>,
+    level: Level,
+    is_embedded: bool,
+    errors: &mut ErrorList,
+) {
     let is_object = level == Level::Root || is_embedded;
     for name in ["kind", "apiVersion"] {
         let property = properties.key(name);
@@ -98,6 +114,7 @@ fn object_members(properties: &FieldValue<'_>, level: Level, is_embedded: bool, 
             errors.push(property.get("type").invalid("must be string"));
         }
     }
+
     let metadata = properties.key("metadata");
     if !metadata.is_set() {
         return;
@@ -105,6 +122,7 @@ fn object_members(properties: &FieldValue<'_>, level: Level, is_embedded: bool, 
     if is_object && text(&metadata, "type") != "object" {
         errors.push(metadata.get("type").invalid("must be object"));
     }
+
     let restricts_names_only = |(name, value): (&pintle_meta::Str, &Value)| match name.as_str() {
         "type" | "default" => true,
         "properties" => {
@@ -114,9 +132,8 @@ fn object_members(properties: &FieldValue<'_>, level: Level, is_embedded: bool, 
         "additionalProperties" => value.is_null(),
         _ => matches!(value, Value::Null | Value::Bool(false)) || value.as_str() == Some(""),
     };
-    if level == Level::Root
-        && !metadata.value().as_map().is_some_and(|map| map.iter().all(restricts_names_only))
-    {
+    let is_allowed = |map: &pintle_meta::Map| map.iter().all(restricts_names_only);
+    if level == Level::Root && !metadata.value().as_map().is_some_and(is_allowed) {
         errors.push(metadata.forbidden(
             "must not specify anything other than name and generateName, but metadata is implicitly specified",
         ));
@@ -134,10 +151,11 @@ struct Skips {
 
 /// Whether `anyOf` is exactly an integer or a string.
 fn is_int_or_string(any_of: Option<&Value>) -> bool {
-    let is = |schema: &Value, ty: &str| {
+    let has_only_type = |schema: &Value, ty: &str| {
         schema.text_at(&["type"]) == ty && schema.as_map().is_some_and(|map| map.len() == 1)
     };
-    matches!(any_of.and_then(Value::as_list).map(|list| &**list), Some([first, second]) if is(first, "integer") && is(second, "string"))
+    let Some([first, second]) = any_of.and_then(Value::as_list).map(|list| &**list) else { return false };
+    has_only_type(first, "integer") && has_only_type(second, "string")
 }
 
 fn first_any_of(schema: &Value) -> Option<&Value> {
@@ -145,20 +163,21 @@ fn first_any_of(schema: &Value) -> Option<&Value> {
 }
 
 /// See upstream: apiserver/schema.validateValueValidation
-fn value_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
+fn validate_value_validation(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
     for name in ["anyOf", "allOf", "oneOf"] {
-        if !has(schema, name) || name == "anyOf" && skips.any_of {
+        if !has(schema, name) || (name == "anyOf" && skips.any_of) {
             continue;
         }
         let nested = schema.get(name);
-        for (index, one) in nested.items().enumerate() {
+        for (index, subschema) in nested.items().enumerate() {
             let any_of = name == "allOf" && index == 0 && skips.first_all_of;
-            nested_rules(&one, Skips { any_of, first_all_of: false }, errors);
+            validate_nested_value_validation(&subschema, Skips { any_of, first_all_of: false }, errors);
         }
     }
     if has(schema, "not") {
-        nested_rules(&schema.get("not"), Skips::default(), errors);
+        validate_nested_value_validation(&schema.get("not"), Skips::default(), errors);
     }
+
     let pattern = text(schema, "pattern");
     if !pattern.is_empty()
         && let Err(error) = regexp::compile(pattern)
@@ -171,7 +190,7 @@ fn value_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
 /// Schema in `allOf`, `anyOf`, `oneOf` or `not`, which can only restrict values.
 ///
 /// See upstream: apiserver/schema.validateNestedValueValidation
-fn nested_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
+fn validate_nested_value_validation(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
     const FORBIDDEN: [(&str, &str); 11] = [
         ("type", "must be empty to be structural"),
         ("default", "must be undefined to be structural"),
@@ -185,33 +204,41 @@ fn nested_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
         ("x-kubernetes-list-type", "must be undefined to be structural"),
         ("x-kubernetes-map-type", "must be undefined to be structural"),
     ];
+
     if errors.is_full() {
         return;
     }
-    value_rules(schema, skips, errors);
+
+    validate_value_validation(schema, skips, errors);
     if has(schema, "items") {
-        as_schema(&schema.get("items"), |items| nested_rules(items, Skips::default(), errors));
+        as_schema(&schema.get("items"), |items| {
+            validate_nested_value_validation(items, Skips::default(), errors)
+        });
     }
     if has(schema, "properties") {
         let properties = schema.get("properties");
-        properties.entries().for_each(|(_, property)| nested_rules(&property, Skips::default(), errors));
+        properties
+            .entries()
+            .for_each(|(_, property)| validate_nested_value_validation(&property, Skips::default(), errors));
         if properties.key("metadata").is_set() {
             errors.push(properties.key("metadata").forbidden("must not be specified in a nested context"));
         }
     }
-    for (name, words) in FORBIDDEN {
+
+    for (name, detail) in FORBIDDEN {
         let value = schema.value().get(name);
         let is_set = match value {
-            // The only one that may be false.
+            // `false` is the zero value of a flag, but a value like any other for `default`.
             Some(Value::Bool(false)) => name == "default",
             value => value.is_some_and(|value| !value.is_null()),
         };
         if is_set {
-            errors.push(schema.get(name).forbidden(words));
+            errors.push(schema.get(name).forbidden(detail));
         }
     }
-    let values = schema.value().get("additionalProperties");
-    if values.is_some_and(|values| !matches!(values, Value::Null | Value::Bool(false))) {
+
+    let additional = schema.value().get("additionalProperties");
+    if additional.is_some_and(|additional| !matches!(additional, Value::Null | Value::Bool(false))) {
         errors.push(schema.get("additionalProperties").forbidden("must be undefined to be structural"));
     }
     if schema.value().get("x-kubernetes-validations").is_some_and(|rules| !rules.is_empty()) {

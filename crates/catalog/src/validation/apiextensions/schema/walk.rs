@@ -2,27 +2,28 @@
 
 use pintle_meta::Value;
 
-/// Whether a schema, or one in it, has a property.
+/// Whether `predicate` holds for a schema, or for one in it.
 ///
 /// See upstream: apiextensions.SchemaHas
 pub(in super::super) fn any(schema: &Value, predicate: &dyn Fn(&Value) -> bool) -> bool {
-    predicate(schema) || below(schema).any(|schema| any(schema, predicate))
+    predicate(schema) || children(schema).any(|schema| any(schema, predicate))
 }
 
 /// Calls `visit` with a schema and all in it.
 pub(in super::super) fn each<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a Value)) {
     visit(schema);
-    below(schema).for_each(|schema| each(schema, visit));
+    children(schema).for_each(|schema| each(schema, visit));
 }
 
 /// Schemas directly in a schema.
-fn below(schema: &Value) -> impl Iterator<Item = &Value> {
+fn children(schema: &Value) -> impl Iterator<Item = &Value> {
     let member = |name: &str| schema.get(name);
     let lists =
         ["items", "allOf", "anyOf", "oneOf"].into_iter().filter_map(member).filter_map(Value::as_list);
     let single = ["items", "not", "additionalProperties", "additionalItems"].into_iter().filter_map(member);
     let maps =
         ["properties", "patternProperties", "definitions", "dependencies"].into_iter().filter_map(member);
+
     let in_lists = lists.flat_map(|list| list.iter());
     let in_maps = maps.filter_map(Value::as_map).flat_map(|map| map.values());
     // Instead of a schema, some members can be a list or a boolean.
