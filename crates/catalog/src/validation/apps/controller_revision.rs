@@ -16,6 +16,7 @@ impl Validation for ControllerRevision {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         non_negative(&object.get("revision"), errors);
+
         let data = object.get("data");
         match data.value() {
             value if let Some(error) = raw::overflow_error(&raw::bytes(value)) => {
@@ -39,11 +40,12 @@ impl Validation for ControllerRevision {
         metadata_update(object, old, errors);
         metadata(object, ctx, errors);
         non_negative(&object.get("revision"), errors);
+
         // The encoded bytes are compared: the same members in another order are a change.
         let data = object.get("data");
-        let before = old.get("data");
-        if reprinted(data.value()) != reprinted(before.value())
-            || raw::hides_change(data.value(), before.value())
+        let old_data = old.get("data");
+        if reprinted(data.value()) != reprinted(old_data.value())
+            || raw::hides_change(data.value(), old_data.value())
         {
             errors.push(data.invalid("field is immutable"));
         }
@@ -76,6 +78,7 @@ mod tests {
             ],
         );
         check_create(KIND, r#"{"data":[]}"#, &["data: Required value: data must be a valid JSON object"]);
+
         check_update(
             KIND,
             "",
@@ -83,6 +86,7 @@ mod tests {
             r#"{"data":{"a":2}}"#,
             &["data: Invalid value: {\"a\":2}: field is immutable"],
         );
+
         let data = |members: &str| format!(r#"{{"data":{{{members}}}}}"#);
         check_update(KIND, "", &data(r#""a":1,"b":2"#), &data(r#""a": 1, "b": 2"#), &[]);
         check_update(

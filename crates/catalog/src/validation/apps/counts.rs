@@ -11,25 +11,25 @@ pub(in crate::validation) fn non_negative_each(
     members.iter().for_each(|member| non_negative(&holder.get(member), errors));
 }
 
-/// Each of `members` is at most `whole`, which errors name `called`.
-pub(in crate::validation) fn at_most_whole(
+/// Each of `members` is at most the member `limit`, which errors call `limit_name`.
+pub(in crate::validation) fn each_at_most(
     holder: &FieldValue<'_>,
-    whole: &str,
-    called: &str,
+    limit: &str,
+    limit_name: &str,
     members: &[&str],
     errors: &mut ErrorList,
 ) {
-    let whole = holder.get(whole).int();
+    let max = holder.get(limit).int();
     for member in members {
-        let part = holder.get(member);
-        if part.int() > whole {
-            errors.push(part.invalid(format!("cannot be greater than {called}")));
+        let count = holder.get(member);
+        if count.int() > max {
+            errors.push(count.invalid(format!("cannot be greater than {limit_name}")));
         }
     }
 }
 
 /// `collisionCount` never decreases.
-pub(in crate::validation) fn collision_count(
+pub(in crate::validation) fn validate_collision_count(
     count: &FieldValue<'_>,
     old: &FieldValue<'_>,
     errors: &mut ErrorList,

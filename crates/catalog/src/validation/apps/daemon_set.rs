@@ -2,10 +2,10 @@
 //!
 //! `spec.templateGeneration`, which kube-apiserver validates too, is always valid: the strategy sets it.
 
-use super::counts::{collision_count, non_negative_each};
+use super::counts::{non_negative_each, validate_collision_count};
 use super::rolling_update;
-use super::selector::{matches_template, non_empty_selector, ratcheted_selector};
-use super::template::restart_always;
+use super::selector::{validate_matches_template, validate_non_empty_selector, validate_ratcheted_selector};
+use super::template::validate_restart_always;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::LabelSelector;
 use pintle_schema::validation::{
@@ -20,7 +20,7 @@ impl Validation for DaemonSet {
     /// Upstream: apps.ValidateDaemonSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
+        validate_daemon_set_spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: apps.ValidateDaemonSetUpdate, apps.ValidateDaemonSetStatusUpdate
@@ -33,25 +33,26 @@ impl Validation for DaemonSet {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            status(&object.get("status"), &old.get("status"), errors);
+            validate_daemon_set_status(&object.get("status"), &old.get("status"), errors);
             return;
         }
-        let selector = old.get("spec.selector");
-        immutable(&object.get("spec.selector"), &selector, errors);
+
+        let old_selector = old.get("spec.selector");
+        immutable(&object.get("spec.selector"), &old_selector, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
-        spec(&object.get("spec"), Some(&selector), &options, errors);
+        validate_daemon_set_spec(&object.get("spec"), Some(&old_selector), &options, errors);
     }
 
     /// Only about a changed template: any change of the spec increments the generation.
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let template = object.get("spec.template");
-        let is_known = old.is_some_and(|old| template.is_equal(&old.get("spec.template")));
-        if is_known { Vec::new() } else { pod::warnings(&template) }
+        let is_unchanged = old.is_some_and(|old| template.is_equal(&old.get("spec.template")));
+        if is_unchanged { Vec::new() } else { pod::warnings(&template) }
     }
 }
 
 /// Upstream: apps.ValidateDaemonSetSpec
-fn spec(
+fn validate_daemon_set_spec(
     spec: &FieldValue<'_>,
     old_selector: Option<&FieldValue<'_>>,
     options: &PodOptions<'_>,
@@ -59,29 +60,34 @@ fn spec(
 ) {
     let selector = spec.get("selector");
     let template = spec.get("template");
-    ratcheted_selector(&selector, old_selector, errors);
+
+    validate_ratcheted_selector(&selector, old_selector, errors);
     if let Ok(selector) = LabelSelector::from_document(selector.value()) {
-        matches_template(&selector, &template, errors);
+        validate_matches_template(&selector, &template, errors);
     }
-    non_empty_selector(&selector, "daemonset", errors);
+    validate_non_empty_selector(&selector, "daemonset", errors);
+
     pod::template(&template, options, errors);
-    restart_always(&template, "DaemonSet", errors);
+    validate_restart_always(&template, "DaemonSet", errors);
+
     non_negative(&spec.get("minReadySeconds"), errors);
-    strategy(&spec.get("updateStrategy"), errors);
+    validate_daemon_set_update_strategy(&spec.get("updateStrategy"), errors);
     non_negative(&spec.get("revisionHistoryLimit"), errors);
 }
 
 /// Upstream: apps.ValidateDaemonSetUpdateStrategy
-fn strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_daemon_set_update_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
     match strategy.get("type").text() {
         "OnDelete" => {}
-        "RollingUpdate" => rolling_update::of_daemon_set(&strategy.get("rollingUpdate"), errors),
+        "RollingUpdate" => {
+            rolling_update::validate_rolling_update_daemon_set(&strategy.get("rollingUpdate"), errors)
+        }
         _ => errors.push(strategy.not_supported(&["RollingUpdate", "OnDelete"])),
     }
 }
 
 /// Upstream: apps.validateDaemonSetStatus
-fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_daemon_set_status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     const COUNTS: [&str; 9] = [
         "currentNumberScheduled",
         "numberMisscheduled",
@@ -94,7 +100,7 @@ fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList)
         "collisionCount",
     ];
     non_negative_each(status, &COUNTS, errors);
-    collision_count(&status.get("collisionCount"), &old.get("collisionCount"), errors);
+    validate_collision_count(&status.get("collisionCount"), &old.get("collisionCount"), errors);
 }
 
 #[cfg(test)]
@@ -108,6 +114,7 @@ mod tests {
     fn rolling_update_sets_exactly_one_limit() {
         let rolling =
             |limits: &str| with_pods(&format!(r#","updateStrategy":{{"rollingUpdate":{{{limits}}}}}"#));
+
         check_create(KIND, &with_pods(""), &[]);
         check_create(KIND, &rolling(r#""maxUnavailable":0,"maxSurge":1"#), &[]);
         check_create(
@@ -129,12 +136,13 @@ mod tests {
 
     #[test]
     fn selector_is_immutable_and_keeps_invalid_values() {
-        let selecting = |value: &str| {
+        let with_selector_value = |value: &str| {
             let expressions =
                 format!(r#"{{"matchExpressions":[{{"key":"a","operator":"NotIn","values":["{value}"]}}]}}"#);
             with_pods("").replacen(r#"{"matchLabels":{"a":"b"}}"#, &expressions, 1)
         };
-        check_update(KIND, "", &selecting("x y"), &selecting("x y"), &[]);
+
+        check_update(KIND, "", &with_selector_value("x y"), &with_selector_value("x y"), &[]);
         check_update(
             KIND,
             "",

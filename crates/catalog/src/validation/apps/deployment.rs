@@ -1,9 +1,9 @@
 //! Deployment.
 
-use super::counts::{at_most_whole, collision_count, non_negative_each};
+use super::counts::{each_at_most, non_negative_each, validate_collision_count};
 use super::rolling_update;
-use super::selector::required_selector;
-use super::template::replica_template;
+use super::selector::validate_required_selector;
+use super::template::validate_replica_set_template;
 use super::warnings::workload_warnings;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Value;
@@ -22,7 +22,7 @@ impl Validation for Deployment {
     /// Upstream: apps.ValidateDeployment
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(object, &PodOptions::new(ctx, None), errors);
+        validate_deployment_spec(object, &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: apps.ValidateDeploymentUpdate, apps.ValidateDeploymentStatusUpdate
@@ -35,10 +35,11 @@ impl Validation for Deployment {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            status(&object.get("status"), &old.get("status"), errors);
+            validate_deployment_status(&object.get("status"), &old.get("status"), errors);
             return;
         }
-        spec(object, &PodOptions::new(ctx, Some(&old.get("spec.template.spec"))), errors);
+
+        validate_deployment_spec(object, &PodOptions::new(ctx, Some(&old.get("spec.template.spec"))), errors);
         immutable(&object.get("spec.selector"), &old.get("spec.selector"), errors);
     }
 
@@ -48,14 +49,15 @@ impl Validation for Deployment {
 }
 
 /// Upstream: apps.ValidateDeploymentSpec
-fn spec(object: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_deployment_spec(object: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let spec = object.get("spec");
     non_negative(&spec.get("replicas"), errors);
-    required_selector(&spec.get("selector"), "deployment", errors);
-    replica_template(&spec, options, errors);
-    strategy(&spec.get("strategy"), errors);
+    validate_required_selector(&spec.get("selector"), "deployment", errors);
+    validate_replica_set_template(&spec, options, errors);
+    validate_deployment_strategy(&spec.get("strategy"), errors);
     non_negative_each(&spec, &["minReadySeconds", "revisionHistoryLimit"], errors);
-    rollback(object, errors);
+    validate_rollback(object, errors);
+
     let deadline = spec.get("progressDeadlineSeconds");
     if deadline.is_set() {
         non_negative(&deadline, errors);
@@ -66,14 +68,14 @@ fn spec(object: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorLis
 }
 
 /// Upstream: apps.ValidateDeploymentStrategy
-fn strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
-    let rolling = strategy.get("rollingUpdate");
+fn validate_deployment_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
+    let rolling_update = strategy.get("rollingUpdate");
     match strategy.get("type").text() {
-        "Recreate" if rolling.is_set() => {
-            errors.push(rolling.forbidden("may not be specified when strategy `type` is 'Recreate'"));
+        "Recreate" if rolling_update.is_set() => {
+            errors.push(rolling_update.forbidden("may not be specified when strategy `type` is 'Recreate'"));
         }
         "Recreate" => {}
-        "RollingUpdate" => rolling_update::of_deployment(&rolling, errors),
+        "RollingUpdate" => rolling_update::validate_rolling_update_deployment(&rolling_update, errors),
         _ => errors.push(strategy.not_supported(&["Recreate", "RollingUpdate"])),
     }
 }
@@ -81,7 +83,7 @@ fn strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
 /// The internal version has a field for the annotation, which errors name.
 ///
 /// Upstream: apps.ValidateRollback
-fn rollback(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_rollback(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let annotation = object.value().at(&["metadata", "annotations", ROLLBACK]).and_then(Value::as_str);
     if let Some(revision) = annotation.and_then(|text| text.parse::<i64>().ok()) {
         non_negative(&object.error_path("spec.rollback.version").with_value(&revision.into()), errors);
@@ -89,7 +91,7 @@ fn rollback(object: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: apps.ValidateDeploymentStatus
-fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_deployment_status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     const COUNTS: [&str; 8] = [
         "observedGeneration",
         "replicas",
@@ -101,10 +103,12 @@ fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList)
         "collisionCount",
     ];
     non_negative_each(status, &COUNTS, errors);
-    let parts = ["updatedReplicas", "readyReplicas", "availableReplicas"];
-    at_most_whole(status, "replicas", "status.replicas", &parts, errors);
-    at_most_whole(status, "readyReplicas", "readyReplicas", &["availableReplicas"], errors);
-    collision_count(&status.get("collisionCount"), &old.get("collisionCount"), errors);
+
+    let subsets = ["updatedReplicas", "readyReplicas", "availableReplicas"];
+    each_at_most(status, "replicas", "status.replicas", &subsets, errors);
+    each_at_most(status, "readyReplicas", "readyReplicas", &["availableReplicas"], errors);
+
+    validate_collision_count(&status.get("collisionCount"), &old.get("collisionCount"), errors);
 }
 
 #[cfg(test)]
@@ -137,6 +141,7 @@ mod tests {
     #[test]
     fn rolling_update_rejects_two_zero_limits() {
         let rolling = |limits: &str| with_pods(&format!(r#","strategy":{{"rollingUpdate":{{{limits}}}}}"#));
+
         check_create(KIND, &rolling(r#""maxUnavailable":0,"maxSurge":"1%""#), &[]);
         check_create(
             KIND,
@@ -169,6 +174,7 @@ mod tests {
             r#"{"metadata":{"annotations":{"deprecated.deployment.rollback.to":"-1"}},"#,
             1,
         );
+
         check_create(
             KIND,
             &object,

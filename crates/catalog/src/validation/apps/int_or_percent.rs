@@ -7,7 +7,10 @@ use std::num::{IntErrorKind, ParseIntError};
 /// Number of at least 0, or a percentage.
 ///
 /// Upstream: apps.ValidatePositiveIntOrPercent
-pub(in crate::validation) fn int_or_percent(limit: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_positive_int_or_percent(
+    limit: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     match limit.value().plain() {
         Value::String(text) => errors.extend(limit.each_invalid(names::percent(text))),
         _ => non_negative(limit, errors),
@@ -18,7 +21,7 @@ pub(in crate::validation) fn int_or_percent(limit: &FieldValue<'_>, errors: &mut
 ///
 /// Upstream: apps.IsNotMoreThan100Percent
 pub(in crate::validation) fn at_most_100_percent(limit: &FieldValue<'_>, errors: &mut ErrorList) {
-    if percentage(limit).is_some_and(|percent| percent > 100) {
+    if percent_value(limit).is_some_and(|percent| percent > 100) {
         errors.push(limit.invalid("must not be greater than 100%"));
     }
 }
@@ -26,18 +29,21 @@ pub(in crate::validation) fn at_most_100_percent(limit: &FieldValue<'_>, errors:
 /// Whether the limit is 0 or no number.
 pub(in crate::validation) fn is_zero(limit: &FieldValue<'_>) -> bool {
     match limit.value().plain() {
-        Value::String(text) => percentage(limit).unwrap_or_else(|| number(text)) == 0,
+        Value::String(text) => percent_value(limit).unwrap_or_else(|| parse_saturating(text)) == 0,
         _ => limit.int() == 0,
     }
 }
 
-fn percentage(limit: &FieldValue<'_>) -> Option<i64> {
+fn percent_value(limit: &FieldValue<'_>) -> Option<i64> {
     let text = limit.value().as_str()?;
-    names::percent(text).is_empty().then(|| number(text.trim_end_matches('%')))
+    if !names::percent(text).is_empty() {
+        return None;
+    }
+    Some(parse_saturating(text.trim_end_matches('%')))
 }
 
 /// Number in `text`: the nearest `i64` on overflow, 0 if there is none.
-fn number(text: &str) -> i64 {
+fn parse_saturating(text: &str) -> i64 {
     text.parse().unwrap_or_else(|error: ParseIntError| match error.kind() {
         IntErrorKind::PosOverflow => i64::MAX,
         IntErrorKind::NegOverflow => i64::MIN,
@@ -53,7 +59,7 @@ mod tests {
     fn parses_numbers_and_percentages() {
         for (text, wanted) in [("5", 5), ("-5", -5), ("abc", 0), ("", 0), ("99999999999999999999", i64::MAX)]
         {
-            assert_eq!(number(text), wanted, "{text:?}");
+            assert_eq!(parse_saturating(text), wanted, "{text:?}");
         }
     }
 }

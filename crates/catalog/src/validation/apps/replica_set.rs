@@ -1,8 +1,8 @@
 //! ReplicaSet.
 
-use super::counts::{at_most_whole, non_negative_each};
-use super::selector::required_selector;
-use super::template::replica_template;
+use super::counts::{each_at_most, non_negative_each};
+use super::selector::validate_required_selector;
+use super::template::validate_replica_set_template;
 use super::warnings::workload_warnings;
 use crate::validation::pod::PodOptions;
 use pintle_schema::validation::{
@@ -17,7 +17,7 @@ impl Validation for ReplicaSet {
     /// Upstream: apps.ValidateReplicaSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
+        validate_replica_set_spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: apps.ValidateReplicaSetUpdate, apps.ValidateReplicaSetStatusUpdate
@@ -30,11 +30,12 @@ impl Validation for ReplicaSet {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            status(&object.get("status"), errors);
+            validate_replica_set_status(&object.get("status"), errors);
             return;
         }
+
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
-        spec(&object.get("spec"), &options, errors);
+        validate_replica_set_spec(&object.get("spec"), &options, errors);
         immutable(&object.get("spec.selector"), &old.get("spec.selector"), errors);
     }
 
@@ -44,15 +45,15 @@ impl Validation for ReplicaSet {
 }
 
 /// Upstream: apps.ValidateReplicaSetSpec
-fn spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_replica_set_spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     non_negative_each(spec, &["replicas", "minReadySeconds"], errors);
     // kube-apiserver uses "deployment" here too.
-    required_selector(&spec.get("selector"), "deployment", errors);
-    replica_template(spec, options, errors);
+    validate_required_selector(&spec.get("selector"), "deployment", errors);
+    validate_replica_set_template(spec, options, errors);
 }
 
 /// Upstream: apps.ValidateReplicaSetStatus
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_replica_set_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     const COUNTS: [&str; 6] = [
         "replicas",
         "fullyLabeledReplicas",
@@ -62,9 +63,10 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
         "terminatingReplicas",
     ];
     non_negative_each(status, &COUNTS, errors);
-    let parts = ["fullyLabeledReplicas", "readyReplicas", "availableReplicas"];
-    at_most_whole(status, "replicas", "status.replicas", &parts, errors);
-    at_most_whole(status, "readyReplicas", "readyReplicas", &["availableReplicas"], errors);
+
+    let subsets = ["fullyLabeledReplicas", "readyReplicas", "availableReplicas"];
+    each_at_most(status, "replicas", "status.replicas", &subsets, errors);
+    each_at_most(status, "readyReplicas", "readyReplicas", &["availableReplicas"], errors);
 }
 
 #[cfg(test)]
@@ -90,6 +92,7 @@ mod tests {
                 "spec.selector: Invalid value: {\"matchLabels\":{\"a\":\"b c\"}}: invalid label selector",
             ],
         );
+
         check_update(
             KIND,
             "",

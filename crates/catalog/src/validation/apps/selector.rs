@@ -4,7 +4,7 @@ use pintle_meta::{LabelSelector, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
 
 /// Selector that is required, valid and not empty.
-pub(in crate::validation) fn required_selector(
+pub(in crate::validation) fn validate_required_selector(
     selector: &FieldValue<'_>,
     kind: &str,
     errors: &mut ErrorList,
@@ -14,11 +14,11 @@ pub(in crate::validation) fn required_selector(
         return;
     }
     label_selector(selector, false, errors);
-    non_empty_selector(selector, kind, errors);
+    validate_non_empty_selector(selector, kind, errors);
 }
 
 /// Selector that is not empty, if it is set.
-pub(in crate::validation) fn non_empty_selector(
+pub(in crate::validation) fn validate_non_empty_selector(
     selector: &FieldValue<'_>,
     kind: &str,
     errors: &mut ErrorList,
@@ -30,7 +30,7 @@ pub(in crate::validation) fn non_empty_selector(
 }
 
 /// Selector that may keep invalid label values if `old` has any.
-pub(in crate::validation) fn ratcheted_selector(
+pub(in crate::validation) fn validate_ratcheted_selector(
     selector: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     errors: &mut ErrorList,
@@ -40,14 +40,12 @@ pub(in crate::validation) fn ratcheted_selector(
 
 fn has_invalid_values(selector: &FieldValue<'_>) -> bool {
     let expressions = selector.get("matchExpressions");
-    expressions.list().iter().filter_map(|item| item.get("values")?.as_list()).flatten().any(|value| {
-        let text = value.as_str().unwrap_or_default();
-        !names::label_value(text).is_empty()
-    })
+    let mut values = expressions.list().iter().filter_map(|item| item.get("values")?.as_list()).flatten();
+    values.any(|value| !names::label_value(value.as_str().unwrap_or_default()).is_empty())
 }
 
 /// The selector matches the labels of the pod template.
-pub(in crate::validation) fn matches_template(
+pub(in crate::validation) fn validate_matches_template(
     selector: &LabelSelector,
     template: &FieldValue<'_>,
     errors: &mut ErrorList,

@@ -1,9 +1,9 @@
 //! StatefulSet.
 
-use super::counts::{at_most_whole, collision_count, non_negative_each};
+use super::counts::{each_at_most, non_negative_each, validate_collision_count};
 use super::rolling_update;
-use super::selector::{matches_template, required_selector};
-use super::template::restart_always;
+use super::selector::{validate_matches_template, validate_required_selector};
+use super::template::validate_restart_always;
 use super::warnings::template_warnings;
 use crate::validation::core::{claim_spec, claim_warnings};
 use crate::validation::pod::{self, PodOptions};
@@ -26,7 +26,7 @@ impl Validation for StatefulSet {
     /// Upstream: apps.ValidateStatefulSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), OldSpec::Nothing, &PodOptions::new(ctx, None), errors);
+        validate_stateful_set_spec(&object.get("spec"), OldSpec::Absent, &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: apps.ValidateStatefulSetUpdate, apps.ValidateStatefulSetStatusUpdate
@@ -38,14 +38,21 @@ impl Validation for StatefulSet {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            status(&object.get("status"), errors);
+            validate_stateful_set_status(&object.get("status"), errors);
             metadata_update(object, old, errors);
-            collision_count(&object.get("status.collisionCount"), &old.get("status.collisionCount"), errors);
+            validate_collision_count(
+                &object.get("status.collisionCount"),
+                &old.get("status.collisionCount"),
+                errors,
+            );
             return;
         }
+
+        // The name is not validated again: older servers accepted DNS subdomains, and such objects must stay updatable.
         metadata_update(object, old, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
-        spec(&object.get("spec"), OldSpec::Spec(&old.get("spec")), &options, errors);
+        validate_stateful_set_spec(&object.get("spec"), OldSpec::Known(&old.get("spec")), &options, errors);
+
         if IMMUTABLE.iter().any(|member| !object.get(member).is_equal(&old.get(member))) {
             errors.push(object.get("spec").forbidden(
                 "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden",
@@ -55,12 +62,14 @@ impl Validation for StatefulSet {
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let mut warnings = template_warnings(object, "spec.template", old);
+
         for claim in object.get("spec.volumeClaimTemplates").items() {
             let spec = claim.get("spec");
             // kube-apiserver reports two paths: `claim.Spec` on update.
             let field = if old.is_some() { claim.error_path("Spec") } else { claim };
             warnings.extend(claim_warnings(&spec.reported_at(&field)));
         }
+
         if object.get("spec.revisionHistoryLimit").int() < 0 {
             warnings.push("spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended".to_owned());
         }
@@ -77,62 +86,74 @@ impl Validation for StatefulSet {
     }
 }
 
-/// Spec before this one.
+/// Spec that the validated one replaces.
 #[derive(Clone, Copy)]
 enum OldSpec<'a> {
-    Nothing,
+    /// There is none: the object is new.
+    Absent,
     /// The spec of the old object.
-    Spec(&'a FieldValue<'a>),
-    /// Some spec that is not known: this one was stored already.
-    Anything,
+    Known(&'a FieldValue<'a>),
+    /// The validated spec is itself a stored one.
+    Unknown,
 }
 
 /// Service name and volume claim templates are validated on create only: they are immutable.
 ///
 /// Upstream: apps.ValidateStatefulSetSpec
-fn spec(spec: &FieldValue<'_>, after: OldSpec<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+fn validate_stateful_set_spec(
+    spec: &FieldValue<'_>,
+    old_spec: OldSpec<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let policy = spec.get("podManagementPolicy");
     match policy.text() {
         "OrderedReady" | "Parallel" => {}
         "" => errors.push(policy.required("")),
         _ => errors.push(policy.invalid("must be 'OrderedReady' or 'Parallel'")),
     }
-    strategy(&spec.get("updateStrategy"), errors);
-    retention_policy(&spec.get("persistentVolumeClaimRetentionPolicy"), errors);
-    let is_new = matches!(after, OldSpec::Nothing);
+
+    validate_update_strategy(&spec.get("updateStrategy"), errors);
+    validate_retention_policy(&spec.get("persistentVolumeClaimRetentionPolicy"), errors);
+
+    let is_new = matches!(old_spec, OldSpec::Absent);
     if is_new {
         let claims = spec.get("volumeClaimTemplates");
         claims.items().for_each(|claim| claim_spec(&claim.get("spec"), None, errors));
     }
+
     non_negative_each(spec, &["replicas", "minReadySeconds", "ordinals.start"], errors);
-    let service = spec.get("serviceName");
-    if is_new && !service.is_empty() {
-        errors.extend(service.each_invalid(names::dns1123_label(service.text())));
+    let service_name = spec.get("serviceName");
+    if is_new && !service_name.is_empty() {
+        errors.extend(service_name.each_invalid(names::dns1123_label(service_name.text())));
     }
+
     let selector = spec.get("selector");
-    required_selector(&selector, "statefulset", errors);
+    validate_required_selector(&selector, "statefulset", errors);
     match LabelSelector::from_document(selector.value()) {
         Err(_) => errors.push(selector.invalid("")),
-        Ok(selector) => template(spec, after, &selector, options, errors),
+        Ok(selector) => validate_pod_template(spec, old_spec, &selector, options, errors),
     }
-    restart_always(&spec.get("template"), "StatefulSet", errors);
+    validate_restart_always(&spec.get("template"), "StatefulSet", errors);
 }
 
-fn strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
-    let rolling = strategy.get("rollingUpdate");
+fn validate_update_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
+    let rolling_update = strategy.get("rollingUpdate");
     match strategy.get("type").text() {
         "" => errors.push(strategy.required("")),
-        "OnDelete" if rolling.is_set() => {
-            errors.push(rolling.invalid("only allowed for updateStrategy 'RollingUpdate'"));
+        "OnDelete" if rolling_update.is_set() => {
+            errors.push(rolling_update.invalid("only allowed for updateStrategy 'RollingUpdate'"));
         }
-        "RollingUpdate" if rolling.is_set() => rolling_update::of_stateful_set(&rolling, errors),
+        "RollingUpdate" if rolling_update.is_set() => {
+            rolling_update::validate_rolling_update_stateful_set(&rolling_update, errors)
+        }
         "OnDelete" | "RollingUpdate" => {}
         _ => errors.push(strategy.invalid("must be 'RollingUpdate' or 'OnDelete'")),
     }
 }
 
 /// Upstream: apps.ValidatePersistentVolumeClaimRetentionPolicy, apps.ValidatePersistentVolumeClaimRetentionPolicyType
-fn retention_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_retention_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
     if !policy.is_set() {
         return;
     }
@@ -146,71 +167,77 @@ fn retention_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Pod template as the controller will use it. Pod specs were not always validated, so an update keeps an invalid one.
 ///
 /// Upstream: apps.ValidatePodTemplateSpecForStatefulSet
-fn template(
+fn validate_pod_template(
     spec: &FieldValue<'_>,
-    after: OldSpec<'_>,
+    old_spec: OldSpec<'_>,
     selector: &LabelSelector,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let made = with_claims(spec.value());
+    let effective = effective_template(spec.value());
     let template = spec.get("template");
-    let template = template.with_value(&made);
-    matches_template(selector, &template, errors);
-    let before = errors.len();
+    let template = template.with_value(&effective);
+    validate_matches_template(selector, &template, errors);
+
+    let errors_before = errors.len();
     pod::template(&template, options, errors);
-    if let OldSpec::Spec(old) = after
-        && errors.len() > before
+    if let OldSpec::Known(old) = old_spec
+        && errors.len() > errors_before
         && was_invalid(old, options)
     {
-        errors.truncate(before);
+        errors.truncate(errors_before);
     }
+
     labels(&template.error_path("labels").with_value(template.get("metadata.labels").value()), errors);
-    let notes = template.error_path("annotations");
-    let notes = notes.with_value(template.get("metadata.annotations").value());
-    annotations(&notes, errors);
-    pod::annotations(&notes, &template.get("spec"), options, errors);
+    let template_annotations = template.error_path("annotations");
+    let template_annotations = template_annotations.with_value(template.get("metadata.annotations").value());
+    annotations(&template_annotations, errors);
+    pod::annotations(&template_annotations, &template.get("spec"), options, errors);
 }
 
 fn was_invalid(old: &FieldValue<'_>, options: &PodOptions<'_>) -> bool {
     let mut errors = ErrorList::new();
-    spec(old, OldSpec::Anything, options, &mut errors);
+    validate_stateful_set_spec(old, OldSpec::Unknown, options, &mut errors);
     !errors.is_empty()
 }
 
 /// Pod template with the fields that the controller sets in each pod: hostname, subdomain, and volumes for the claims.
-fn with_claims(spec: &Value) -> Cow<'_, Value> {
+fn effective_template(spec: &Value) -> Cow<'_, Value> {
     static NOTHING: Value = Value::Null;
     let template = spec.get("template").unwrap_or(&NOTHING);
-    let claims = spec.get("volumeClaimTemplates").and_then(Value::as_list).map_or(&[][..], |list| list);
-    let named = ["hostname", "subdomain"].iter().any(|name| !template.text_at(&["spec", name]).is_empty());
-    if !named && claims.is_empty() {
+    let claims = spec.items_at(&["volumeClaimTemplates"]);
+    let has_pod_name_fields =
+        ["hostname", "subdomain"].iter().any(|name| !template.text_at(&["spec", name]).is_empty());
+    if !has_pod_name_fields && claims.is_empty() {
         return Cow::Borrowed(template);
     }
-    let mut made = template.clone();
-    made.take_at(&["spec", "hostname"]);
-    made.take_at(&["spec", "subdomain"]);
+
+    let mut effective = template.clone();
+    effective.take_at(&["spec", "hostname"]);
+    effective.take_at(&["spec", "subdomain"]);
+
     // Claims with the same name are one volume.
     let mut claimed = Lookup::new();
     let names = claims.iter().map(|claim| claim.text_at(&["metadata", "name"]));
     let names: Vec<&str> = names.filter(|name| claimed.add(*name)).collect();
-    let of_claim = |name: &&str| {
+
+    let claim_volume = |name: &&str| {
         let source = Value::from([("claimName", (*name).into())]);
         Value::from([("name", (*name).into()), ("persistentVolumeClaim", source)])
     };
-    let own = template.at(&["spec", "volumes"]).and_then(Value::as_list).map_or(&[][..], |list| list);
-    let others = own.iter().filter(|volume| !claimed.has(volume.text_at(&["name"])));
-    let volumes: Value = names.iter().map(of_claim).chain(others.cloned()).collect();
+    let template_volumes = template.items_at(&["spec", "volumes"]);
+    let other_volumes = template_volumes.iter().filter(|volume| !claimed.has(volume.text_at(&["name"])));
+    let volumes: Value = names.iter().map(claim_volume).chain(other_volumes.cloned()).collect();
     if !volumes.is_empty()
-        && let Some(field) = made.entry_at(&["spec", "volumes"])
+        && let Some(field) = effective.entry_at(&["spec", "volumes"])
     {
         *field = volumes;
     }
-    Cow::Owned(made)
+    Cow::Owned(effective)
 }
 
 /// Upstream: apps.ValidateStatefulSetStatus
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_stateful_set_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     const COUNTS: [&str; 7] = [
         "replicas",
         "readyReplicas",
@@ -221,9 +248,9 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
         "collisionCount",
     ];
     non_negative_each(status, &COUNTS, errors);
-    let parts = ["readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"];
-    at_most_whole(status, "replicas", "status.replicas", &parts, errors);
-    at_most_whole(status, "readyReplicas", "status.readyReplicas", &["availableReplicas"], errors);
+    let subsets = ["readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"];
+    each_at_most(status, "replicas", "status.replicas", &subsets, errors);
+    each_at_most(status, "readyReplicas", "status.readyReplicas", &["availableReplicas"], errors);
 }
 
 #[cfg(test)]
@@ -263,6 +290,7 @@ mod tests {
         .replacen(r#""image":"i""#, r#""image":"i","volumeMounts":[{"name":"v","mountPath":"/v"}]"#, 1)
         .replacen(r#""containers""#, r#""hostname":"A b","subdomain":"A b","containers""#, 1);
         check_create(KIND, &mounting, &[]);
+
         let claim = r#"{"metadata":{"name":"v"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}}}}"#;
         check_create(KIND, &with_pods(&format!(r#","volumeClaimTemplates":[{claim},{claim}]"#)), &[]);
     }
@@ -283,14 +311,14 @@ mod tests {
 
     #[test]
     fn update_keeps_invalid_pod_template() {
-        let wrong = with_pods("").replacen(r#""image":"i""#, r#""image":"i","imagePullPolicy":"Odd""#, 1);
+        let invalid = with_pods("").replacen(r#""image":"i""#, r#""image":"i","imagePullPolicy":"Odd""#, 1);
         check_create(
             KIND,
-            &wrong,
+            &invalid,
             &[
                 "spec.template.spec.containers[0].imagePullPolicy: Unsupported value: \"Odd\": supported values: \"Always\", \"IfNotPresent\", \"Never\"",
             ],
         );
-        check_update(KIND, "", &wrong, &wrong, &[]);
+        check_update(KIND, "", &invalid, &invalid, &[]);
     }
 }

@@ -7,12 +7,13 @@ use pintle_schema::validation::FieldValue;
 /// Warning about a name that pod names and hostnames are made of.
 pub(in crate::validation) fn name_warning(object: &FieldValue<'_>) -> Option<String> {
     let messages = names::dns1123_label(object.value().name());
-    (!messages.is_empty()).then(|| {
-        format!(
-            "metadata.name: this is used in Pod names and hostnames, which can result in surprising behavior; a DNS label is recommended: [{}]",
-            messages.join(" ")
-        )
-    })
+    if messages.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "metadata.name: this is used in Pod names and hostnames, which can result in surprising behavior; a DNS label is recommended: [{}]",
+        messages.join(" ")
+    ))
 }
 
 /// Whether the object is new, or its generation changed.

@@ -1,8 +1,8 @@
 //! HorizontalPodAutoscaler, in its storage version v2.
 
-use super::behavior::scaling_rules;
-use super::metrics::metric;
-use super::reference::{VersionRule, reference, version_error};
+use super::behavior::validate_scaling_rules;
+use super::metrics::validate_metric_spec;
+use super::reference::{VersionRule, api_version_error, validate_object_reference};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::counts::non_negative_each;
 use pintle_schema::validation::{
@@ -17,7 +17,7 @@ impl Validation for HorizontalPodAutoscaler {
     /// Upstream: autoscaling.ValidateHorizontalPodAutoscaler
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, ctx.gates, errors);
+        validate_autoscaler_spec(&object.get("spec"), None, ctx.gates, errors);
     }
 
     /// Upstream: autoscaling.ValidateHorizontalPodAutoscalerUpdate
@@ -33,34 +33,43 @@ impl Validation for HorizontalPodAutoscaler {
         if ctx.subresource == "status" {
             non_negative_each(&object.get("status"), &["currentReplicas", "desiredReplicas"], errors);
         } else {
-            spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
+            validate_autoscaler_spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
     }
 }
 
-/// An update may keep what `old` had before it was validated.
+/// An update may keep errors that `old` has.
 ///
 /// Upstream: autoscaling.validateHorizontalPodAutoscalerSpec, autoscaling.validateMetrics
-fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates, errors: &mut ErrorList) {
-    replicas(spec, old, gates, errors);
+fn validate_autoscaler_spec(
+    spec: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    validate_replicas(spec, old, gates, errors);
+
     let target = spec.get("scaleTargetRef");
-    reference(&target, target_version_rule(&target, old), errors);
+    validate_object_reference(&target, target_version_rule(&target, old), errors);
+
     let metrics = spec.get("metrics");
-    let described = old.map_or(VersionRule::Any, described_version_rule);
-    metrics.items().for_each(|item| metric(&item, described, errors));
+    let version_rule = old.map_or(VersionRule::Any, described_version_rule);
+    metrics.items().for_each(|metric| validate_metric_spec(&metric, version_rule, errors));
+
     let min = spec.get("minReplicas");
     let mut types = metrics.list().iter().map(|metric| metric.text_at(&["type"]));
-    // Without pods there are no resource metrics of them.
+    // Other metrics are measured on pods, so they could never scale up from zero.
     if min.is_set() && min.int() == 0 && !types.any(|ty| matches!(ty, "Object" | "External")) {
         let detail =
             "must specify at least one Object or External metric to support scaling to zero replicas";
         errors.push(metrics.forbidden(detail));
     }
-    scaling_rules(&spec.get("behavior.scaleUp"), errors);
-    scaling_rules(&spec.get("behavior.scaleDown"), errors);
+
+    validate_scaling_rules(&spec.get("behavior.scaleUp"), errors);
+    validate_scaling_rules(&spec.get("behavior.scaleDown"), errors);
 }
 
-fn replicas(
+fn validate_replicas(
     spec: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
@@ -76,6 +85,7 @@ fn replicas(
     if min.is_set() && min.int() < lowest {
         errors.push(min.invalid(format!("must be greater than or equal to {lowest}")));
     }
+
     match max.int() {
         0 => errors.push(max.required("must be set and greater than 0")),
         ..0 => errors.push(max.invalid("must be greater than or equal to 1")),
@@ -87,26 +97,26 @@ fn replicas(
 }
 
 fn target_version_rule(target: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> VersionRule {
-    let same = |old: &FieldValue<'_>| {
+    let is_unchanged = |old: &FieldValue<'_>| {
         let old = old.get("scaleTargetRef");
         ["apiVersion", "kind"].iter().all(|member| old.get(member).text() == target.get(member).text())
     };
-    match target.get("kind").text() {
-        _ if old.is_some_and(same) => VersionRule::Unchecked,
-        // The only scalable kind of the core group.
-        "ReplicationController" => VersionRule::Any,
-        _ => VersionRule::Grouped,
+    if old.is_some_and(is_unchanged) {
+        return VersionRule::Unchecked;
     }
+
+    // ReplicationController is the only scalable kind of the core group.
+    if target.get("kind").text() == "ReplicationController" { VersionRule::Any } else { VersionRule::Grouped }
 }
 
 /// Rule for the `apiVersion` of described objects: unchecked if one of `old` is invalid.
 fn described_version_rule(old: &FieldValue<'_>) -> VersionRule {
     let metrics = old.get("metrics");
-    let is_wrong = |metric: &pintle_meta::Value| {
-        let described = metric.text_at(&["object", "describedObject", "apiVersion"]);
-        metric.text_at(&["type"]) == "Object" && version_error(described, VersionRule::Any).is_some()
+    let is_invalid = |metric: &pintle_meta::Value| {
+        let api_version = metric.text_at(&["object", "describedObject", "apiVersion"]);
+        metric.text_at(&["type"]) == "Object" && api_version_error(api_version, VersionRule::Any).is_some()
     };
-    if metrics.list().iter().any(is_wrong) { VersionRule::Unchecked } else { VersionRule::Any }
+    if metrics.list().iter().any(is_invalid) { VersionRule::Unchecked } else { VersionRule::Any }
 }
 
 #[cfg(test)]
@@ -125,6 +135,7 @@ mod tests {
     #[test]
     fn target_needs_group_unless_old_one_has_none() {
         check_create(KIND, &autoscaler(""), &[]);
+
         let old = autoscaler("").replacen("apps/v1", "v1", 1);
         check_create(
             KIND,
@@ -133,6 +144,7 @@ mod tests {
         );
         check_create(KIND, &old.replacen("Deployment", "ReplicationController", 1), &[]);
         check_update(KIND, "", &old, &old, &[]);
+
         check_create(
             "autoscaling/v1/HorizontalPodAutoscaler",
             &autoscaler(r#","minReplicas":0"#).replacen("apps/v1", "a/b/c", 1),
@@ -147,6 +159,7 @@ mod tests {
     #[test]
     fn metric_needs_source_of_its_type() {
         let metric = |text: &str| autoscaler(&format!(r#","metrics":[{{{text}}}]"#));
+
         check_create(
             KIND,
             &metric(r#""type":"""#),

@@ -17,32 +17,39 @@ pub(super) enum VersionRule {
 /// A reference by kind, name and version.
 ///
 /// Upstream: autoscaling.ValidateCrossVersionObjectReference
-pub(super) fn reference(reference: &FieldValue<'_>, version: VersionRule, errors: &mut ErrorList) {
+pub(super) fn validate_object_reference(
+    reference: &FieldValue<'_>,
+    rule: VersionRule,
+    errors: &mut ErrorList,
+) {
     for member in [reference.get("kind"), reference.get("name")] {
-        path_segment(&member, "", errors);
+        validate_path_segment(&member, "", errors);
     }
-    let written = reference.get("apiVersion");
-    if let Some(error) = version_error(written.text(), version) {
-        errors.push(written.invalid(error));
+    let api_version = reference.get("apiVersion");
+    if let Some(error) = api_version_error(api_version.text(), rule) {
+        errors.push(api_version.invalid(error));
     }
 }
 
 /// Error of an `apiVersion`.
-pub(super) fn version_error(text: &str, version: VersionRule) -> Option<String> {
+pub(super) fn api_version_error(text: &str, rule: VersionRule) -> Option<String> {
+    if rule == VersionRule::Unchecked {
+        return None;
+    }
+
     match GroupVersion::parse(text) {
-        _ if version == VersionRule::Unchecked => None,
         Err(error) => Some(error),
-        Ok(parsed) if version == VersionRule::Grouped && parsed.group.is_empty() => {
+        Ok(parsed) if rule == VersionRule::Grouped && parsed.group.is_empty() => {
             Some("apiVersion must specify API group".to_owned())
         }
         Ok(_) => None,
     }
 }
 
-/// Name that is valid in a URL path; `missing` is the detail of the error if there is none.
-pub(super) fn path_segment(name: &FieldValue<'_>, missing: &str, errors: &mut ErrorList) {
+/// Required name that is valid in a URL path.
+pub(super) fn validate_path_segment(name: &FieldValue<'_>, required_detail: &str, errors: &mut ErrorList) {
     if name.text().is_empty() {
-        errors.push(name.required(missing));
+        errors.push(name.required(required_detail));
     } else {
         errors.extend(name.each_invalid(names::path_segment_name(name.text())));
     }

@@ -17,19 +17,22 @@ impl Validation for RuntimeClass {
     /// Upstream: node.ValidateRuntimeClass, node.validateOverhead, node.validateScheduling
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
+
         let handler = object.get("handler");
         if handler.text().is_empty() {
             errors.push(handler.required(""));
         } else {
             errors.extend(handler.each_invalid(names::dns1123_label(handler.text())));
         }
-        let fixed = object.get("overhead.podFixed");
-        if fixed.is_set() {
-            let whole = object.get("overhead");
-            overhead(&whole.with_value(fixed.value()), &PodOptions::new(ctx, None), errors);
+
+        let pod_fixed = object.get("overhead.podFixed");
+        if pod_fixed.is_set() {
+            let overhead_field = object.get("overhead");
+            overhead(&overhead_field.with_value(pod_fixed.value()), &PodOptions::new(ctx, None), errors);
         }
+
         labels(&object.get("scheduling.nodeSelector"), errors);
-        unique_tolerations(&object.get("scheduling.tolerations"), errors);
+        validate_unique_tolerations(&object.get("scheduling.tolerations"), errors);
     }
 
     /// The object is validated as a new one first.
@@ -49,17 +52,18 @@ impl Validation for RuntimeClass {
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
         let selector = object.get("scheduling.nodeSelector");
-        let old_names = selector.entries().filter_map(|(key, _)| node_labels::deprecation(key));
-        old_names.map(|text| format!("{}: {text}", selector.path())).collect()
+        let deprecations = selector.entries().filter_map(|(key, _)| node_labels::deprecation(key));
+        deprecations.map(|text| format!("{}: {text}", selector.path())).collect()
     }
 }
 
 /// Tolerations that differ in more than `tolerationSeconds`.
 ///
 /// Upstream: node.validateTolerations
-fn unique_tolerations(list: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_unique_tolerations(list: &FieldValue<'_>, errors: &mut ErrorList) {
     // kube-apiserver allows no operators here that need a feature gate.
     tolerations(list, &PodOptions::default(), errors);
+
     let mut seen = Lookup::new();
     for toleration in list.items() {
         let key = ["key", "operator", "value", "effect"].map(|member| toleration.value().text_at(&[member]));
@@ -89,6 +93,7 @@ mod tests {
                 "scheduling.tolerations[2]: Duplicate value: {\"Key\":\"\",\"Operator\":\"Exists\",\"Value\":\"\",\"Effect\":\"NoExecute\",\"TolerationSeconds\":null}",
             ],
         );
+
         check_update(
             KIND,
             "",

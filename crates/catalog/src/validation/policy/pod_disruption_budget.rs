@@ -1,8 +1,8 @@
 //! PodDisruptionBudget. Its metadata has the common rules only.
 
 use crate::validation::apps::counts::non_negative_each;
-use crate::validation::apps::int_or_percent::{at_most_100_percent, int_or_percent};
-use crate::validation::apps::selector::ratcheted_selector;
+use crate::validation::apps::int_or_percent::{at_most_100_percent, validate_positive_int_or_percent};
+use crate::validation::apps::selector::validate_ratcheted_selector;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, conditions};
 
 /// policy PodDisruptionBudget.
@@ -12,7 +12,7 @@ pub(super) struct PodDisruptionBudget;
 impl Validation for PodDisruptionBudget {
     /// Upstream: policy.ValidatePodDisruptionBudget
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        spec(&object.get("spec"), None, errors);
+        validate_pod_disruption_budget_spec(&object.get("spec"), None, errors);
     }
 
     /// Upstream: policy.ValidatePodDisruptionBudgetStatusUpdate
@@ -30,22 +30,29 @@ impl Validation for PodDisruptionBudget {
             conditions(&status.get("conditions"), errors);
             non_negative_each(&status, &COUNTS, errors);
         } else {
-            spec(&object.get("spec"), Some(&old.get("spec.selector")), errors);
+            validate_pod_disruption_budget_spec(&object.get("spec"), Some(&old.get("spec.selector")), errors);
         }
     }
 }
 
 /// Upstream: policy.ValidatePodDisruptionBudgetSpec
-fn spec(spec: &FieldValue<'_>, old_selector: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_pod_disruption_budget_spec(
+    spec: &FieldValue<'_>,
+    old_selector: Option<&FieldValue<'_>>,
+    errors: &mut ErrorList,
+) {
     let bounds = [spec.get("minAvailable"), spec.get("maxUnavailable")];
     if bounds.iter().all(FieldValue::is_set) {
         errors.push(spec.invalid("minAvailable and maxUnavailable cannot be both set"));
     }
+
     for bound in bounds.iter().filter(|bound| bound.is_set()) {
-        int_or_percent(bound, errors);
+        validate_positive_int_or_percent(bound, errors);
         at_most_100_percent(bound, errors);
     }
-    ratcheted_selector(&spec.get("selector"), old_selector, errors);
+
+    validate_ratcheted_selector(&spec.get("selector"), old_selector, errors);
+
     let policy = spec.get("unhealthyPodEvictionPolicy");
     if policy.is_set() && !matches!(policy.text(), "IfHealthyBudget" | "AlwaysAllow") {
         errors.push(policy.not_supported(&["AlwaysAllow", "IfHealthyBudget"]));

@@ -1,6 +1,6 @@
 //! PodGroup.
 
-use super::policy::{CLAIMS_MAX, group};
+use super::policy::{CLAIMS_MAX, validate_pod_group_spec};
 use crate::feature_gates::Gate;
 use crate::validation::declarative::{fits, one_member, optional_name, required_name, unchanged, unique};
 use pintle_meta::names;
@@ -28,6 +28,7 @@ impl Validation for PodGroup {
     /// Upstream: scheduling.ValidatePodGroup
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let template = object.get("spec.podGroupTemplateRef");
         if template.is_set() {
             one_member(&template, &["workload"], errors);
@@ -37,7 +38,8 @@ impl Validation for PodGroup {
                 required_name(&workload.get("podGroupTemplateName"), names::dns1123_label, errors);
             }
         }
-        group(&object.get("spec"), errors);
+
+        validate_pod_group_spec(&object.get("spec"), errors);
     }
 
     /// Upstream: scheduling.ValidatePodGroupUpdate, scheduling.ValidatePodGroupStatusUpdate
@@ -51,15 +53,16 @@ impl Validation for PodGroup {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
             conditions(&object.get("status.conditions"), errors);
-            return claim_statuses(object, errors);
+            validate_resource_claim_statuses(object, errors);
+            return;
         }
 
         for (member, gate) in IMMUTABLE {
             let field = object.get(member);
-            let before = old.get(member);
+            let old_field = old.get(member);
             if gate.is_none_or(|gate| ctx.gates.is_enabled(gate)) {
-                unchanged(&field, &before, errors);
-            } else if field.is_set() && !field.is_equal(&before) {
+                unchanged(&field, &old_field, errors);
+            } else if field.is_set() && !field.is_equal(&old_field) {
                 errors.push(field.forbidden(""));
             }
         }
@@ -67,7 +70,7 @@ impl Validation for PodGroup {
 }
 
 /// Upstream: scheduling.validatePodGroupResourceClaimStatuses
-fn claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorList) {
     let statuses = group.get("status.resourceClaimStatuses");
     let claims =
         Lookup::of(group.get("spec.resourceClaims").list().iter().map(|claim| claim.text_at(&["name"])));
@@ -94,9 +97,9 @@ mod tests {
 
     #[test]
     fn template_ref_and_policy_are_immutable() {
-        let good = r#"{"spec":{"podGroupTemplateRef":{"workload":{"workloadName":"w.x","podGroupTemplateName":"t"}},
+        let valid = r#"{"spec":{"podGroupTemplateRef":{"workload":{"workloadName":"w.x","podGroupTemplateName":"t"}},
             "schedulingPolicy":{"basic":{}}}}"#;
-        check_create(KIND, good, &[]);
+        check_create(KIND, valid, &[]);
         check_create(
             KIND,
             r#"{"spec":{"podGroupTemplateRef":{"workload":{"workloadName":"","podGroupTemplateName":"a.b"}},
@@ -107,11 +110,12 @@ mod tests {
                 "spec.schedulingPolicy.gang.minCount: Invalid value: -1: must be greater than or equal to 1",
             ],
         );
+
         check_update(
             KIND,
             "",
-            good,
-            &good.replace("w.x", "w"),
+            valid,
+            &valid.replace("w.x", "w"),
             &["spec.podGroupTemplateRef: Invalid value: null: field is immutable"],
         );
     }

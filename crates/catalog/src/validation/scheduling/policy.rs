@@ -12,8 +12,8 @@ const PRIORITY_MAX: i64 = 1_000_000_000;
 const DISRUPTION_MODES: [&str; 2] = ["Pod", "PodGroup"];
 
 /// A new group or template. The strategy has dropped the fields whose feature gates are off.
-pub(super) fn group(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    scheduling_policy(&spec.get("schedulingPolicy"), errors);
+pub(super) fn validate_pod_group_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_scheduling_policy(&spec.get("schedulingPolicy"), errors);
 
     let topologies = spec.get("schedulingConstraints.topology");
     if fits(&topologies, TOPOLOGIES_MAX, errors) {
@@ -25,7 +25,7 @@ pub(super) fn group(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let claims = spec.get("resourceClaims");
     if fits(&claims, CLAIMS_MAX, errors) {
         unique(&claims, "name", errors);
-        claims.items().for_each(|claim| resource_claim(&claim, errors));
+        claims.items().for_each(|claim| validate_resource_claim(&claim, errors));
     }
 
     let mode = spec.get("disruptionMode");
@@ -36,7 +36,7 @@ pub(super) fn group(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     at_most(&spec.get("priority"), PRIORITY_MAX, errors);
 }
 
-fn resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
     const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
 
     one_member(claim, &SOURCES, errors);
@@ -47,7 +47,7 @@ fn resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Basic or gang scheduling.
-fn scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
     one_member(policy, &["basic", "gang"], errors);
     if policy.get("gang").is_set() {
         let count = policy.get("gang.minCount");

@@ -22,18 +22,20 @@ impl Validation for PriorityClass {
     /// Upstream: scheduling.ValidatePriorityClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let value = object.get("value");
         let policy = object.get("preemptionPolicy");
         if object.value().name().starts_with(SYSTEM) {
-            errors.extend(system_class_error(object).map(|error| {
-                object.get("metadata.name").forbidden(format!(
-                    "priority class names with '{SYSTEM}' prefix are reserved for system use only. error: {error}"
-                ))
-            }));
+            if let Some(error) = system_class_error(object) {
+                errors.push(object.get("metadata.name").forbidden(format!(
+"priority class names with '{SYSTEM}' prefix are reserved for system use only. error: {error}"
+)));
+            }
         } else if value.int() > VALUE_MAX {
             let detail = format!("maximum allowed value of a user defined priority is {VALUE_MAX}");
             errors.push(value.forbidden(detail));
         }
+
         match policy.text() {
             _ if !policy.is_set() => {}
             "PreemptLowerPriority" | "Never" => {}
@@ -60,7 +62,7 @@ impl Validation for PriorityClass {
 
     fn delete_forbidden(&self, name: &str) -> Option<&'static str> {
         let is_system = SYSTEM_CLASSES.iter().any(|(known, _)| *known == name);
-        is_system.then_some("this is a system priority class and cannot be deleted")
+        if is_system { Some("this is a system priority class and cannot be deleted") } else { None }
     }
 }
 
@@ -70,10 +72,14 @@ fn system_class_error(class: &FieldValue<'_>) -> Option<String> {
     let Some((_, value)) = SYSTEM_CLASSES.iter().find(|(known, _)| *known == name) else {
         return Some(format!("{name} is not a known system priority class"));
     };
+
     if class.get("value").int() != *value {
         return Some(format!("value of {name} PriorityClass must be {value}"));
     }
-    class.get("globalDefault").flag().then(|| format!("globalDefault of {name} PriorityClass must be false"))
+    if class.get("globalDefault").flag() {
+        return Some(format!("globalDefault of {name} PriorityClass must be false"));
+    }
+    None
 }
 
 #[cfg(test)]
@@ -100,6 +106,7 @@ mod tests {
             let detail = "metadata.name: Forbidden: priority class names with 'system-' prefix are reserved for system use only. error:";
             check_create(KIND, object, &[&format!("{detail} {error}")]);
         }
+
         check_create(
             KIND,
             r#"{"value":1000000001,"preemptionPolicy":"Odd"}"#,

@@ -1,6 +1,6 @@
 //! Workload. Its spec is immutable.
 
-use super::policy::group;
+use super::policy::validate_pod_group_spec;
 use crate::validation::declarative::{fits, required_name, unchanged, unique};
 use pintle_meta::names;
 use pintle_schema::validation::{
@@ -18,6 +18,7 @@ impl Validation for Workload {
     /// Upstream: scheduling.ValidateWorkload
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let controller = object.get("spec.controllerRef");
         let templates = object.get("spec.podGroupTemplates");
         if controller.is_set() {
@@ -28,8 +29,9 @@ impl Validation for Workload {
             required_name(&controller.get("kind"), names::path_segment_name, errors);
             required_name(&controller.get("name"), names::path_segment_name, errors);
         }
-        if has_valid_length(&templates, errors) {
-            group_templates(&templates, errors);
+
+        if validate_template_count(&templates, errors) {
+            validate_pod_group_templates(&templates, errors);
         }
     }
 
@@ -45,11 +47,12 @@ impl Validation for Workload {
         for member in ["spec.controllerRef", "spec.podGroupTemplates"] {
             unchanged(&object.get(member), &old.get(member), errors);
         }
-        has_valid_length(&object.get("spec.podGroupTemplates"), errors);
+        validate_template_count(&object.get("spec.podGroupTemplates"), errors);
     }
 }
 
-fn has_valid_length(templates: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
+/// Returns whether the number of templates is valid.
+fn validate_template_count(templates: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
     if templates.is_empty() {
         errors.push(templates.required(""));
         return false;
@@ -57,11 +60,11 @@ fn has_valid_length(templates: &FieldValue<'_>, errors: &mut ErrorList) -> bool 
     fits(templates, TEMPLATES_MAX, errors)
 }
 
-fn group_templates(templates: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_pod_group_templates(templates: &FieldValue<'_>, errors: &mut ErrorList) {
     unique(templates, "name", errors);
     for template in templates.items() {
         required_name(&template.get("name"), names::dns1123_label, errors);
-        group(&template, errors);
+        validate_pod_group_spec(&template, errors);
     }
 }
 
@@ -73,9 +76,9 @@ mod tests {
 
     #[test]
     fn templates_have_unique_names_and_one_policy() {
-        let good =
+        let valid =
             r#"{"spec":{"podGroupTemplates":[{"name":"a","schedulingPolicy":{"gang":{"minCount":2}}}]}}"#;
-        check_create(KIND, good, &[]);
+        check_create(KIND, valid, &[]);
         check_create(
             KIND,
             r#"{"spec":{"controllerRef":{"kind":"","name":"a/b"},"podGroupTemplates":[
@@ -89,11 +92,12 @@ mod tests {
                 "spec.podGroupTemplates[1].schedulingPolicy: Invalid value: \"\": must specify one of: `basic`, `gang`",
             ],
         );
+
         check_update(
             KIND,
             "",
-            good,
-            &good.replace('2', "3"),
+            valid,
+            &valid.replace('2', "3"),
             &["spec.podGroupTemplates: Invalid value: null: field is immutable"],
         );
     }

@@ -3,7 +3,7 @@
 mod schedule;
 mod time_zone;
 
-use super::job::{job_spec, job_warnings};
+use super::job::{job_warnings, validate_job_spec};
 use crate::validation::apps::warnings::name_warning;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Object;
@@ -22,7 +22,8 @@ impl Validation for CronJob {
     /// Upstream: batch.ValidateCronJobCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
+        validate_cron_job_spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
+
         if object.value().name().len() > NAME_MAX {
             let detail = format!("must be no more than {NAME_MAX} characters");
             errors.push(object.get("metadata.name").invalid(detail));
@@ -40,9 +41,10 @@ impl Validation for CronJob {
         if ctx.subresource == "status" {
             return;
         }
+
         metadata_update(object, old, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.jobTemplate.spec.template.spec")));
-        spec(&object.get("spec"), Some(&old.get("spec")), &options, errors);
+        validate_cron_job_spec(&object.get("spec"), Some(&old.get("spec")), &options, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -51,8 +53,9 @@ impl Validation for CronJob {
             warnings.extend(name_warning(object));
         }
         warnings.extend(job_warnings(object, "spec.jobTemplate.spec", old));
+
         if old.is_some() && object.get("spec.schedule").text().contains("TZ") {
-            // kube-apiserver reports this path.
+            // kube-apiserver repeats `spec` in this path.
             warnings.push("cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details".to_owned());
         }
         warnings
@@ -70,31 +73,35 @@ impl Validation for CronJob {
 }
 
 /// Upstream: batch.validateCronJobSpec, batch.validateConcurrencyPolicy
-fn spec(
+fn validate_cron_job_spec(
     spec: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    let when = spec.get("schedule");
-    let zone = spec.get("timeZone");
-    if when.is_empty() {
-        errors.push(when.required(""));
+    let schedule = spec.get("schedule");
+    let time_zone = spec.get("timeZone");
+
+    if schedule.is_empty() {
+        errors.push(schedule.required(""));
     } else {
-        let named_zone = old.is_some_and(|old| old.get("schedule").text().contains("TZ"));
-        schedule(&when, named_zone, zone.is_set(), errors);
+        let allow_tz_in_schedule = old.is_some_and(|old| old.get("schedule").text().contains("TZ"));
+        validate_schedule_format(&schedule, allow_tz_in_schedule, time_zone.is_set(), errors);
     }
     non_negative(&spec.get("startingDeadlineSeconds"), errors);
-    if zone.is_set() && old.is_none_or(|old| old.get("timeZone").value() != zone.value()) {
-        time_zone::time_zone(&zone, errors);
+
+    if time_zone.is_set() && old.is_none_or(|old| old.get("timeZone").value() != time_zone.value()) {
+        time_zone::validate_time_zone(&time_zone, errors);
     }
+
     let policy = spec.get("concurrencyPolicy");
     match policy.text() {
         "Allow" | "Forbid" | "Replace" => {}
         "" => errors.push(policy.required("")),
         _ => errors.push(policy.not_supported(&["Allow", "Forbid", "Replace"])),
     }
-    job_template(&spec.get("jobTemplate.spec"), options, errors);
+
+    validate_job_template_spec(&spec.get("jobTemplate.spec"), options, errors);
     non_negative(&spec.get("successfulJobsHistoryLimit"), errors);
     non_negative(&spec.get("failedJobsHistoryLimit"), errors);
 }
@@ -102,17 +109,23 @@ fn spec(
 /// A schedule may name a time zone only if the old one does: `timeZone` replaces it.
 ///
 /// Upstream: batch.validateScheduleFormat
-fn schedule(schedule: &FieldValue<'_>, may_name_zone: bool, has_zone: bool, errors: &mut ErrorList) {
+fn validate_schedule_format(
+    schedule: &FieldValue<'_>,
+    allow_tz_in_schedule: bool,
+    has_time_zone: bool,
+    errors: &mut ErrorList,
+) {
     if let Err(error) = schedule::check(schedule.text()) {
         errors.push(schedule.invalid(error));
     }
+
     if !schedule.text().contains("TZ") {
         return;
     }
-    if !may_name_zone {
+    if !allow_tz_in_schedule {
         let detail = "cannot use TZ or CRON_TZ in schedule, use timeZone field instead";
         errors.push(schedule.invalid(detail));
-    } else if has_zone {
+    } else if has_time_zone {
         errors.push(schedule.invalid("cannot use both timeZone field and TZ or CRON_TZ in schedule"));
     }
 }
@@ -120,15 +133,15 @@ fn schedule(schedule: &FieldValue<'_>, may_name_zone: bool, has_zone: bool, erro
 /// Job template; the server generates the selector of each job.
 ///
 /// Upstream: batch.ValidateJobTemplateSpec
-fn job_template(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
-    job_spec(spec, options, errors);
+fn validate_job_template_spec(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+    validate_job_spec(spec, options, errors);
     let selector = spec.get("selector");
-    let by_hand = spec.get("manualSelector");
+    let manual_selector = spec.get("manualSelector");
     if selector.is_set() {
         errors.push(selector.invalid("`selector` will be auto-generated"));
     }
-    if by_hand.flag() {
-        errors.push(by_hand.not_supported(&["nil", "false"]));
+    if manual_selector.flag() {
+        errors.push(manual_selector.not_supported(&["nil", "false"]));
     }
 }
 
@@ -180,6 +193,7 @@ mod tests {
     fn update_keeps_time_zone_in_schedule() {
         let zoned = cron_job(r#""schedule":"TZ=UTC @daily","#, "");
         let both = cron_job(r#""schedule":"TZ=UTC @daily","timeZone":"UTC","#, "");
+
         check_create(
             KIND,
             &zoned,
@@ -203,6 +217,7 @@ mod tests {
     fn status_update_has_no_schedule_warning() {
         let object = parse(cron_job(r#""schedule":"TZ=UTC @daily","#, "").as_bytes()).unwrap();
         let field = FieldValue::root(&object, definition("io.k8s.api.batch.v1.CronJob"));
+
         assert_eq!(CronJob.warnings(&field, Some(&field)).len(), 1);
         assert!(CronJob.subresource_warnings(&field, &field, "status").is_empty());
     }

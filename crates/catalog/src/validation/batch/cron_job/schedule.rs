@@ -9,26 +9,27 @@ use pintle_meta::time::Duration;
 use std::num::IntErrorKind;
 
 /// Values of a field, and their names.
-struct Range {
+struct Bounds {
     min: u64,
     max: u64,
     /// The first one is the name of `min`.
     names: &'static [&'static str],
 }
 
-const FIELDS: [Range; 5] = [
-    Range { min: 0, max: 59, names: &[] },
-    Range { min: 0, max: 23, names: &[] },
-    Range { min: 1, max: 31, names: &[] },
-    Range {
+const FIELDS: [Bounds; 5] = [
+    Bounds { min: 0, max: 59, names: &[] },
+    Bounds { min: 0, max: 23, names: &[] },
+    Bounds { min: 1, max: 31, names: &[] },
+    Bounds {
         min: 1,
         max: 12,
         names: &["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"],
     },
-    Range { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
+    Bounds { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
 ];
 
-const WORDS: [&str; 7] = ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
+const DESCRIPTORS: [&str; 7] =
+    ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
 
 /// Error of a schedule that is not empty.
 pub(super) fn check(schedule: &str) -> Result<(), String> {
@@ -37,15 +38,17 @@ pub(super) fn check(schedule: &str) -> Result<(), String> {
         None => schedule,
     };
     if schedule.starts_with('@') {
-        return descriptor(schedule);
+        return check_descriptor(schedule);
     }
+
     let fields: Vec<&str> = schedule.split_whitespace().collect();
     if fields.len() != FIELDS.len() {
-        let wanted = FIELDS.len();
+        let expected = FIELDS.len();
         let found = fields.len();
-        return Err(format!("expected exactly {wanted} fields, found {found}: [{}]", fields.join(" ")));
+        return Err(format!("expected exactly {expected} fields, found {found}: [{}]", fields.join(" ")));
     }
-    fields.iter().zip(&FIELDS).try_for_each(|(text, range)| field(text, range))
+
+    fields.iter().zip(&FIELDS).try_for_each(|(text, bounds)| check_field(text, bounds))
 }
 
 /// Removes the time zone.
@@ -54,60 +57,65 @@ fn strip_time_zone(zoned: &str) -> Result<&str, String> {
         // The library panics here, and kube-apiserver returns the text of the panic.
         return Err("invalid schedule format: runtime error: slice bounds out of range [:-1]".to_owned());
     };
-    time_zone::find(zone).map_err(|error| format!("provided bad location {zone}: {error}"))?;
+    time_zone::check_location(zone).map_err(|error| format!("provided bad location {zone}: {error}"))?;
     Ok(schedule.trim())
 }
 
-fn descriptor(word: &str) -> Result<(), String> {
-    if WORDS.contains(&word) {
+fn check_descriptor(descriptor: &str) -> Result<(), String> {
+    if DESCRIPTORS.contains(&descriptor) {
         return Ok(());
     }
-    let Some(every) = word.strip_prefix("@every ") else {
-        return Err(format!("unrecognized descriptor: {word}"));
+
+    let Some(interval) = descriptor.strip_prefix("@every ") else {
+        return Err(format!("unrecognized descriptor: {descriptor}"));
     };
-    match Duration::parse(every) {
+    match Duration::parse(interval) {
         Ok(_) => Ok(()),
-        Err(error) => Err(format!("failed to parse duration {word}: {error}")),
+        Err(error) => Err(format!("failed to parse duration {descriptor}: {error}")),
     }
 }
 
 /// Comma-separated list of ranges. Empty ones are ignored.
-fn field(text: &str, range: &Range) -> Result<(), String> {
-    text.split(',').filter(|part| !part.is_empty()).try_for_each(|part| field_range(part, range))
+fn check_field(text: &str, bounds: &Bounds) -> Result<(), String> {
+    text.split(',').filter(|part| !part.is_empty()).try_for_each(|part| check_range(part, bounds))
 }
 
 /// `*`, `3` or `3-5`, with an optional step: `*/5`.
-fn field_range(text: &str, range: &Range) -> Result<(), String> {
+fn check_range(text: &str, bounds: &Bounds) -> Result<(), String> {
     let mut parts = text.split('/');
     let limits = parts.next().unwrap_or_default();
     let step = parts.next();
-    let more = parts.next();
+    let extra_step = parts.next();
+
     let mut limits = limits.split('-');
     let low = limits.next().unwrap_or_default();
     let high = limits.next();
-    let beyond = limits.next();
+    let extra_limit = limits.next();
     let (start, mut end) = if matches!(low, "*" | "?") {
-        (range.min, range.max)
+        (bounds.min, bounds.max)
     } else {
-        let start = number_or_name(low, range)?;
+        let start = parse_int_or_name(low, bounds)?;
         match high {
-            Some(_) if beyond.is_some() => return Err(format!("too many hyphens: {text}")),
-            Some(high) => (start, number_or_name(high, range)?),
+            Some(_) if extra_limit.is_some() => return Err(format!("too many hyphens: {text}")),
+            Some(high) => (start, parse_int_or_name(high, bounds)?),
             None => (start, start),
         }
     };
-    if more.is_some() {
+
+    if extra_step.is_some() {
         return Err(format!("too many slashes: {text}"));
     }
-    let step = step.map(number).transpose()?;
+    let step = step.map(parse_int).transpose()?;
+    // `N/step` means `N-max/step`.
     if step.is_some() && high.is_none() {
-        end = range.max;
+        end = bounds.max;
     }
-    if start < range.min {
-        return Err(format!("beginning of range ({start}) below minimum ({}): {text}", range.min));
+
+    if start < bounds.min {
+        return Err(format!("beginning of range ({start}) below minimum ({}): {text}", bounds.min));
     }
-    if end > range.max {
-        return Err(format!("end of range ({end}) above maximum ({}): {text}", range.max));
+    if end > bounds.max {
+        return Err(format!("end of range ({end}) above maximum ({}): {text}", bounds.max));
     }
     if start > end {
         return Err(format!("beginning of range ({start}) beyond end of range ({end}): {text}"));
@@ -118,23 +126,23 @@ fn field_range(text: &str, range: &Range) -> Result<(), String> {
     Ok(())
 }
 
-fn number_or_name(text: &str, range: &Range) -> Result<u64, String> {
-    let name = range.names.iter().position(|name| name.eq_ignore_ascii_case(text));
-    name.map_or_else(|| number(text), |at| Ok(range.min + at as u64))
+fn parse_int_or_name(text: &str, bounds: &Bounds) -> Result<u64, String> {
+    match bounds.names.iter().position(|name| name.eq_ignore_ascii_case(text)) {
+        Some(index) => Ok(bounds.min + index as u64),
+        None => parse_int(text),
+    }
 }
 
-fn number(text: &str) -> Result<u64, String> {
-    let error = match text.parse::<i64>() {
-        Ok(number) => {
-            return u64::try_from(number)
-                .map_err(|_| format!("negative number ({number}) not allowed: {text}"));
-        }
-        Err(error) => match error.kind() {
+fn parse_int(text: &str) -> Result<u64, String> {
+    let number = text.parse::<i64>().map_err(|error| {
+        let reason = match error.kind() {
             IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => "value out of range",
             _ => "invalid syntax",
-        },
-    };
-    Err(format!("failed to parse int from {text}: strconv.Atoi: parsing {}: {error}", go_quote(text)))
+        };
+        format!("failed to parse int from {text}: strconv.Atoi: parsing {}: {reason}", go_quote(text))
+    })?;
+
+    u64::try_from(number).map_err(|_| format!("negative number ({number}) not allowed: {text}"))
 }
 
 #[cfg(test)]

@@ -19,26 +19,34 @@ const OPERATORS: [&str; 2] = ["In", "NotIn"];
 /// `podFailurePolicy` of a job's spec.
 ///
 /// Upstream: batch.validatePodFailurePolicy
-pub(super) fn failure_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_failure_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     const CONTAINERS: [&str; 2] = ["template.spec.containers", "template.spec.initContainers"];
+
     let policy = spec.get("podFailurePolicy");
     let rules = policy.get("rules");
     if rules.len() > RULES_MAX {
         errors.push(rules.too_many(RULES_MAX));
     }
+
     let containers = CONTAINERS.iter().flat_map(|list| spec.get(list).list());
     let containers = Lookup::of(containers.map(|container| container.text_at(&["name"])));
     let is_per_index = spec.get("backoffLimitPerIndex").is_set();
-    rules.items().for_each(|item| rule(&item, is_per_index, &containers, errors));
+    rules.items().for_each(|rule| validate_rule(&rule, is_per_index, &containers, errors));
 }
 
 /// `is_per_index`: the job has a `backoffLimitPerIndex`. `containers`: names of its containers.
 ///
 /// Upstream: batch.validatePodFailurePolicyRule, batch.validatePodFailurePolicyRuleOnPodConditions
-fn rule(rule: &FieldValue<'_>, is_per_index: bool, containers: &Lookup<&str>, errors: &mut ErrorList) {
+fn validate_rule(
+    rule: &FieldValue<'_>,
+    is_per_index: bool,
+    containers: &Lookup<&str>,
+    errors: &mut ErrorList,
+) {
     let action = rule.get("action");
-    let codes = rule.get("onExitCodes");
+    let exit_codes = rule.get("onExitCodes");
     let conditions = rule.get("onPodConditions");
+
     if action.text() == "FailIndex" {
         if !is_per_index {
             errors.push(action.invalid("requires the backoffLimitPerIndex to be set"));
@@ -46,9 +54,11 @@ fn rule(rule: &FieldValue<'_>, is_per_index: bool, containers: &Lookup<&str>, er
     } else {
         required_enum(&action, &ACTIONS, errors);
     }
-    if codes.is_set() {
-        exit_codes(&codes, containers, errors);
+
+    if exit_codes.is_set() {
+        validate_on_exit_codes(&exit_codes, containers, errors);
     }
+
     if conditions.len() > CONDITIONS_MAX {
         errors.push(conditions.too_many(CONDITIONS_MAX));
     }
@@ -57,35 +67,34 @@ fn rule(rule: &FieldValue<'_>, is_per_index: bool, containers: &Lookup<&str>, er
         errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
         required_enum(&condition.get("status"), &STATUSES, errors);
     }
-    match (codes.is_set(), !conditions.is_empty()) {
-        (true, true) => errors.push(invalid_without_value(
-            rule,
-            "specifying both OnExitCodes and OnPodConditions is not supported",
-        )),
-        (false, false) => errors.push(invalid_without_value(
-            rule,
-            "specifying one of OnExitCodes and OnPodConditions is required",
-        )),
-        _ => {}
-    }
+
+    let detail = match (exit_codes.is_set(), !conditions.is_empty()) {
+        (true, true) => "specifying both OnExitCodes and OnPodConditions is not supported",
+        (false, false) => "specifying one of OnExitCodes and OnPodConditions is required",
+        _ => return,
+    };
+    errors.push(invalid_without_value(rule, detail));
 }
 
 /// Upstream: batch.validatePodFailurePolicyRuleOnExitCodes
-fn exit_codes(codes: &FieldValue<'_>, containers: &Lookup<&str>, errors: &mut ErrorList) {
-    let operator = codes.get("operator");
-    let container = codes.get("containerName");
+fn validate_on_exit_codes(exit_codes: &FieldValue<'_>, containers: &Lookup<&str>, errors: &mut ErrorList) {
+    let operator = exit_codes.get("operator");
+    let container = exit_codes.get("containerName");
+
     required_enum(&operator, &OPERATORS, errors);
     if container.is_set() && !containers.has(container.text()) {
         errors.push(
             container.invalid("must be one of the container or initContainer names in the pod template"),
         );
     }
-    let values = codes.get("values");
+
+    let values = exit_codes.get("values");
     if values.is_empty() {
         errors.push(values.invalid("at least one value is required"));
     } else if values.len() > CODES_MAX {
         errors.push(values.too_many(CODES_MAX));
     }
+
     let mut seen = Lookup::new();
     for value in values.items() {
         if operator.text() == "In" && value.int() == 0 {
@@ -95,17 +104,18 @@ fn exit_codes(codes: &FieldValue<'_>, containers: &Lookup<&str>, errors: &mut Er
             errors.push(value.duplicate());
         }
     }
+
     if !values.list().is_sorted_by_key(Value::as_int) {
         errors.push(values.invalid("must be ordered"));
     }
 }
 
-/// Required value out of `words`. The error of a missing one lists them in another format.
-fn required_enum(word: &FieldValue<'_>, words: &[&str], errors: &mut ErrorList) {
-    if word.text().is_empty() {
-        let quoted: Vec<String> = words.iter().map(|word| format!("{word:?}")).collect();
-        errors.push(word.required(format!("valid values: [{}]", quoted.join(" "))));
-    } else if !words.contains(&word.text()) {
-        errors.push(word.not_supported(words));
+/// Required value out of `allowed`. The error of a missing one lists them in another format.
+fn required_enum(field: &FieldValue<'_>, allowed: &[&str], errors: &mut ErrorList) {
+    if field.text().is_empty() {
+        let quoted: Vec<String> = allowed.iter().map(|value| format!("{value:?}")).collect();
+        errors.push(field.required(format!("valid values: [{}]", quoted.join(" "))));
+    } else if !allowed.contains(&field.text()) {
+        errors.push(field.not_supported(allowed));
     }
 }

@@ -7,56 +7,62 @@ pub(super) fn count(text: &str, completions: i64) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(0);
     }
-    let mut count = 0;
-    let mut last = None;
-    for part in text.split(',') {
-        let (first, end) = interval(part, completions)?;
-        if let Some(last) = last.filter(|last| *last >= first) {
-            return Err(not_increasing(last, first));
+
+    let mut total = 0;
+    let mut last_index = None;
+    for interval in text.split(',') {
+        let (first, last) = parse_index_interval(interval, completions)?;
+        if let Some(previous) = last_index
+            && previous >= first
+        {
+            return Err(not_increasing(previous, first));
         }
-        count += end - first + 1;
-        last = Some(end);
+        total += last - first + 1;
+        last_index = Some(last);
     }
-    Ok(count)
+    Ok(total)
 }
 
 /// First index that both texts have. Invalid parts are ignored.
-pub(super) fn first_in_both(one: &str, other: &str, completions: i64) -> Option<i64> {
-    let mut others = intervals(other, completions).peekable();
-    for (first, end) in intervals(one, completions) {
-        while others.peek().is_some_and(|(_, before)| *before < first) {
-            others.next();
+pub(super) fn first_overlap(completed: &str, failed: &str, completions: i64) -> Option<i64> {
+    // Both are in ascending order, so one pass over each is enough.
+    let mut failed = intervals(failed, completions).peekable();
+    for (first, last) in intervals(completed, completions) {
+        while failed.peek().is_some_and(|(_, failed_last)| *failed_last < first) {
+            failed.next();
         }
-        if let Some((start, _)) = others.peek().filter(|(start, _)| *start <= end) {
-            return Some(first.max(*start));
+        if let Some((failed_first, _)) = failed.peek()
+            && *failed_first <= last
+        {
+            return Some(first.max(*failed_first));
         }
     }
     None
 }
 
 fn intervals(text: &str, completions: i64) -> impl Iterator<Item = (i64, i64)> {
-    text.split(',').filter_map(move |part| interval(part, completions).ok())
+    text.split(',').filter_map(move |part| parse_index_interval(part, completions).ok())
 }
 
 /// First and last index of `2` or `2-4`.
-fn interval(text: &str, completions: i64) -> Result<(i64, i64), String> {
+fn parse_index_interval(text: &str, completions: i64) -> Result<(i64, i64), String> {
     let mut limits = text.split('-');
     let first = limits.next().unwrap_or_default();
     let last = limits.next();
-    let more = limits.next();
-    if more.is_some() {
+    if limits.next().is_some() {
         return Err(format!(
             "the fragment {} violates the requirement that an index interval can have at most two parts separated by '-'",
             go_quote(text)
         ));
     }
-    let first = index(first, completions)?;
+
+    let first = parse_index(first, completions)?;
     let Some(last) = last else { return Ok((first, first)) };
-    let last = index(last, completions)?;
+    let last = parse_index(last, completions)?;
     if first >= last { Err(not_increasing(first, last)) } else { Ok((first, last)) }
 }
 
-fn index(text: &str, completions: i64) -> Result<i64, String> {
+fn parse_index(text: &str, completions: i64) -> Result<i64, String> {
     match text.parse() {
         Err(_) => Err(format!("cannot convert string to integer for index: {}", go_quote(text))),
         Ok(index) if index >= completions => Err(format!("too large index: {}", go_quote(text))),
@@ -64,8 +70,8 @@ fn index(text: &str, completions: i64) -> Result<i64, String> {
     }
 }
 
-fn not_increasing(before: i64, now: i64) -> String {
-    format!("non-increasing order, previous: {before}, current: {now}")
+fn not_increasing(previous: i64, current: i64) -> String {
+    format!("non-increasing order, previous: {previous}, current: {current}")
 }
 
 #[cfg(test)]
@@ -97,14 +103,14 @@ mod tests {
 
     #[test]
     fn finds_first_common_index() {
-        for (one, other, wanted) in [
+        for (completed, failed, wanted) in [
             ("0,2-4", "1,5", None),
             ("0,2-4", "1,3-9", Some(3)),
             ("1,3-9", "0,2-4", Some(3)),
             ("x,2", "2", Some(2)),
             ("", "2", None),
         ] {
-            assert_eq!(first_in_both(one, other, 10), wanted, "{one:?} {other:?}");
+            assert_eq!(first_overlap(completed, failed, 10), wanted, "{completed:?} {failed:?}");
         }
     }
 }

@@ -9,9 +9,9 @@ mod status_change;
 mod success_policy;
 mod template_change;
 
-pub(super) use spec::job_spec;
+pub(super) use spec::validate_job_spec;
 
-use crate::validation::apps::selector::{matches_template, ratcheted_selector};
+use crate::validation::apps::selector::{validate_matches_template, validate_ratcheted_selector};
 use crate::validation::apps::warnings::{is_new_generation, name_warning, template_warnings};
 use crate::validation::pod::PodOptions;
 use pintle_meta::field::FieldErrorKind;
@@ -31,13 +31,16 @@ pub(super) struct Job;
 impl Validation for Job {
     /// Upstream: batch.ValidateJob, batch.validateGeneratedSelector
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        let mut found = ErrorList::new();
-        let borrows = selector::has_only_generated_labels(object);
-        metadata(object, ctx, &mut found);
-        errors.extend(found.into_iter().filter(|error| !(borrows && error.path == "metadata.labels")));
-        selector::generated_selector(object, true, errors);
-        spec_with_selector(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
-        indexed_pod_name(object, errors);
+        // kube-apiserver copies the generated labels to the job after validation, so it reports no errors in them here.
+        let has_generated_labels = selector::has_only_generated_labels(object);
+        let mut metadata_errors = ErrorList::new();
+        metadata(object, ctx, &mut metadata_errors);
+        let is_reported = |error: &FieldError| !(has_generated_labels && error.path == "metadata.labels");
+        errors.extend(metadata_errors.into_iter().filter(is_reported));
+
+        selector::validate_generated_selector(object, true, errors);
+        validate_spec_with_selector(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
+        validate_indexed_pod_name(object, errors);
     }
 
     /// Upstream: batch.ValidateJobUpdate, batch.ValidateJobUpdateStatus, batch.ValidateJobSpecUpdate
@@ -50,28 +53,32 @@ impl Validation for Job {
     ) {
         if ctx.subresource == "status" {
             metadata_update(object, old, errors);
-            status_change::status_change(object, old, errors);
+            status_change::validate_job_status_update(object, old, errors);
             return;
         }
+
         metadata(object, ctx, errors);
-        selector::generated_selector(object, selector::has_prefixed_labels(old), errors);
+        selector::validate_generated_selector(object, selector::has_prefixed_labels(old), errors);
+
         let spec = object.get("spec");
-        let before = old.get("spec");
-        let start = errors.len();
+        let old_spec = old.get("spec");
+        let errors_before = errors.len();
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
-        spec_with_selector(&spec, Some(&before.get("selector")), &options, errors);
-        let of_spec = errors[start..].to_vec();
-        indexed_pod_name(object, errors);
+        validate_spec_with_selector(&spec, Some(&old_spec.get("selector")), &options, errors);
+        let spec_errors = errors[errors_before..].to_vec();
+        validate_indexed_pod_name(object, errors);
+
         metadata_update(object, old, errors);
         // kube-apiserver validates the spec twice: as a new one, and as an update.
-        errors.extend(of_spec);
-        completions(&spec, &before, errors);
-        immutable(&spec.get("selector"), &before.get("selector"), errors);
-        template_change::template_change(object, old, ctx.gates, errors);
+        errors.extend(spec_errors);
+
+        validate_completions(&spec, &old_spec, errors);
+        immutable(&spec.get("selector"), &old_spec.get("selector"), errors);
+        template_change::validate_pod_template_update(object, old, ctx.gates, errors);
         for member in
             ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"]
         {
-            immutable(&spec.get(member), &before.get(member), errors);
+            immutable(&spec.get(member), &old_spec.get(member), errors);
         }
     }
 
@@ -88,33 +95,35 @@ impl Validation for Job {
 /// Spec of a Job, whose selector matches its pod template.
 ///
 /// Upstream: batch.ValidateJobSpec
-fn spec_with_selector(
+fn validate_spec_with_selector(
     spec: &FieldValue<'_>,
     old_selector: Option<&FieldValue<'_>>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    job_spec(spec, options, errors);
+    validate_job_spec(spec, options, errors);
+
     let selector = spec.get("selector");
     if selector.is_set() {
-        ratcheted_selector(&selector, old_selector, errors);
+        validate_ratcheted_selector(&selector, old_selector, errors);
     } else {
         errors.push(selector.required(""));
     }
     if let Ok(selector) = LabelSelector::from_document(selector.value()) {
-        matches_template(&selector, &spec.get("template"), errors);
+        validate_matches_template(&selector, &spec.get("template"), errors);
     }
 }
 
 /// The names of an indexed job's pods, which end in their index, are DNS labels.
-fn indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let spec = object.get("spec");
     let name = object.value().name();
     let completions = spec.get("completions").int();
+
     if spec::is_indexed(&spec) && completions > 0 {
-        let longest = format!("{name}-{}", completions - 1);
-        if !names::dns1123_label(&longest).is_empty() {
-            let detail = format!("will not able to create pod with invalid DNS label: {longest}");
+        let longest_pod_name = format!("{name}-{}", completions - 1);
+        if !names::dns1123_label(&longest_pod_name).is_empty() {
+            let detail = format!("will not able to create pod with invalid DNS label: {longest_pod_name}");
             errors.push(object.get("metadata.name").invalid(detail));
         }
     }
@@ -123,13 +132,13 @@ fn indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
 /// `completions` of an indexed job can change together with `parallelism` only.
 ///
 /// Upstream: batch.validateCompletions
-fn completions(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_completions(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     let completions = spec.get("completions");
-    let before = old.get("completions");
+    let old_completions = old.get("completions");
     if !spec::is_indexed(spec) {
-        immutable(&completions, &before, errors);
+        immutable(&completions, &old_completions, errors);
     } else if completions.is_set()
-        && completions.value() != before.value()
+        && completions.value() != old_completions.value()
         && completions.int() != spec.get("parallelism").int()
     {
         errors.push(completions.invalid("can only be modified in tandem with spec.parallelism"));
@@ -147,6 +156,7 @@ pub(super) fn job_warnings(object: &FieldValue<'_>, path: &str, old: Option<&Fie
             "{path}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of indexes fail"
         ));
     }
+
     warnings.extend(template_warnings(object, &format!("{path}.template"), old));
     warnings
 }

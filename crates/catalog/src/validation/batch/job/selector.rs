@@ -16,35 +16,38 @@ pub(super) fn has_prefixed_labels(job: &FieldValue<'_>) -> bool {
 /// Whether a new job has no labels but those that were generated for its pods. kube-apiserver copies them after
 /// validation.
 pub(super) fn has_only_generated_labels(job: &FieldValue<'_>) -> bool {
-    let own = job.get("metadata.labels");
-    let pods = job.get("spec.template.metadata.labels");
-    let made = |key: &str| LABELS.iter().flatten().any(|label| *label == key);
-    own.value() == pods.value() && own.entries().all(|(key, _)| made(key))
+    let job_labels = job.get("metadata.labels");
+    let pod_labels = job.get("spec.template.metadata.labels");
+    let is_generated = |key: &str| LABELS.iter().flatten().any(|label| *label == key);
+    job_labels.value() == pod_labels.value() && job_labels.entries().all(|(key, _)| is_generated(key))
 }
 
 /// Generated labels and the selector for them. Jobs with `manualSelector` have their own.
 ///
 /// Upstream: batch.validateGeneratedSelector
-pub(super) fn generated_selector(job: &FieldValue<'_>, prefixed: bool, errors: &mut ErrorList) {
+pub(super) fn validate_generated_selector(job: &FieldValue<'_>, prefixed: bool, errors: &mut ErrorList) {
     let selector = job.get("spec.selector");
     if job.get("spec.manualSelector").flag() || !selector.is_set() {
         return;
     }
+
     let uid = job.value().uid();
     let name = job.value().name();
     if uid.is_empty() {
         errors.push(job.get("metadata.uid").required(""));
     }
+
     let generated = &LABELS[..if prefixed { 2 } else { 1 }];
     let labels = job.get("spec.template.metadata.labels");
-    for [of_uid, of_name] in generated {
-        has_label(&labels, of_uid, uid, errors);
-        has_label(&labels, of_name, name, errors);
+    for [uid_label, name_label] in generated {
+        validate_has_label(&labels, uid_label, uid, errors);
+        validate_has_label(&labels, name_label, name, errors);
     }
+
     let value_of = |key: &str| {
-        generated.iter().find_map(|[of_uid, of_name]| match key {
-            key if key == *of_uid => Some(uid),
-            key if key == *of_name => Some(name),
+        generated.iter().find_map(|[uid_label, name_label]| match key {
+            key if key == *uid_label => Some(uid),
+            key if key == *name_label => Some(name),
             _ => None,
         })
     };
@@ -54,7 +57,7 @@ pub(super) fn generated_selector(job: &FieldValue<'_>, prefixed: bool, errors: &
 }
 
 /// Upstream: core.ValidateHasLabel
-fn has_label(labels: &FieldValue<'_>, key: &str, value: &str, errors: &mut ErrorList) {
+fn validate_has_label(labels: &FieldValue<'_>, key: &str, value: &str, errors: &mut ErrorList) {
     let label = labels.key(key);
     match label.value().as_str() {
         Some(found) if found == value => {}

@@ -1,7 +1,7 @@
 //! Job spec of a Job or of a CronJob's template.
 
-use super::failure_policy::failure_policy;
-use super::success_policy::success_policy;
+use super::failure_policy::validate_pod_failure_policy;
+use super::success_policy::validate_success_policy;
 use crate::validation::apps::counts::non_negative_each;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::names;
@@ -21,7 +21,7 @@ const MANAGED_BY_MAX: usize = 63;
 /// Job spec without the selector, which a template does not have.
 ///
 /// Upstream: batch.validateJobSpec
-pub(in crate::validation::batch) fn job_spec(
+pub(in crate::validation::batch) fn validate_job_spec(
     spec: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
@@ -36,27 +36,31 @@ pub(in crate::validation::batch) fn job_spec(
         "maxFailedIndexes",
     ];
     non_negative_each(spec, &NUMBERS, errors);
-    let per_index = spec.get("backoffLimitPerIndex");
-    if spec.get("maxFailedIndexes").is_set() && !per_index.is_set() {
-        errors.push(per_index.required("when maxFailedIndexes is specified"));
+
+    let backoff_limit_per_index = spec.get("backoffLimitPerIndex");
+    if spec.get("maxFailedIndexes").is_set() && !backoff_limit_per_index.is_set() {
+        errors.push(backoff_limit_per_index.required("when maxFailedIndexes is specified"));
     }
-    managed_by(&spec.get("managedBy"), errors);
-    completion(spec, errors);
+
+    validate_managed_by(&spec.get("managedBy"), errors);
+    validate_completion_mode(spec, errors);
     if spec.get("podFailurePolicy").is_set() {
-        failure_policy(spec, errors);
+        validate_pod_failure_policy(spec, errors);
     }
-    let success = spec.get("successPolicy");
-    if success.is_set() {
+
+    let success_policy = spec.get("successPolicy");
+    if success_policy.is_set() {
         if is_indexed(spec) {
-            success_policy(spec, errors);
+            validate_success_policy(spec, errors);
         } else {
-            errors.push(success.invalid("requires indexed completion mode"));
+            errors.push(success_policy.invalid("requires indexed completion mode"));
         }
     }
-    replacement_policy(spec, errors);
+
+    validate_pod_replacement_policy(spec, errors);
     let template = spec.get("template");
     pod::template(&template, options, errors);
-    restart_policy(&template.get("spec.restartPolicy"), spec, errors);
+    validate_restart_policy(&template.get("spec.restartPolicy"), spec, errors);
 }
 
 /// Whether the completion mode is Indexed.
@@ -64,7 +68,7 @@ pub(super) fn is_indexed(spec: &FieldValue<'_>) -> bool {
     spec.get("completionMode").text() == "Indexed"
 }
 
-fn managed_by(manager: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_managed_by(manager: &FieldValue<'_>, errors: &mut ErrorList) {
     if manager.is_set() {
         errors.extend(names::domain_prefixed_path(&manager.path(), manager.text()));
         if manager.byte_len() > MANAGED_BY_MAX {
@@ -73,10 +77,10 @@ fn managed_by(manager: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn completion(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_completion_mode(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let mode = spec.get("completionMode");
     match mode.text() {
-        "Indexed" => indexed(spec, errors),
+        "Indexed" => validate_indexed_job(spec, errors),
         "NonIndexed" => {}
         _ if !mode.is_set() => {}
         _ => {
@@ -84,6 +88,7 @@ fn completion(spec: &FieldValue<'_>, errors: &mut ErrorList) {
             return;
         }
     }
+
     if !is_indexed(spec) {
         for member in [spec.get("backoffLimitPerIndex"), spec.get("maxFailedIndexes")] {
             if member.is_set() {
@@ -93,39 +98,42 @@ fn completion(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn indexed(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_indexed_job(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let completions = spec.get("completions");
     let parallelism = spec.get("parallelism");
-    let failed = spec.get("maxFailedIndexes");
+    let max_failed_indexes = spec.get("maxFailedIndexes");
+
     if !completions.is_set() {
         errors.push(completions.required("when completion mode is Indexed"));
     }
-    let at_most = |number: &FieldValue<'_>, max: i64, when: &str, errors: &mut ErrorList| {
+
+    let at_most = |number: &FieldValue<'_>, max: i64, condition: &str, errors: &mut ErrorList| {
         if number.int() > max {
-            errors.push(number.invalid(format!("must be less than or equal to {max}{when}")));
+            errors.push(number.invalid(format!("must be less than or equal to {max}{condition}")));
         }
     };
     at_most(&parallelism, PARALLELISM_MAX, " when completion mode is Indexed", errors);
-    if completions.is_set() && failed.is_set() && failed.int() > completions.int() {
-        errors.push(failed.invalid("must be less than or equal to completions"));
+    if completions.is_set() && max_failed_indexes.is_set() && max_failed_indexes.int() > completions.int() {
+        errors.push(max_failed_indexes.invalid("must be less than or equal to completions"));
     }
-    at_most(&failed, FAILED_MAX, "", errors);
+    at_most(&max_failed_indexes, FAILED_MAX, "", errors);
+
     if completions.int() > MANY_COMPLETIONS && spec.get("backoffLimitPerIndex").is_set() {
-        if !failed.is_set() {
+        if !max_failed_indexes.is_set() {
             let detail = format!("must be specified when completions is above {MANY_COMPLETIONS}");
-            errors.push(failed.required(detail));
+            errors.push(max_failed_indexes.required(detail));
         }
-        let when =
+        let condition =
             format!(" when completions are above {MANY_COMPLETIONS} and used with backoff limit per index");
-        at_most(&parallelism, PARALLELISM_MAX_OF_MANY, &when, errors);
-        at_most(&failed, FAILED_MAX_OF_MANY, &when, errors);
+        at_most(&parallelism, PARALLELISM_MAX_OF_MANY, &condition, errors);
+        at_most(&max_failed_indexes, FAILED_MAX_OF_MANY, &condition, errors);
     }
 }
 
 /// With a pod failure policy, pods are replaced only after they failed.
 ///
 /// Upstream: batch.validatePodReplacementPolicy
-fn replacement_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_pod_replacement_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let policy = spec.get("podReplacementPolicy");
     let allowed: &[&str] =
         if spec.get("podFailurePolicy").is_set() { &["Failed"] } else { &["Failed", "TerminatingOrFailed"] };
@@ -134,7 +142,7 @@ fn replacement_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn restart_policy(policy: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_restart_policy(policy: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
     match policy.text() {
         // Always is the default of pods, so it can also be a missing value.
         "" | "Always" => errors.push(policy.required("valid values: \"OnFailure\", \"Never\"")),

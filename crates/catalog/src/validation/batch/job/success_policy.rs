@@ -11,39 +11,42 @@ const INDEXES_MAX: usize = 64 * 1024;
 /// `successPolicy` of an indexed job's spec.
 ///
 /// Upstream: batch.validateSuccessPolicy
-pub(super) fn success_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_success_policy(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let policy = spec.get("successPolicy");
     let rules = policy.get("rules");
     if rules.is_empty() {
-        errors
-            .push(rules.required("at least one rules must be specified when the successPolicy is specified"));
+        let detail = "at least one rules must be specified when the successPolicy is specified";
+        errors.push(rules.required(detail));
     }
     if rules.len() > RULES_MAX {
         errors.push(rules.too_many(RULES_MAX));
     }
+
     let completions = spec.get("completions").int();
-    rules.items().for_each(|item| rule(&item, completions, errors));
+    rules.items().for_each(|rule| validate_success_policy_rule(&rule, completions, errors));
 }
 
 /// Upstream: batch.validateSuccessPolicyRule
-fn rule(rule: &FieldValue<'_>, completions: i64, errors: &mut ErrorList) {
+fn validate_success_policy_rule(rule: &FieldValue<'_>, completions: i64, errors: &mut ErrorList) {
     let count = rule.get("succeededCount");
     let indexes = rule.get("succeededIndexes");
     if !count.is_set() && !indexes.is_set() {
         errors.push(rule.required("at least one of succeededCount or succeededIndexes must be specified"));
     }
-    let mut named = 0;
+
+    let mut total_indexes = 0;
     if indexes.is_set() {
         if indexes.byte_len() > INDEXES_MAX {
             errors.push(indexes.too_long(INDEXES_MAX));
         }
         match indexes::count(indexes.text(), completions) {
-            Ok(count) => named = count,
+            Ok(count) => total_indexes = count,
             Err(error) => {
                 errors.push(indexes.invalid(format!("error parsing succeededIndexes: {error}")));
             }
         }
     }
+
     if !count.is_set() {
         return;
     }
@@ -53,9 +56,9 @@ fn rule(rule: &FieldValue<'_>, completions: i64, errors: &mut ErrorList) {
             "must be less than or equal to {completions} (the number of specified completions)"
         )));
     }
-    if indexes.is_set() && count.int() > named {
+    if indexes.is_set() && count.int() > total_indexes {
         errors.push(count.invalid(format!(
-            "must be less than or equal to {named} (the number of indexes in the specified succeededIndexes field)"
+            "must be less than or equal to {total_indexes} (the number of indexes in the specified succeededIndexes field)"
         )));
     }
 }

@@ -47,9 +47,10 @@ fn selectors_must_be_generated() {
 #[test]
 fn generated_labels_have_valid_length() {
     let name = "x".repeat(64);
-    let long = format!(r#"spec.template.labels: Invalid value: "{name}": must be no more than 63 bytes"#);
+    let error = format!(r#"spec.template.labels: Invalid value: "{name}": must be no more than 63 bytes"#);
     let named = job("").replacen(r#""uid""#, &format!(r#""name":"{name}","uid""#), 1);
-    check_create(KIND, &named, &[&long, &long]);
+
+    check_create(KIND, &named, &[&error, &error]);
 }
 
 #[test]
@@ -76,16 +77,17 @@ fn indexed_jobs_have_limits() {
         r#""completionMode":"Odd","#,
         &["spec.completionMode: Unsupported value: \"Odd\": supported values: \"NonIndexed\", \"Indexed\""],
     );
-    let long = "a".repeat(62);
+
+    let name = "a".repeat(62);
     check_create(
         KIND,
         &job(r#""completionMode":"Indexed","#).replacen(
             r#""uid":"u""#,
-            &format!(r#""uid":"u","name":"{long}""#),
+            &format!(r#""uid":"u","name":"{name}""#),
             1,
         ),
         &[&format!(
-            "metadata.name: Invalid value: \"{long}\": will not able to create pod with invalid DNS label: {long}-0"
+            "metadata.name: Invalid value: \"{name}\": will not able to create pod with invalid DNS label: {name}-0"
         )],
     );
 }
@@ -135,15 +137,17 @@ fn success_policies_require_indexes() {
 fn template_can_change_only_while_suspended() {
     let suspended = job(r#""suspend":true,"#);
     let running = job("");
-    let elsewhere = r#""nodeSelector":{"a":"b"},"tolerations":[{"operator":"Exists"}],"affinity":{"nodeAffinity":{}},"restartPolicy""#;
+    let rescheduled = r#""nodeSelector":{"a":"b"},"tolerations":[{"operator":"Exists"}],"affinity":{"nodeAffinity":{}},"restartPolicy""#;
     let larger = r#""image":"i","resources":{"limits":{"cpu":"1"}}"#;
-    for (from, to) in [(r#""restartPolicy""#, elsewhere), (r#""image":"i""#, larger)] {
+
+    for (from, to) in [(r#""restartPolicy""#, rescheduled), (r#""image":"i""#, larger)] {
         check_update(KIND, "", &suspended, &suspended.replacen(from, to, 1), &[]);
         let errors = update_errors(KIND, &running, &running.replacen(from, to, 1));
         assert!(errors[0].starts_with("spec.template: Invalid value: {\"labels\""), "{errors:?}");
     }
-    let other = suspended.replacen(r#""image":"i""#, r#""image":"j""#, 1);
-    let errors = update_errors(KIND, &suspended, &other);
+
+    let other_image = suspended.replacen(r#""image":"i""#, r#""image":"j""#, 1);
+    let errors = update_errors(KIND, &suspended, &other_image);
     assert!(errors[0].starts_with("spec.template.spec: Invalid value: {\"Volumes\""), "{errors:?}");
 }
 
@@ -154,6 +158,7 @@ fn completions_and_parallelism_change_together() {
             r#""completionMode":"Indexed","completions":{completions},"parallelism":{parallelism},"#
         ))
     };
+
     check_update(KIND, "", &sized(3, 3), &sized(5, 5), &[]);
     check_update(
         KIND,
@@ -232,6 +237,7 @@ fn resumed_jobs_get_new_start_time() {
         r#""startTime":"2024-01-01T00:00:00Z","conditions":[{"type":"Suspended","status":"True"}]"#;
     let resumed =
         r#""startTime":"2025-01-01T00:00:00Z","conditions":[{"type":"Suspended","status":"False"}]"#;
+
     check_status("", suspended, resumed, &[]);
     check_status(
         "",
