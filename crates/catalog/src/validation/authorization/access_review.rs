@@ -20,58 +20,58 @@ impl Validation for AccessReview {
     /// Upstream: authorization.ValidateLocalSubjectAccessReview
     fn validate(&self, object: &FieldValue<'_>, _: &ValidationContext<'_>, errors: &mut ErrorList) {
         let is_local = *self == AccessReview::LocalSubject;
-        self.spec(&object.get("spec"), errors);
+        self.validate_spec(&object.get("spec"), errors);
+
         let metadata = object.get("metadata");
         let is_allowed = |field: &str| field == "managedFields" || (is_local && field == "namespace");
         let has_others =
             |map: &pintle_meta::Map| map.iter().any(|(field, value)| !is_allowed(field) && !value.is_empty());
         if metadata.value().as_map().is_some_and(has_others) {
-            errors.push(metadata.invalid(if is_local {
-                "must be empty except for namespace"
-            } else {
-                "must be empty"
-            }));
+            let detail = if is_local { "must be empty except for namespace" } else { "must be empty" };
+            errors.push(metadata.invalid(detail));
         }
+
         if !is_local {
             return;
         }
         let resource = object.get("spec.resourceAttributes");
-        let path = object.get("spec.nonResourceAttributes");
+        let non_resource = object.get("spec.nonResourceAttributes");
         let namespace = resource.get("namespace");
         if resource.is_set() && namespace.text() != metadata.get("namespace").text() {
             let text = Value::from(namespace.text());
             errors.push(namespace.with_value(&text).invalid("must match metadata.namespace"));
         }
-        if path.is_set() {
-            errors.push(path.invalid("disallowed on this kind of request"));
+        if non_resource.is_set() {
+            errors.push(non_resource.invalid("disallowed on this kind of request"));
         }
     }
 }
 
 impl AccessReview {
     /// Upstream: authorization.ValidateSubjectAccessReviewSpec, authorization.ValidateSelfSubjectAccessReviewSpec
-    fn spec(self, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    fn validate_spec(self, spec: &FieldValue<'_>, errors: &mut ErrorList) {
         let resource = spec.get("resourceAttributes");
-        let path = spec.get("nonResourceAttributes");
-        if resource.is_set() && path.is_set() {
-            errors.push(path.invalid("cannot be specified in combination with resourceAttributes"));
+        let non_resource = spec.get("nonResourceAttributes");
+        if resource.is_set() && non_resource.is_set() {
+            errors.push(non_resource.invalid("cannot be specified in combination with resourceAttributes"));
         }
-        if !resource.is_set() && !path.is_set() {
+        if !resource.is_set() && !non_resource.is_set() {
             let detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
             errors.push(resource.with_value(&Value::Null).invalid(detail));
         }
+
         if self != AccessReview::SelfSubject {
             let user = spec.get("user");
             let groups = spec.get("groups");
             if user.text().is_empty() && groups.is_empty() {
-                let empty = Value::from("");
-                errors
-                    .push(user.with_value(&empty).invalid("at least one of user or group must be specified"));
+                let detail = "at least one of user or group must be specified";
+                errors.push(user.with_value(&Value::from("")).invalid(detail));
             }
         }
+
         if resource.is_set() {
-            selector(&resource.get("fieldSelector"), field_requirement, errors);
-            selector(&resource.get("labelSelector"), label_requirement, errors);
+            validate_selector_attributes(&resource.get("fieldSelector"), validate_field_requirement, errors);
+            validate_selector_attributes(&resource.get("labelSelector"), validate_label_requirement, errors);
         }
     }
 }
@@ -79,42 +79,43 @@ impl AccessReview {
 /// Raw selector or requirements. Unknown operators are accepted, so that clients of later versions are authorized.
 ///
 /// Upstream: authorization.validateFieldSelectorAttributes, authorization.validateLabelSelectorAttributes
-fn selector(
+fn validate_selector_attributes(
     selector: &FieldValue<'_>,
-    requirement: fn(&FieldValue<'_>, &mut ErrorList),
+    validate_requirement: fn(&FieldValue<'_>, &mut ErrorList),
     errors: &mut ErrorList,
 ) {
     if !selector.is_set() {
         return;
     }
+
     let raw = selector.get("rawSelector");
     let requirements = selector.get("requirements");
     match (raw.text().is_empty(), requirements.is_empty()) {
         (false, false) => errors.push(raw.invalid("may not specified at the same time as requirements")),
         (true, true) => {
             let path = selector.path();
-            errors.push(
-                requirements
-                    .required(format!("when {path} is specified, requirements or rawSelector is required")),
-            );
+            let detail = format!("when {path} is specified, requirements or rawSelector is required");
+            errors.push(requirements.required(detail));
         }
         _ => {}
     }
-    requirements.items().for_each(|item| requirement(&item, errors));
+
+    requirements.items().for_each(|requirement| validate_requirement(&requirement, errors));
 }
 
 /// As metav1.ValidateFieldSelectorRequirement in kube-apiserver.
-fn field_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_field_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
     let key = requirement.get("key");
     if key.text().is_empty() {
         errors.push(key.required("must be specified"));
     }
-    values(requirement, errors);
+    validate_values(requirement, errors);
 }
 
 /// As metav1.ValidateLabelSelectorRequirement in kube-apiserver.
-fn label_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
-    values(requirement, errors);
+fn validate_label_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_values(requirement, errors);
+
     let key = requirement.get("key");
     let text = Value::from(key.text());
     errors.extend(key.with_value(&text).each_invalid(names::qualified_name(key.text())));
@@ -123,15 +124,15 @@ fn label_requirement(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn values(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_values(requirement: &FieldValue<'_>, errors: &mut ErrorList) {
     let values = requirement.get("values");
     match requirement.get("operator").text() {
         "In" | "NotIn" if values.is_empty() => {
             errors.push(values.required("must be specified when `operator` is 'In' or 'NotIn'"));
         }
         "Exists" | "DoesNotExist" if !values.is_empty() => {
-            errors
-                .push(values.forbidden("may not be specified when `operator` is 'Exists' or 'DoesNotExist'"));
+            let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
+            errors.push(values.forbidden(detail));
         }
         _ => {}
     }

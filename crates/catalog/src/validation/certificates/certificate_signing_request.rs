@@ -47,7 +47,7 @@ pub(super) struct CertificateSigningRequest;
 impl Validation for CertificateSigningRequest {
     /// Upstream: certificates.ValidateCertificateSigningRequestCreate
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        check(object, None, errors);
+        validate_certificate_signing_request(object, None, errors);
     }
 
     /// Upstream: certificates.ValidateCertificateSigningRequestUpdate
@@ -61,58 +61,78 @@ impl Validation for CertificateSigningRequest {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        check(object, Some(old), errors);
-        let updated = object.get("status.conditions");
-        conditions::changes(&updated, &old.get("status.conditions"), ctx.subresource, errors);
+        validate_certificate_signing_request(object, Some(old), errors);
+        let new_conditions = object.get("status.conditions");
+        conditions::validate_conditions_update(
+            &new_conditions,
+            &old.get("status.conditions"),
+            ctx.subresource,
+            errors,
+        );
+
         let certificate = object.get("status.certificate");
-        let before = old.get("status.certificate");
-        if certificate.value() != before.value() {
+        let old_certificate = old.get("status.certificate");
+        if certificate.value() != old_certificate.value() {
             if ctx.subresource != "status" {
                 errors.push(certificate.forbidden("updates may not set certificate content"));
-            } else if !before.is_empty() {
+            } else if !old_certificate.is_empty() {
                 errors.push(certificate.forbidden("updates may not modify existing certificate content"));
             }
         }
+
         metadata_update(object, old, errors);
     }
 }
 
 /// Upstream: certificates.validateCertificateSigningRequest
-fn check(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_certificate_signing_request(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    errors: &mut ErrorList,
+) {
     errors.extend(object_meta::validate(object.value(), false, |_, _| Vec::new()));
     errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
+
     let spec = object.get("spec");
     let old_spec = old.map(|old| old.get("spec"));
     let request = spec.get("request");
-    let seconds = spec.get("expirationSeconds");
-    if let Err(problem) = pkcs10::check(&bytes(&request)) {
-        errors.push(request.invalid(problem));
+    let expiration_seconds = spec.get("expirationSeconds");
+    if let Err(detail) = pkcs10::check(&decode_bytes(&request)) {
+        errors.push(request.invalid(detail));
     }
+
     let old_usages = old_spec.as_ref().map(|old| old.get("usages"));
-    usages(&spec.get("usages"), old_usages.as_ref(), errors);
-    signer(&spec.get("signerName"), old_spec.as_ref(), errors);
-    if seconds.is_set() && seconds.int() < EXPIRATION_MIN {
-        errors.push(seconds.invalid("may not specify a duration less than 600 seconds (10 minutes)"));
+    validate_usages(&spec.get("usages"), old_usages.as_ref(), errors);
+    validate_signer(&spec.get("signerName"), old_spec.as_ref(), errors);
+    if expiration_seconds.is_set() && expiration_seconds.int() < EXPIRATION_MIN {
+        errors.push(
+            expiration_seconds.invalid("may not specify a duration less than 600 seconds (10 minutes)"),
+        );
     }
+
     let old_conditions = old.map(|old| old.get("status.conditions"));
-    conditions::conditions(&object.get("status.conditions"), old_conditions.as_ref(), errors);
+    conditions::validate_conditions(&object.get("status.conditions"), old_conditions.as_ref(), errors);
+
     let certificate = object.get("status.certificate");
-    let before = old.map(|old| old.get("status.certificate"));
-    if before
-        .is_some_and(|old| old.value() == certificate.value() || certificate_problem(&bytes(&old)).is_some())
-    {
+    let old_certificate = old.map(|old| old.get("status.certificate"));
+    // A certificate that is unchanged, or replaces an invalid one, is not validated.
+    let allow_arbitrary_certificate = old_certificate.is_some_and(|old| {
+        old.value() == certificate.value() || certificate_error(&decode_bytes(&old)).is_some()
+    });
+    if allow_arbitrary_certificate {
         return;
     }
-    if let Some(problem) = certificate_problem(&bytes(&certificate)) {
-        errors.push(certificate.with_value(&"<certificate data>".into()).invalid(problem));
+    if let Some(detail) = certificate_error(&decode_bytes(&certificate)) {
+        errors.push(certificate.with_value(&"<certificate data>".into()).invalid(detail));
     }
 }
 
-fn usages(usages: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_usages(usages: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let old = old.map_or(&[][..], |old| old.list());
     if usages.is_empty() {
         errors.push(usages.required(""));
     }
+
     if !old.iter().any(is_unknown) {
         let unknown = usages.items().filter(|usage| is_unknown(usage.value()));
         errors.extend(unknown.map(|usage| usage.not_supported(&USAGES)));
@@ -133,7 +153,7 @@ fn duplicates(usages: &[Value]) -> impl Iterator<Item = usize> {
     usages.filter(move |(_, usage)| !seen.add(*usage)).map(|(index, _)| index)
 }
 
-fn signer(name: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_signer(name: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let was_legacy = old.is_some_and(|old| old.get("signerName").text() == LEGACY_SIGNER);
     if name.text() == LEGACY_SIGNER && !was_legacy {
         errors.push(name.invalid("the legacy signerName is not allowed via this API version"));
@@ -143,15 +163,16 @@ fn signer(name: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Erro
 }
 
 /// Decoded base64 text; the type of the field guarantees that it is valid.
-pub(super) fn bytes(field: &FieldValue<'_>) -> Vec<u8> {
+pub(super) fn decode_bytes(field: &FieldValue<'_>) -> Vec<u8> {
     base64::decode(field.text().as_bytes()).unwrap_or_default()
 }
 
-/// Error of an issued certificate chain. No certificate is valid.
-fn certificate_problem(certificates: &[u8]) -> Option<String> {
+/// Error of an issued certificate chain. An empty one is valid.
+fn certificate_error(certificates: &[u8]) -> Option<String> {
     if certificates.is_empty() {
         return None;
     }
+
     let mut count = 0;
     for block in pem::blocks(certificates) {
         if block.label != pem::CERTIFICATE {
@@ -166,12 +187,13 @@ fn certificate_problem(certificates: &[u8]) -> Option<String> {
         if block.bytes.is_empty() {
             return Some("found CERTIFICATE PEM block containing 0 certificates".to_owned());
         }
-        if let Err(problem) = check_certificates(&block.bytes) {
-            return Some(problem);
+        if let Err(error) = check_certificates(&block.bytes) {
+            return Some(error);
         }
         count += 1;
     }
-    (count == 0).then(|| "must contain at least one CERTIFICATE PEM block".to_owned())
+
+    if count == 0 { Some("must contain at least one CERTIFICATE PEM block".to_owned()) } else { None }
 }
 
 fn check_certificates(der: &[u8]) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! ClusterTrustBundle: CA certificates in PEM, optionally those of a signer.
 
-use super::pkcs10::certificate_of;
+use super::pkcs10::parse_certificate_der;
 use super::signer_name::signer_name;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{
@@ -19,8 +19,8 @@ pub(super) struct ClusterTrustBundle;
 impl Validation for ClusterTrustBundle {
     /// Upstream: certificates.ValidateClusterTrustBundle
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        name_and_signer(object, errors);
-        trust_anchors(&object.get("spec.trustBundle"), errors);
+        validate_name_and_signer(object, errors);
+        validate_trust_bundle(&object.get("spec.trustBundle"), errors);
     }
 
     /// Upstream: certificates.ValidateClusterTrustBundleUpdate
@@ -31,11 +31,11 @@ impl Validation for ClusterTrustBundle {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        name_and_signer(object, errors);
+        validate_name_and_signer(object, errors);
         // Another server may have accepted certificates that this one does not.
         let bundle = object.get("spec.trustBundle");
         if bundle.text() != old.get("spec.trustBundle").text() {
-            trust_anchors(&bundle, errors);
+            validate_trust_bundle(&bundle, errors);
         }
 
         metadata_update(object, old, errors);
@@ -43,7 +43,7 @@ impl Validation for ClusterTrustBundle {
     }
 }
 
-fn name_and_signer(object: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_name_and_signer(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let signer = object.get("spec.signerName");
     let name_check = |name: &str, is_prefix| trust_bundle_name(signer.text(), name, is_prefix);
     errors.extend(object_meta::validate(object.value(), false, name_check));
@@ -77,42 +77,45 @@ pub(in crate::validation) fn trust_bundle_name(signer: &str, name: &str, is_pref
 /// At least one CA certificate, and none twice.
 ///
 /// Upstream: certificates.validateTrustBundle
-fn trust_anchors(bundle: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_trust_bundle(bundle: &FieldValue<'_>, errors: &mut ErrorList) {
     if bundle.byte_len() > BUNDLE_MAX {
-        return errors.push(bundle.too_long(BUNDLE_MAX));
+        errors.push(bundle.too_long(BUNDLE_MAX));
+        return;
     }
+
     let omitted = Value::from("<value omitted>");
-    let reported = bundle.with_value(&omitted);
+    let without_value = bundle.with_value(&omitted);
 
     let mut entries: BTreeMap<Vec<u8>, Vec<String>> = BTreeMap::new();
     let mut are_valid = true;
-    for (at, block) in pem::blocks(bundle.text().as_bytes()).enumerate() {
-        if let Some(problem) = anchor_problem(&block) {
-            errors.push(reported.invalid(format!("entry {at} {problem}")));
+    for (index, block) in pem::blocks(bundle.text().as_bytes()).enumerate() {
+        if let Some(error) = anchor_error(&block) {
+            errors.push(without_value.invalid(format!("entry {index} {error}")));
             are_valid = false;
         }
-        entries.entry(block.bytes).or_default().push(at.to_string());
+        entries.entry(block.bytes).or_default().push(index.to_string());
     }
     if !are_valid {
         return;
     }
 
     if entries.is_empty() {
-        errors.push(reported.invalid("at least one trust anchor must be provided"));
+        errors.push(without_value.invalid("at least one trust anchor must be provided"));
     }
     for indices in entries.values().filter(|indices| indices.len() > 1) {
-        errors.push(reported.invalid(format!("duplicate trust anchor (indices [{}])", indices.join(" "))));
+        errors
+            .push(without_value.invalid(format!("duplicate trust anchor (indices [{}])", indices.join(" "))));
     }
 }
 
-fn anchor_problem(block: &pem::Block) -> Option<String> {
+fn anchor_error(block: &pem::Block) -> Option<String> {
     if block.label != "CERTIFICATE" {
         return Some(format!("has bad block type: {}", block.label));
     }
     if block.has_headers {
         return Some("has PEM block headers".to_owned());
     }
-    let Some(certificate) = certificate_of(&block.bytes) else {
+    let Some(certificate) = parse_certificate_der(&block.bytes) else {
         return Some("does not parse as X.509".to_owned());
     };
 

@@ -10,35 +10,42 @@ const FINAL: [&str; 3] = ["Approved", "Denied", "Failed"];
 /// An update may keep errors of the `old` conditions.
 ///
 /// Upstream: certificates.validateConditions
-pub(super) fn conditions(conditions: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+pub(super) fn validate_conditions(
+    conditions: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    errors: &mut ErrorList,
+) {
     let old = old.map_or(&[][..], |old| old.list());
-    let nameless = old.iter().any(|condition| kind(condition).is_empty());
-    let mut known = Lookup::new();
-    let doubled = !old.iter().all(|condition| known.add(kind(condition)));
-    let undecided = count(old, "Approved") > 0 && count(old, "Denied") > 0;
+    let allow_empty_type = old.iter().any(|condition| condition_type(condition).is_empty());
+    let mut old_types = Lookup::new();
+    let allow_duplicate_types = !old.iter().all(|condition| old_types.add(condition_type(condition)));
+    let allow_both_approved_and_denied = count(old, "Approved") > 0 && count(old, "Denied") > 0;
+
     let mut seen = Lookup::new();
     for (condition, value) in conditions.items().zip(conditions.list()) {
         let ty = condition.get("type");
-        if ty.text().is_empty() && !nameless {
+        if ty.text().is_empty() && !allow_empty_type {
             errors.push(ty.required(""));
         }
-        status(&condition.get("status"), ty.text(), errors);
-        let other = match ty.text() {
+        validate_status(&condition.get("status"), ty.text(), errors);
+
+        let opposite = match ty.text() {
             "Approved" => "Denied",
             "Denied" => "Approved",
             _ => "",
         };
-        if !other.is_empty() && !undecided && seen.has(other) {
+        if !opposite.is_empty() && !allow_both_approved_and_denied && seen.has(opposite) {
             let detail = "Approved and Denied conditions are mutually exclusive";
             errors.push(conditions.with_value(ty.value()).invalid(detail));
         }
-        if !seen.add(kind(value)) && !doubled {
+
+        if !seen.add(condition_type(value)) && !allow_duplicate_types {
             errors.push(ty.duplicate());
         }
     }
 }
 
-fn status(status: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
+fn validate_status(status: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
     let allowed: &[&str] = if FINAL.contains(&ty) { &["True"] } else { &["False", "True", "Unknown"] };
     if status.text().is_empty() {
         errors.push(status.required(""));
@@ -48,7 +55,7 @@ fn status(status: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
 }
 
 /// Conditions that cannot be removed, or are added through `approval` only.
-pub(super) fn changes(
+pub(super) fn validate_conditions_update(
     conditions: &FieldValue<'_>,
     old: &FieldValue<'_>,
     subresource: &str,
@@ -56,23 +63,27 @@ pub(super) fn changes(
 ) {
     let counts = |ty: &str| (count(conditions.list(), ty), count(old.list(), ty));
     for ty in FINAL {
-        let (now, before) = counts(ty);
-        if now < before {
+        let (new_count, old_count) = counts(ty);
+        if new_count < old_count {
             errors.push(conditions.forbidden(format!("updates may not remove a condition of type {ty:?}")));
         }
     }
-    for ty in FINAL.iter().filter(|ty| **ty != "Failed" && subresource != "approval") {
-        let (now, before) = counts(ty);
-        if now > before {
+
+    if subresource == "approval" {
+        return;
+    }
+    for ty in ["Approved", "Denied"] {
+        let (new_count, old_count) = counts(ty);
+        if new_count > old_count {
             errors.push(conditions.forbidden(format!("updates may not add a condition of type {ty:?}")));
         }
     }
 }
 
 fn count(conditions: &[Value], ty: &str) -> usize {
-    conditions.iter().filter(|condition| kind(condition) == ty).count()
+    conditions.iter().filter(|condition| condition_type(condition) == ty).count()
 }
 
-fn kind(condition: &Value) -> &str {
+fn condition_type(condition: &Value) -> &str {
     condition.text_at(&["type"])
 }

@@ -28,14 +28,14 @@ pub(super) fn check(text: &[u8]) -> Result<(), String> {
 }
 
 /// Parses a request in DER; `None` if Go rejects it. The signature is not verified.
-pub(super) fn request_of(der: &[u8]) -> Option<CertificateRequest> {
+pub(super) fn parse_request_der(der: &[u8]) -> Option<CertificateRequest> {
     let request = CertificateRequest::parse(der).ok()?;
     check_uris(&request.names).ok()?;
     Some(request)
 }
 
 /// Parses a certificate in DER; `None` if Go rejects it.
-pub(super) fn certificate_of(der: &[u8]) -> Option<Certificate> {
+pub(super) fn parse_certificate_der(der: &[u8]) -> Option<Certificate> {
     let certificate = Certificate::parse(der).ok()?;
     if let Some(names) = &certificate.extensions.names {
         check_uris(names).ok()?;

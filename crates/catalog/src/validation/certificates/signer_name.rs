@@ -15,30 +15,41 @@ pub(in crate::validation) fn signer_name(name: &FieldValue<'_>, errors: &mut Err
         errors.push(name.required(""));
         return;
     }
+
     let Some((domain, path)) = text.split_once('/').filter(|(_, path)| !path.contains('/')) else {
         let detail = "must be a fully qualified domain and path of the form 'example.com/signer-name'";
         errors.push(name.invalid(detail));
         return;
     };
+
     if domain.len() > names::SUBDOMAIN_MAX {
         errors.push(name.too_long(names::SUBDOMAIN_MAX));
     }
-    labels(name, domain, names::dns1123_label, errors);
+    validate_labels(name, domain, names::dns1123_label, errors);
     if !domain.contains('.') {
         let detail = "should be a domain with at least two segments separated by dots";
         errors.push(name.with_value(&domain.into()).invalid(detail));
     }
-    labels(name, path, names::dns1123_subdomain, errors);
+
+    validate_labels(name, path, names::dns1123_subdomain, errors);
     if text.len() > MAX {
         errors.push(name.too_long(MAX));
     }
 }
 
 /// Errors of the first invalid label of a part.
-fn labels(name: &FieldValue<'_>, part: &str, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
-    let bad = part.split('.').map(|label| (label, rule(label))).find(|(_, problems)| !problems.is_empty());
-    let Some((label, problems)) = bad else { return };
-    for problem in problems {
-        errors.push(name.with_value(&part.into()).invalid(format!("validating label {label:?}: {problem}")));
+fn validate_labels(name: &FieldValue<'_>, part: &str, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
+    for label in part.split('.') {
+        let messages = rule(label);
+        if messages.is_empty() {
+            continue;
+        }
+
+        for message in messages {
+            errors.push(
+                name.with_value(&part.into()).invalid(format!("validating label {label:?}: {message}")),
+            );
+        }
+        return;
     }
 }

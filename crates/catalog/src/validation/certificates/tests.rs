@@ -35,20 +35,21 @@ LqNpLNkWtACEvnsv/pt7oRQF
 ";
 
 /// Request with `spec` in its spec, and this status.
-fn with(spec: &str, status: &str) -> String {
+fn signing_request(spec: &str, status: &str) -> String {
     let request = base64::encode(ED25519.as_bytes());
     format!(r#"{{"spec":{{"request":"{request}",{spec}}},"status":{{{status}}}}}"#)
 }
 
-fn good(status: &str) -> String {
-    with(r#""signerName":"example.com/s","usages":["client auth"]"#, status)
+fn valid_request(status: &str) -> String {
+    signing_request(r#""signerName":"example.com/s","usages":["client auth"]"#, status)
 }
 
 #[test]
 fn signature_of_request_is_verified() {
     assert_eq!(pkcs10::check(ED25519.as_bytes()), Ok(()));
     assert_eq!(pkcs10::check(P256.as_bytes()), Ok(()));
-    for (request, problem) in [
+
+    for (request, message) in [
         ("", "PEM block type must be CERTIFICATE REQUEST"),
         (CERTIFICATE, "PEM block type must be CERTIFICATE REQUEST"),
         (&ED25519.replace("DQ==", "DA=="), "x509: Ed25519 verification failure"),
@@ -57,26 +58,30 @@ fn signature_of_request_is_verified() {
         (&ED25519.replace("DQ==", "DQAA"), "asn1: syntax error: trailing data"),
         (&ED25519.replace("MIGL", "MIGM"), "asn1: syntax error: data truncated"),
     ] {
-        assert_eq!(pkcs10::check(request.as_bytes()), Err(problem.into()));
+        assert_eq!(pkcs10::check(request.as_bytes()), Err(message.into()));
     }
 }
 
 #[test]
 fn invalid_usages_and_signer_names_are_rejected() {
-    check_create(KIND, &good(""), &[]);
+    check_create(KIND, &valid_request(""), &[]);
     check_create(
         KIND,
-        &with(r#""signerName":"A/b/c","usages":["signing","signing"],"expirationSeconds":599"#, ""),
+        &signing_request(
+            r#""signerName":"A/b/c","usages":["signing","signing"],"expirationSeconds":599"#,
+            "",
+        ),
         &[
             "spec.usages[1]: Duplicate value: \"signing\"",
             "spec.signerName: Invalid value: \"A/b/c\": must be a fully qualified domain and path of the form 'example.com/signer-name'",
             "spec.expirationSeconds: Invalid value: 599: may not specify a duration less than 600 seconds (10 minutes)",
         ],
     );
+
     let label = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
     check_create(
         KIND,
-        &with(r#""signerName":"A/b""#, ""),
+        &signing_request(r#""signerName":"A/b""#, ""),
         &[
             "spec.usages: Required value",
             &format!("spec.signerName: Invalid value: \"A\": validating label \"A\": {label}"),
@@ -85,7 +90,7 @@ fn invalid_usages_and_signer_names_are_rejected() {
     );
     check_create(
         KIND,
-        &with(r#""signerName":"kubernetes.io/legacy-unknown","usages":["any"]"#, ""),
+        &signing_request(r#""signerName":"kubernetes.io/legacy-unknown","usages":["any"]"#, ""),
         &[
             "spec.signerName: Invalid value: \"kubernetes.io/legacy-unknown\": the legacy signerName is not allowed via this API version",
         ],
@@ -96,28 +101,29 @@ fn condition(ty: &str, status: &str) -> String {
     format!(r#"{{"type":"{ty}","status":"{status}"}}"#)
 }
 
-fn status_errors(conditions: &[String]) -> String {
-    good(&format!(r#""conditions":[{}]"#, conditions.join(",")))
+fn with_conditions(conditions: &[String]) -> String {
+    valid_request(&format!(r#""conditions":[{}]"#, conditions.join(",")))
 }
 
 #[test]
 fn conditions_change_only_by_approval() {
     let approved = condition("Approved", "True");
     let denied = condition("Denied", "True");
-    let yes = status_errors(std::slice::from_ref(&approved));
-    check_update(KIND, "approval", &good(""), &yes, &[]);
+    let approved_request = with_conditions(std::slice::from_ref(&approved));
+
+    check_update(KIND, "approval", &valid_request(""), &approved_request, &[]);
     check_update(
         KIND,
         "status",
-        &good(""),
-        &yes,
+        &valid_request(""),
+        &approved_request,
         &["status.conditions: Forbidden: updates may not add a condition of type \"Approved\""],
     );
     check_update(
         KIND,
         "approval",
-        &yes,
-        &status_errors(&[denied.clone(), condition("", "Odd"), condition("Failed", "False")]),
+        &approved_request,
+        &with_conditions(&[denied.clone(), condition("", "Odd"), condition("Failed", "False")]),
         &[
             "status.conditions[1].type: Required value",
             "status.conditions[1].status: Unsupported value: \"Odd\": supported values: \"False\", \"True\", \"Unknown\"",
@@ -128,8 +134,8 @@ fn conditions_change_only_by_approval() {
     check_update(
         KIND,
         "approval",
-        &yes,
-        &status_errors(&[approved.clone(), denied, approved]),
+        &approved_request,
+        &with_conditions(&[approved.clone(), denied, approved]),
         &[
             "status.conditions: Invalid value: \"Denied\": Approved and Denied conditions are mutually exclusive",
             "status.conditions: Invalid value: \"Approved\": Approved and Denied conditions are mutually exclusive",
@@ -140,20 +146,24 @@ fn conditions_change_only_by_approval() {
 
 #[test]
 fn issued_certificate_is_immutable() {
-    let issued = |text: &str| good(&format!(r#""certificate":"{}""#, base64::encode(text.as_bytes())));
-    let one = issued(CERTIFICATE);
-    check_update(KIND, "status", &good(""), &one, &[]);
+    let issued =
+        |text: &str| valid_request(&format!(r#""certificate":"{}""#, base64::encode(text.as_bytes())));
+    let with_certificate = issued(CERTIFICATE);
+    check_update(KIND, "status", &valid_request(""), &with_certificate, &[]);
+
     let forbidden = "status.certificate: Forbidden: updates may not set certificate content";
-    check_update(KIND, "", &good(""), &one, &[forbidden]);
-    let again = "status.certificate: Forbidden: updates may not modify existing certificate content";
-    check_update(KIND, "status", &one, &issued(&CERTIFICATE.repeat(2)), &[again]);
-    for (text, problem) in [
+    check_update(KIND, "", &valid_request(""), &with_certificate, &[forbidden]);
+
+    let immutable = "status.certificate: Forbidden: updates may not modify existing certificate content";
+    check_update(KIND, "status", &with_certificate, &issued(&CERTIFICATE.repeat(2)), &[immutable]);
+
+    for (text, message) in [
         ("x", "must contain at least one CERTIFICATE PEM block"),
         (P256, "only CERTIFICATE PEM blocks are allowed, found \"CERTIFICATE REQUEST\""),
         (&CERTIFICATE.replace("MII", "a: b\nMII"), "no PEM block headers are permitted"),
         (&CERTIFICATE.replace("MIIB", "MIIC"), "x509: malformed certificate"),
     ] {
-        let error = format!("status.certificate: Invalid value: \"<certificate data>\": {problem}");
-        check_update(KIND, "status", &good(""), &issued(text), &[&error]);
+        let error = format!("status.certificate: Invalid value: \"<certificate data>\": {message}");
+        check_update(KIND, "status", &valid_request(""), &issued(text), &[&error]);
     }
 }

@@ -1,6 +1,6 @@
 //! Lease.
 
-use super::strategy::strategy;
+use super::strategy::validate_coordinated_lease_strategy;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata_update_with_any_finalizer,
     metadata_with_any_finalizer,
@@ -14,7 +14,7 @@ impl Validation for Lease {
     /// Upstream: coordination.ValidateLease
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
-        spec(&object.get("spec"), errors);
+        validate_lease_spec(&object.get("spec"), errors);
     }
 
     /// Upstream: coordination.ValidateLeaseUpdate
@@ -26,12 +26,12 @@ impl Validation for Lease {
         errors: &mut ErrorList,
     ) {
         metadata_update_with_any_finalizer(object, old, errors);
-        spec(&object.get("spec"), errors);
+        validate_lease_spec(&object.get("spec"), errors);
     }
 }
 
 /// Upstream: coordination.ValidateLeaseSpec
-fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_lease_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let duration = spec.get("leaseDurationSeconds");
     let transitions = spec.get("leaseTransitions");
     if duration.is_set() && duration.int() <= 0 {
@@ -40,13 +40,14 @@ fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     if transitions.int() < 0 {
         errors.push(transitions.invalid("must be greater than or equal to 0"));
     }
-    let way = spec.get("strategy");
-    let preferred = spec.get("preferredHolder");
-    if way.is_set() {
-        strategy(&way, errors);
+
+    let strategy = spec.get("strategy");
+    let preferred_holder = spec.get("preferredHolder");
+    if strategy.is_set() {
+        validate_coordinated_lease_strategy(&strategy, errors);
     }
-    if !preferred.text().is_empty() && way.text().is_empty() {
-        errors.push(preferred.forbidden("may only be specified if `strategy` is defined"));
+    if !preferred_holder.text().is_empty() && strategy.text().is_empty() {
+        errors.push(preferred_holder.forbidden("may only be specified if `strategy` is defined"));
     }
 }
 

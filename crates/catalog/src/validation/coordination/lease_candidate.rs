@@ -1,6 +1,6 @@
 //! LeaseCandidate: a candidate for a coordinated lease, and its versions.
 
-use super::strategy::{OLDEST_EMULATION_VERSION, strategy};
+use super::strategy::{OLDEST_EMULATION_VERSION, validate_coordinated_lease_strategy};
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update_with_any_finalizer,
@@ -21,7 +21,7 @@ impl Validation for LeaseCandidate {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let name_check = |name: &str, _prefix: bool| names::config_map_key(name);
         metadata_with_any_finalizer(object, &ValidationContext { name_check, ..*ctx }, errors);
-        spec(&object.get("spec"), errors);
+        validate_lease_candidate_spec(&object.get("spec"), errors);
     }
 
     /// Upstream: coordination.ValidateLeaseCandidateUpdate, coordination.ValidateLeaseCandidateSpecUpdate
@@ -33,47 +33,53 @@ impl Validation for LeaseCandidate {
         errors: &mut ErrorList,
     ) {
         metadata_update_with_any_finalizer(object, old, errors);
-        spec(&object.get("spec"), errors);
+        validate_lease_candidate_spec(&object.get("spec"), errors);
         immutable(&object.get("spec.leaseName"), &old.get("spec.leaseName"), errors);
     }
 }
 
 /// Upstream: coordination.ValidateLeaseCandidateSpec
-fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let lease = spec.get("leaseName");
-    if lease.text().is_empty() {
-        errors.push(lease.required(""));
+fn validate_lease_candidate_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let lease_name = spec.get("leaseName");
+    if lease_name.text().is_empty() {
+        errors.push(lease_name.required(""));
     }
-    let emulated = spec.get("emulationVersion");
-    let binary = spec.get("binaryVersion");
-    let emulation = version(&emulated, errors);
-    if binary.text().is_empty() {
-        errors.push(binary.required(""));
+
+    let emulation_field = spec.get("emulationVersion");
+    let binary_field = spec.get("binaryVersion");
+    let emulation_version = parse_version(&emulation_field, errors);
+    if binary_field.text().is_empty() {
+        errors.push(binary_field.required(""));
     }
-    let own = version(&binary, errors);
-    if !binary.text().is_empty()
-        && !emulated.text().is_empty()
-        && own.cmp_precedence(&emulation) == Ordering::Less
+    let binary_version = parse_version(&binary_field, errors);
+
+    if !binary_field.text().is_empty()
+        && !emulation_field.text().is_empty()
+        && binary_version.cmp_precedence(&emulation_version) == Ordering::Less
     {
-        errors.push(binary.invalid("must be greater than or equal to `emulationVersion`"));
+        errors.push(binary_field.invalid("must be greater than or equal to `emulationVersion`"));
     }
-    let way = spec.get("strategy");
-    if way.text().is_empty() {
-        errors.push(way.required(""));
+
+    let strategy = spec.get("strategy");
+    if strategy.text().is_empty() {
+        errors.push(strategy.required(""));
         return;
     }
-    if way.text() == OLDEST_EMULATION_VERSION && emulation.cmp_precedence(&NONE) == Ordering::Equal {
+    if strategy.text() == OLDEST_EMULATION_VERSION
+        && emulation_version.cmp_precedence(&NONE) == Ordering::Equal
+    {
         let detail = format!("must be specified when `strategy` is '{OLDEST_EMULATION_VERSION}'");
-        errors.push(emulated.required(detail));
+        errors.push(emulation_field.required(detail));
     }
-    strategy(&way, errors);
+    validate_coordinated_lease_strategy(&strategy, errors);
 }
 
 /// Parsed version; 0.0.0 if it is missing or invalid.
-fn version(field: &FieldValue<'_>, errors: &mut ErrorList) -> Version {
+fn parse_version(field: &FieldValue<'_>, errors: &mut ErrorList) -> Version {
     if field.text().is_empty() {
         return NONE;
     }
+
     Version::parse(field.text()).unwrap_or_else(|_| {
         errors.push(field.invalid("must be a valid semantic version"));
         NONE

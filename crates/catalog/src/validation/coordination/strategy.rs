@@ -9,14 +9,15 @@ pub(super) const OLDEST_EMULATION_VERSION: &str = "OldestEmulationVersion";
 /// Built-in strategy, or one with a domain prefix.
 ///
 /// Upstream: coordination.ValidateCoordinatedLeaseStrategy
-pub(super) fn strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_coordinated_lease_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = strategy.text();
     // kube-apiserver reports the path `strategy.strategy`.
-    let again = strategy.error_path("strategy");
-    let shown = again.with_value(strategy.value());
+    let error_path = strategy.error_path("strategy");
+    let field = error_path.with_value(strategy.value());
+
     if text.contains('/') {
-        errors.extend(shown.each_invalid(names::qualified_name(text)));
+        errors.extend(field.each_invalid(names::qualified_name(text)));
     } else if text != OLDEST_EMULATION_VERSION {
-        errors.push(shown.not_supported(&[OLDEST_EMULATION_VERSION]));
+        errors.push(field.not_supported(&[OLDEST_EMULATION_VERSION]));
     }
 }

@@ -1,6 +1,6 @@
 //! FlowSchema.
 
-use super::{conditions, mandatory, policy_rules};
+use super::{mandatory, policy_rules, validate_conditions};
 use pintle_meta::{Object, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
 
@@ -15,21 +15,25 @@ impl Validation for FlowSchema {
     /// Upstream: flowcontrol.ValidateFlowSchema, flowcontrol.ValidateFlowSchemaSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let name = object.value().name();
         let spec = object.get("spec");
-        precedence(&spec.get("matchingPrecedence"), name, errors);
-        distinguisher(&spec.get("distinguisherMethod"), errors);
-        let level = spec.get("priorityLevelConfiguration.name");
-        if level.text().is_empty() {
-            errors.push(level.required("must reference a priority level"));
+        validate_matching_precedence(&spec.get("matchingPrecedence"), name, errors);
+        validate_distinguisher_method(&spec.get("distinguisherMethod"), errors);
+
+        let priority_level = spec.get("priorityLevelConfiguration.name");
+        if priority_level.text().is_empty() {
+            errors.push(priority_level.required("must reference a priority level"));
         } else {
-            errors.extend(level.each_invalid(names::dns1123_subdomain(level.text())));
+            errors.extend(priority_level.each_invalid(names::dns1123_subdomain(priority_level.text())));
         }
-        spec.get("rules").items().for_each(|rule| policy_rules::with_subjects(&rule, errors));
+
+        spec.get("rules").items().for_each(|rule| policy_rules::validate_rules_with_subjects(&rule, errors));
+
         if mandatory::spec("flowschemas", name).is_some_and(|fixed| fixed != spec.value()) {
             errors.push(spec.invalid(format!("spec of '{name}' must equal the fixed value")));
         }
-        conditions(&object.get("status.conditions"), errors);
+        validate_conditions(&object.get("status.conditions"), errors);
     }
 
     /// Upstream: flowcontrol.ValidateFlowSchemaUpdate, flowcontrol.ValidateFlowSchemaStatusUpdate
@@ -41,14 +45,14 @@ impl Validation for FlowSchema {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            conditions(&object.get("status.conditions"), errors);
+            validate_conditions(&object.get("status.conditions"), errors);
         } else {
             self.validate(object, ctx, errors);
         }
     }
 }
 
-fn precedence(field: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
+fn validate_matching_precedence(field: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
     match field.int() {
         ..=0 => errors.push(field.invalid("must be a positive value")),
         1 if name != "exempt" => {
@@ -59,12 +63,12 @@ fn precedence(field: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
     }
 }
 
-fn distinguisher(method: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_distinguisher_method(method: &FieldValue<'_>, errors: &mut ErrorList) {
     let ty = method.get("type");
     if method.is_set() && !matches!(ty.text(), "ByNamespace" | "ByUser") {
         // kube-apiserver shows the struct that has the type.
-        let shown: Value = [("Type", ty.text().into())].into();
-        errors.push(ty.with_value(&shown).not_supported(&["ByNamespace", "ByUser"]));
+        let method_value: Value = [("Type", ty.text().into())].into();
+        errors.push(ty.with_value(&method_value).not_supported(&["ByNamespace", "ByUser"]));
     }
 }
 
@@ -98,6 +102,7 @@ mod tests {
                 "spec: Invalid value: {\"PriorityLevelConfiguration\":{\"Name\":\"exempt\"},\"MatchingPrecedence\":1,\"DistinguisherMethod\":null,\"Rules\":null}: spec of 'exempt' must equal the fixed value",
             ],
         );
+
         let fixed = super::mandatory::spec("flowschemas", "catch-all").expect("there is one");
         let json = String::from_utf8(pintle_meta::value::to_json(fixed)).expect("JSON is text");
         check_create(KIND, &format!(r#"{{"metadata":{{"name":"catch-all"}},"spec":{json}}}"#), &[]);

@@ -25,7 +25,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
 /// Upstream: flowcontrol.ValidateFlowSchemaStatus, flowcontrol.ValidateFlowSchemaCondition
 /// Upstream: flowcontrol.ValidatePriorityLevelConfigurationStatus
 /// Upstream: flowcontrol.ValidatePriorityLevelConfigurationCondition
-fn conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (condition, value) in conditions.items().zip(conditions.list()) {
         let ty = condition.get("type");

@@ -1,6 +1,6 @@
 //! Rules of a FlowSchema: subjects, resources and non-resource URLs.
 
-use super::subject::subject;
+use super::subject::validate_flow_schema_subject;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -8,42 +8,46 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 const VERBS: [&str; 9] =
     ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
 
-/// One rule and whom it is about.
+/// One rule with its subjects.
 ///
 /// Upstream: flowcontrol.ValidateFlowSchemaPolicyRulesWithSubjects
-pub(super) fn with_subjects(rule: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_rules_with_subjects(rule: &FieldValue<'_>, errors: &mut ErrorList) {
     let subjects = rule.get("subjects");
     if subjects.is_empty() {
         errors.push(subjects.required("subjects must contain at least one value"));
     }
-    subjects.items().for_each(|item| subject(&item, errors));
-    let resources = rule.get("resourceRules");
-    let paths = rule.get("nonResourceRules");
-    if resources.len() + paths.len() == 0 {
+    subjects.items().for_each(|subject| validate_flow_schema_subject(&subject, errors));
+
+    let resource_rules = rule.get("resourceRules");
+    let non_resource_rules = rule.get("nonResourceRules");
+    if resource_rules.len() + non_resource_rules.len() == 0 {
         errors.push(rule.required("at least one of resourceRules and nonResourceRules has to be non-empty"));
     }
-    resources.items().for_each(|item| for_resources(&item, errors));
-    paths.items().for_each(|item| for_paths(&item, errors));
+    resource_rules.items().for_each(|rule| validate_resource_policy_rule(&rule, errors));
+    non_resource_rules.items().for_each(|rule| validate_non_resource_policy_rule(&rule, errors));
 }
 
 /// Upstream: flowcontrol.ValidateFlowSchemaResourcePolicyRule
-fn for_resources(rule: &FieldValue<'_>, errors: &mut ErrorList) {
-    verbs(&rule.get("verbs"), errors);
+fn validate_resource_policy_rule(rule: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_verbs(&rule.get("verbs"), errors);
+
     let groups = rule.get("apiGroups");
     let resources = rule.get("resources");
     let namespaces = rule.get("namespaces");
-    non_empty(&groups, "resource rules must supply at least one api group", errors);
-    wildcard_alone(&groups, "api groups", errors);
-    non_empty(&resources, "resource rules must supply at least one resource", errors);
-    wildcard_alone(&resources, "resources", errors);
+    validate_non_empty(&groups, "resource rules must supply at least one api group", errors);
+    validate_wildcard_alone(&groups, "api groups", errors);
+    validate_non_empty(&resources, "resource rules must supply at least one resource", errors);
+    validate_wildcard_alone(&resources, "resources", errors);
+
     if !rule.get("clusterScope").flag() {
         let detail = "resource rules that are not cluster scoped must supply at least one namespace";
-        non_empty(&namespaces, detail, errors);
+        validate_non_empty(&namespaces, detail, errors);
     }
     if has_wildcard(&namespaces) {
-        wildcard_alone(&namespaces, "namespaces", errors);
+        validate_wildcard_alone(&namespaces, "namespaces", errors);
         return;
     }
+
     for namespace in namespaces.items() {
         let messages = names::dns1123_label(namespace.text()).into_iter();
         let messages =
@@ -53,23 +57,26 @@ fn for_resources(rule: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: flowcontrol.ValidateFlowSchemaNonResourcePolicyRule
-fn for_paths(rule: &FieldValue<'_>, errors: &mut ErrorList) {
-    verbs(&rule.get("verbs"), errors);
+fn validate_non_resource_policy_rule(rule: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_verbs(&rule.get("verbs"), errors);
     let urls = rule.get("nonResourceURLs");
-    non_empty(&urls, "nonResourceURLs must contain at least one value", errors);
+    validate_non_empty(&urls, "nonResourceURLs must contain at least one value", errors);
     if has_wildcard(&urls) {
-        wildcard_alone(&urls, "non-resource URLs", errors);
+        validate_wildcard_alone(&urls, "non-resource URLs", errors);
         return;
     }
+
     for url in urls.items() {
-        errors.extend(path_problem(url.text()).map(|detail| url.invalid(detail)));
+        if let Some(detail) = url_path_error(url.text()) {
+            errors.push(url.invalid(detail));
+        }
     }
 }
 
-fn verbs(verbs: &FieldValue<'_>, errors: &mut ErrorList) {
-    non_empty(verbs, "verbs must contain at least one value", errors);
+fn validate_verbs(verbs: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_non_empty(verbs, "verbs must contain at least one value", errors);
     if has_wildcard(verbs) {
-        wildcard_alone(verbs, "verbs", errors);
+        validate_wildcard_alone(verbs, "verbs", errors);
     } else if verbs.items().any(|verb| !VERBS.contains(&verb.text())) {
         errors.push(verbs.not_supported(&VERBS));
     }
@@ -78,7 +85,7 @@ fn verbs(verbs: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Absolute path, which may end in `*`.
 ///
 /// Upstream: flowcontrol.ValidateNonResourceURLPath
-fn path_problem(path: &str) -> Option<&'static str> {
+fn url_path_error(path: &str) -> Option<&'static str> {
     match path {
         "" => Some("must not be empty"),
         "/" => None,
@@ -92,14 +99,14 @@ fn path_problem(path: &str) -> Option<&'static str> {
     }
 }
 
-fn non_empty(list: &FieldValue<'_>, detail: &str, errors: &mut ErrorList) {
+fn validate_non_empty(list: &FieldValue<'_>, detail: &str, errors: &mut ErrorList) {
     if list.is_empty() {
         errors.push(list.required(detail));
     }
 }
 
 /// `*` excludes other items.
-fn wildcard_alone(list: &FieldValue<'_>, what: &str, errors: &mut ErrorList) {
+fn validate_wildcard_alone(list: &FieldValue<'_>, what: &str, errors: &mut ErrorList) {
     if list.len() > 1 && has_wildcard(list) {
         errors.push(list.invalid(format!("if '*' is present, must not specify other {what}")));
     }

@@ -1,6 +1,6 @@
 //! PriorityLevelConfiguration.
 
-use super::{conditions, mandatory, queuing};
+use super::{mandatory, queuing, validate_conditions};
 use pintle_meta::{Object, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
 
@@ -17,15 +17,17 @@ impl Validation for PriorityLevelConfiguration {
     /// Upstream: flowcontrol.ValidatePriorityLevelConfiguration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let annotations = object.get("metadata.annotations");
         if annotations.key(PRESERVED_ZERO).is_set() {
             errors.push(annotations.forbidden(format!("annotation '{PRESERVED_ZERO}' is forbidden")));
         }
+
         let name = object.value().name();
         let spec = object.get("spec");
-        level(&spec, name, errors);
-        fixed(&spec, name, errors);
-        conditions(&object.get("status.conditions"), errors);
+        validate_priority_level_spec(&spec, name, errors);
+        validate_if_mandatory(&spec, name, errors);
+        validate_conditions(&object.get("status.conditions"), errors);
     }
 
     /// Upstream: flowcontrol.ValidatePriorityLevelConfigurationStatusUpdate
@@ -37,7 +39,7 @@ impl Validation for PriorityLevelConfiguration {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            conditions(&object.get("status.conditions"), errors);
+            validate_conditions(&object.get("status.conditions"), errors);
         } else {
             self.validate(object, ctx, errors);
         }
@@ -46,20 +48,21 @@ impl Validation for PriorityLevelConfiguration {
 
 /// Upstream: flowcontrol.ValidatePriorityLevelConfigurationSpec, flowcontrol.ValidateLimitedPriorityLevelConfiguration
 /// Upstream: flowcontrol.ValidateExemptPriorityLevelConfiguration
-fn level(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
+fn validate_priority_level_spec(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
     let ty = spec.get("type");
     let limited = spec.get("limited");
     let exempt = spec.get("exempt");
     if (name == EXEMPT) != (ty.text() == "Exempt") {
         errors.push(ty.invalid("must be 'Exempt' if and only if `name` is 'exempt'"));
     }
+
     match ty.text() {
         "Exempt" => {
             if limited.is_set() {
                 errors.push(limited.forbidden("must be nil if the type is not Limited"));
             }
-            shares(&exempt, errors);
-            lendable(&exempt, errors);
+            validate_nominal_shares(&exempt, errors);
+            validate_lendable_percent(&exempt, errors);
         }
         "Limited" => {
             if exempt.is_set() {
@@ -69,26 +72,27 @@ fn level(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
                 errors.push(limited.required("must not be empty when type is Limited"));
                 return;
             }
-            shares(&limited, errors);
-            queuing::limit_response(&limited.get("limitResponse"), errors);
-            lendable(&limited, errors);
-            let borrowed = limited.get("borrowingLimitPercent");
-            if borrowed.int() < 0 {
-                errors.push(borrowed.invalid("if specified, must be a non-negative integer"));
+
+            validate_nominal_shares(&limited, errors);
+            queuing::validate_limit_response(&limited.get("limitResponse"), errors);
+            validate_lendable_percent(&limited, errors);
+            let borrowing_limit = limited.get("borrowingLimitPercent");
+            if borrowing_limit.int() < 0 {
+                errors.push(borrowing_limit.invalid("if specified, must be a non-negative integer"));
             }
         }
         _ => errors.push(ty.not_supported(&["Exempt", "Limited"])),
     }
 }
 
-fn shares(level: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_nominal_shares(level: &FieldValue<'_>, errors: &mut ErrorList) {
     let shares = level.get("nominalConcurrencyShares");
     if shares.int() < 0 {
         errors.push(shares.invalid("must be a non-negative integer"));
     }
 }
 
-fn lendable(level: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_lendable_percent(level: &FieldValue<'_>, errors: &mut ErrorList) {
     let percent = level.get("lendablePercent");
     if !(0..=100).contains(&percent.int()) {
         errors.push(percent.invalid("must be between 0 and 100, inclusive"));
@@ -98,20 +102,21 @@ fn lendable(level: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Mandatory levels are fixed, apart from the shares of the exempt one.
 ///
 /// Upstream: flowcontrol.ValidateIfMandatoryPriorityLevelConfigurationObject
-fn fixed(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
-    let Some(wanted) = mandatory::spec("prioritylevelconfigurations", name) else { return };
-    let but_shares = |spec: &Value| {
+fn validate_if_mandatory(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
+    let Some(fixed_spec) = mandatory::spec("prioritylevelconfigurations", name) else { return };
+    let without_exempt = |spec: &Value| {
         let mut spec = spec.clone();
         spec.take_at(&["exempt"]);
         spec
     };
+
     if name == EXEMPT {
-        if but_shares(spec.value()) != but_shares(wanted) {
+        if without_exempt(spec.value()) != without_exempt(fixed_spec) {
             let detail =
                 format!("spec of '{name}' except the 'spec.exempt' field must equal the fixed value");
             errors.push(spec.invalid(detail));
         }
-    } else if spec.value() != wanted {
+    } else if spec.value() != fixed_spec {
         errors.push(spec.invalid(format!("spec of '{name}' must equal the fixed value")));
     }
 }
@@ -151,13 +156,14 @@ mod tests {
 
     #[test]
     fn hand_size_fits_number_of_queues() {
-        let with = |queuing: &str| {
+        let with_queuing = |queuing: &str| {
             format!(
                 r#"{{"spec":{{"type":"Limited","limited":{{"limitResponse":{{"type":"Queue","queuing":{queuing}}}}}}}}}"#
             )
         };
         let path = "spec.limited.limitResponse.queuing";
-        check_create(KIND, &with("{}"), &[]);
+
+        check_create(KIND, &with_queuing("{}"), &[]);
         for (queuing, error) in [
             (r#"{"queueLengthLimit":-1}"#, "queueLengthLimit: Invalid value: -1: must be positive"),
             (
@@ -170,7 +176,7 @@ mod tests {
                 "handSize: Invalid value: 7: required entropy bits of deckSize 512 and handSize 7 should not be greater than 60",
             ),
         ] {
-            check_create(KIND, &with(queuing), &[&format!("{path}.{error}")]);
+            check_create(KIND, &with_queuing(queuing), &[&format!("{path}.{error}")]);
         }
     }
 

@@ -14,7 +14,7 @@ impl Validation for Role {
     /// Upstream: rbac.ValidateRole
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        object.get("rules").items().for_each(|rule| policy_rule(&rule, true, errors));
+        object.get("rules").items().for_each(|rule| validate_policy_rule(&rule, true, errors));
     }
 
     /// Upstream: rbac.ValidateRoleUpdate
@@ -37,7 +37,7 @@ pub(super) struct ClusterRole;
 impl Validation for ClusterRole {
     /// Upstream: rbac.ValidateClusterRole
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        cluster_role(object, ctx, false, errors);
+        validate_cluster_role(object, ctx, false, errors);
     }
 
     /// Upstream: rbac.ValidateClusterRoleUpdate
@@ -48,24 +48,34 @@ impl Validation for ClusterRole {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        let before = old.get("aggregationRule.clusterRoleSelectors");
-        let lenient = before.items().any(|selector| selectors::is_invalid(&selector));
-        cluster_role(object, ctx, lenient, errors);
+        let old_selectors = old.get("aggregationRule.clusterRoleSelectors");
+        let allow_invalid_label_values =
+            old_selectors.items().any(|selector| selectors::is_invalid(&selector));
+        validate_cluster_role(object, ctx, allow_invalid_label_values, errors);
         metadata_update(object, old, errors);
     }
 }
 
-/// `lenient`: label values of selectors are not validated, because the old role has invalid ones.
-fn cluster_role(object: &FieldValue<'_>, ctx: &ValidationContext<'_>, lenient: bool, errors: &mut ErrorList) {
+/// `allow_invalid_label_values`: the selectors of the old role have invalid label values.
+fn validate_cluster_role(
+    object: &FieldValue<'_>,
+    ctx: &ValidationContext<'_>,
+    allow_invalid_label_values: bool,
+    errors: &mut ErrorList,
+) {
     metadata(object, ctx, errors);
-    object.get("rules").items().for_each(|rule| policy_rule(&rule, false, errors));
+    object.get("rules").items().for_each(|rule| validate_policy_rule(&rule, false, errors));
+
     let aggregation = object.get("aggregationRule");
-    let from = aggregation.get("clusterRoleSelectors");
-    if aggregation.is_set() && from.is_empty() {
-        errors.push(from.required("at least one clusterRoleSelector required if aggregationRule is non-nil"));
+    let role_selectors = aggregation.get("clusterRoleSelectors");
+    if aggregation.is_set() && role_selectors.is_empty() {
+        errors.push(
+            role_selectors
+                .required("at least one clusterRoleSelector required if aggregationRule is non-nil"),
+        );
     }
-    for selector in from.items() {
-        label_selector(&selector, lenient, errors);
+    for selector in role_selectors.items() {
+        label_selector(&selector, allow_invalid_label_values, errors);
         if selectors::is_invalid(&selector) {
             errors.push(selector.with_value(&Value::Null).invalid("invalid label selector."));
         }
@@ -75,14 +85,16 @@ fn cluster_role(object: &FieldValue<'_>, ctx: &ValidationContext<'_>, lenient: b
 /// Verbs on resources or on non-resource URLs.
 ///
 /// Upstream: rbac.ValidatePolicyRule
-fn policy_rule(rule: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
+fn validate_policy_rule(rule: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
     let verbs = rule.get("verbs");
     let urls = rule.get("nonResourceURLs");
     let groups = rule.get("apiGroups");
     let resources = rule.get("resources");
+
     if verbs.is_empty() {
         errors.push(verbs.required("verbs must contain at least one value"));
     }
+
     if !urls.is_empty() {
         if namespaced {
             errors.push(urls.invalid("namespaced rules cannot apply to non-resource URLs"));
@@ -93,6 +105,7 @@ fn policy_rule(rule: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) 
         }
         return;
     }
+
     if groups.is_empty() {
         errors.push(groups.required("resource rules must supply at least one api group"));
     }
@@ -133,8 +146,9 @@ mod tests {
                 "aggregationRule.clusterRoleSelectors: Required value: at least one clusterRoleSelector required if aggregationRule is non-nil",
             ],
         );
-        let odd = r#"{"aggregationRule":{"clusterRoleSelectors":[{"matchExpressions":[{"key":"a","operator":"In","values":["-"]}]}]}}"#;
+
+        let invalid = r#"{"aggregationRule":{"clusterRoleSelectors":[{"matchExpressions":[{"key":"a","operator":"In","values":["-"]}]}]}}"#;
         let error = "aggregationRule.clusterRoleSelectors[0]: Invalid value: null: invalid label selector.";
-        check_update(CLUSTER_ROLE, "", odd, odd, &[error]);
+        check_update(CLUSTER_ROLE, "", invalid, invalid, &[error]);
     }
 }

@@ -15,25 +15,32 @@ impl Validation for Binding {
     /// Upstream: rbac.ValidateRoleBinding, rbac.ValidateClusterRoleBinding
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        let role = object.get("roleRef");
-        let group = role.get("apiGroup");
-        let kind = role.get("kind");
-        let name = role.get("name");
+
+        let role_ref = object.get("roleRef");
+        let group = role_ref.get("apiGroup");
+        let kind = role_ref.get("kind");
+        let name = role_ref.get("name");
         if group.text() != GROUP {
             errors.push(group.not_supported(&[GROUP]));
         }
+
         match kind.text() {
             "ClusterRole" => {}
             "Role" if ctx.namespaced => {}
             _ if ctx.namespaced => errors.push(kind.not_supported(&["Role", "ClusterRole"])),
             _ => errors.push(kind.not_supported(&["ClusterRole"])),
         }
+
         if name.text().is_empty() {
             errors.push(name.required(""));
         } else {
             errors.extend(name.each_invalid(names::path_segment_name(name.text())));
         }
-        object.get("subjects").items().for_each(|item| subject(&item, ctx.namespaced, errors));
+
+        object
+            .get("subjects")
+            .items()
+            .for_each(|subject| validate_role_binding_subject(&subject, ctx.namespaced, errors));
     }
 
     /// Upstream: rbac.ValidateRoleBindingUpdate, rbac.ValidateClusterRoleBindingUpdate
@@ -46,9 +53,10 @@ impl Validation for Binding {
     ) {
         self.validate(object, ctx, errors);
         metadata_update(object, old, errors);
-        let role = object.get("roleRef");
-        if role.value() != old.get("roleRef").value() {
-            errors.push(role.invalid("cannot change roleRef"));
+
+        let role_ref = object.get("roleRef");
+        if role_ref.value() != old.get("roleRef").value() {
+            errors.push(role_ref.invalid("cannot change roleRef"));
         }
     }
 }
@@ -56,13 +64,14 @@ impl Validation for Binding {
 /// User, group or service account. The namespace of a service account is optional in a RoleBinding.
 ///
 /// Upstream: rbac.ValidateRoleBindingSubject
-fn subject(subject: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
+fn validate_role_binding_subject(subject: &FieldValue<'_>, namespaced: bool, errors: &mut ErrorList) {
     let kind = subject.get("kind");
     let name = subject.get("name");
     let group = subject.get("apiGroup");
     if name.text().is_empty() {
         errors.push(name.required(""));
     }
+
     match kind.text() {
         "ServiceAccount" => {
             if !name.text().is_empty() {
@@ -104,21 +113,22 @@ mod tests {
             "subjects[4].kind: Unsupported value: \"Odd\": supported values: \"ServiceAccount\", \"User\", \"Group\"",
         ];
         check_create(KIND, subjects, &errors);
-        let more = [
+
+        let cluster_errors = [
             "roleRef.kind: Unsupported value: \"Role\": supported values: \"ClusterRole\"",
             "subjects[1].namespace: Required value",
         ];
-        check_create(CLUSTER, subjects, &[&more[..], &errors[..]].concat());
+        check_create(CLUSTER, subjects, &[&cluster_errors[..], &errors[..]].concat());
     }
 
     #[test]
     fn role_ref_is_immutable() {
-        let to = |name: &str| format!(r#"{{"roleRef":{{"kind":"ClusterRole","name":"{name}"}}}}"#);
+        let bound_to = |name: &str| format!(r#"{{"roleRef":{{"kind":"ClusterRole","name":"{name}"}}}}"#);
         check_update(
             KIND,
             "",
-            &to("view"),
-            &to("edit"),
+            &bound_to("view"),
+            &bound_to("edit"),
             &[
                 "roleRef: Invalid value: {\"APIGroup\":\"rbac.authorization.k8s.io\",\"Kind\":\"ClusterRole\",\"Name\":\"edit\"}: cannot change roleRef",
             ],

@@ -2,7 +2,7 @@
 
 use super::HOUR;
 use super::key::requested_key;
-use crate::validation::certificates::pkcs10::certificate_of;
+use crate::validation::certificates::pkcs10::parse_certificate_der;
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::Format;
@@ -17,9 +17,10 @@ const CLOCK_SKEW: i64 = 5 * 60;
 const REFRESH_MARGIN: i64 = 10 * 60;
 
 /// Upstream: certificates.ValidatePodCertificateRequestStatusUpdate
-pub(super) fn certificate(request: &FieldValue<'_>, now_unix_seconds: i64, errors: &mut ErrorList) {
-    let result = check(request, now_unix_seconds, errors);
-    errors.extend(result.err());
+pub(super) fn validate_certificate(request: &FieldValue<'_>, now_unix_seconds: i64, errors: &mut ErrorList) {
+    if let Err(error) = check(request, now_unix_seconds, errors) {
+        errors.push(error);
+    }
 }
 
 /// Adds the errors after which validation continues, and returns the one that ends it.
@@ -27,41 +28,42 @@ fn check(request: &FieldValue<'_>, now_unix_seconds: i64, errors: &mut ErrorList
     let spec = request.get("spec");
     let status = request.get("status");
     let chain = status.get("certificateChain");
-    let leaf = leaf(&chain)?;
+    let leaf = parse_leaf(&chain)?;
 
-    let known_errors = errors.len();
+    let errors_before = errors.len();
     if let Some(names) = &leaf.extensions.names {
-        alternative_names(names, &chain, errors);
+        validate_alternative_names(names, &chain, errors);
     }
     if leaf.key != requested_key(&spec)? {
         return Err(chain.invalid("leaf certificate was not issued to the requested public key"));
     }
-    required_times(&status, errors);
-    if errors.len() > known_errors {
+    validate_required_times(&status, errors);
+    if errors.len() > errors_before {
         return Ok(());
     }
 
-    validity(&leaf, &status, now_unix_seconds)?;
-    lifetime(&leaf, spec.get("maxExpirationSeconds").int(), &chain)?;
-    refresh(&leaf, &status.get("beginRefreshAt"))?;
-    intermediates(&chain)
+    check_validity(&leaf, &status, now_unix_seconds)?;
+    check_lifetime(&leaf, spec.get("maxExpirationSeconds").int(), &chain)?;
+    check_refresh(&leaf, &status.get("beginRefreshAt"))?;
+    check_intermediates(&chain)
 }
 
-fn leaf(chain: &FieldValue<'_>) -> Result<Certificate, FieldError> {
+fn parse_leaf(chain: &FieldValue<'_>) -> Result<Certificate, FieldError> {
     if chain.byte_len() > CHAIN_MAX {
         return Err(chain.too_long(CHAIN_MAX));
     }
+
     let Some(block) = pem::blocks(chain.text().as_bytes()).next() else {
         return Err(chain.invalid("issued certificate chain must contain at least one certificate"));
     };
     if block.label != "CERTIFICATE" {
         return Err(chain.invalid("issued certificate chain must consist entirely of CERTIFICATE PEM blocks"));
     }
-    certificate_of(&block.bytes)
+    parse_certificate_der(&block.bytes)
         .ok_or_else(|| chain.invalid("leaf certificate does not parse as valid X.509"))
 }
 
-fn alternative_names(names: &AltNames, chain: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_alternative_names(names: &AltNames, chain: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut reject = |name: &str, detail: &str| errors.push(chain.with_value(&name.into()).invalid(detail));
     for name in &names.dns {
         if name.is_empty() {
@@ -74,41 +76,48 @@ fn alternative_names(names: &AltNames, chain: &FieldValue<'_>, errors: &mut Erro
             reject(name, "leaf certificate's DNSName should not start or end with '.'");
         }
     }
+
     for address in names.emails.iter().filter(|address| !Format::Email.accepts(address)) {
         reject(address, "leaf certificate should not contain invalid EmailAddress");
     }
 }
 
-fn required_times(status: &FieldValue<'_>, errors: &mut ErrorList) {
-    for end in [status.get("notBefore"), status.get("notAfter")] {
-        if !end.is_set() {
-            errors.push(end.required("must be present and consistent with the issued certificate"));
+fn validate_required_times(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    for time in [status.get("notBefore"), status.get("notAfter")] {
+        if !time.is_set() {
+            errors.push(time.required("must be present and consistent with the issued certificate"));
         }
     }
 
-    let refresh = status.get("beginRefreshAt");
-    if !refresh.is_set() {
-        errors.push(refresh.required("must be present and in the range [notbefore+10min, notafter-10min]"));
+    let begin_refresh_at = status.get("beginRefreshAt");
+    if !begin_refresh_at.is_set() {
+        errors.push(
+            begin_refresh_at.required("must be present and in the range [notbefore+10min, notafter-10min]"),
+        );
     }
 }
 
-fn validity(leaf: &Certificate, status: &FieldValue<'_>, now_unix_seconds: i64) -> Result<(), FieldError> {
-    let start = status.get("notBefore");
-    if unix_seconds(&start) != Some(leaf.not_before) {
-        return Err(start.invalid("must be set to the NotBefore time encoded in the leaf certificate"));
+fn check_validity(
+    leaf: &Certificate,
+    status: &FieldValue<'_>,
+    now_unix_seconds: i64,
+) -> Result<(), FieldError> {
+    let not_before = status.get("notBefore");
+    if unix_seconds(&not_before) != Some(leaf.not_before) {
+        return Err(not_before.invalid("must be set to the NotBefore time encoded in the leaf certificate"));
     }
     if (leaf.not_before - now_unix_seconds).abs() >= CLOCK_SKEW {
-        return Err(start.invalid("must be set to within 5 minutes of kube-apiserver's current time"));
+        return Err(not_before.invalid("must be set to within 5 minutes of kube-apiserver's current time"));
     }
 
-    let end = status.get("notAfter");
-    if unix_seconds(&end) != Some(leaf.not_after) {
-        return Err(end.invalid("must be set to the NotAfter time encoded in the leaf certificate"));
+    let not_after = status.get("notAfter");
+    if unix_seconds(&not_after) != Some(leaf.not_after) {
+        return Err(not_after.invalid("must be set to the NotAfter time encoded in the leaf certificate"));
     }
     Ok(())
 }
 
-fn lifetime(leaf: &Certificate, max_seconds: i64, chain: &FieldValue<'_>) -> Result<(), FieldError> {
+fn check_lifetime(leaf: &Certificate, max_seconds: i64, chain: &FieldValue<'_>) -> Result<(), FieldError> {
     let seconds = leaf.not_after - leaf.not_before;
     let detail = if seconds < HOUR {
         "leaf certificate lifetime must be >= 1 hour".to_owned()
@@ -123,17 +132,17 @@ fn lifetime(leaf: &Certificate, max_seconds: i64, chain: &FieldValue<'_>) -> Res
     Err(FieldError::invalid(chain.path(), &nanoseconds, detail))
 }
 
-fn refresh(leaf: &Certificate, start: &FieldValue<'_>) -> Result<(), FieldError> {
-    if unix_seconds(start) < Some(leaf.not_before + REFRESH_MARGIN) {
-        return Err(start.invalid("must be at least 10 minutes after status.notBefore"));
+fn check_refresh(leaf: &Certificate, begin_refresh_at: &FieldValue<'_>) -> Result<(), FieldError> {
+    if unix_seconds(begin_refresh_at) < Some(leaf.not_before + REFRESH_MARGIN) {
+        return Err(begin_refresh_at.invalid("must be at least 10 minutes after status.notBefore"));
     }
-    if unix_seconds(start) > Some(leaf.not_after - REFRESH_MARGIN) {
-        return Err(start.invalid("must be at least 10 minutes before status.notAfter"));
+    if unix_seconds(begin_refresh_at) > Some(leaf.not_after - REFRESH_MARGIN) {
+        return Err(begin_refresh_at.invalid("must be at least 10 minutes before status.notAfter"));
     }
     Ok(())
 }
 
-fn intermediates(chain: &FieldValue<'_>) -> Result<(), FieldError> {
+fn check_intermediates(chain: &FieldValue<'_>) -> Result<(), FieldError> {
     for block in pem::blocks(chain.text().as_bytes()).skip(1) {
         if block.label != "CERTIFICATE" {
             // The spelling is kube-apiserver's.
@@ -141,7 +150,7 @@ fn intermediates(chain: &FieldValue<'_>) -> Result<(), FieldError> {
                 chain.invalid("issued certificate chain must consist entirely of CERTFICATE PEM blocks")
             );
         }
-        if certificate_of(&block.bytes).is_none() {
+        if parse_certificate_der(&block.bytes).is_none() {
             return Err(chain.invalid("intermediate certificate does not parse as valid X.509"));
         }
     }

@@ -1,8 +1,8 @@
 //! The key of a PodCertificateRequest, and the proof that the requester has its private part.
 
 use super::invalid_without_value;
-use crate::validation::certificates::certificate_signing_request::bytes;
-use crate::validation::certificates::pkcs10::request_of;
+use crate::validation::certificates::certificate_signing_request::decode_bytes;
+use crate::validation::certificates::pkcs10::parse_request_der;
 use pintle_meta::FieldError;
 use pintle_schema::validation::FieldValue;
 use pintle_x509::{Algorithm, CertificateRequest, Curve, Hash, PublicKey};
@@ -14,13 +14,14 @@ const UNKNOWN_TYPE: &str = "unknown public key type; supported types are Ed25519
 const NOT_A_KEY: &str = "must be a valid PKIX-serialized public key";
 
 /// A signed certificate request, or the older form: a key, and its signature of the pod's UID.
-pub(super) fn proof_of_possession(spec: &FieldValue<'_>) -> Result<(), FieldError> {
+pub(super) fn validate_proof_of_possession(spec: &FieldValue<'_>) -> Result<(), FieldError> {
     let request = spec.get("stubPKCS10Request");
     let key = spec.get("pkixPublicKey");
     let proof = spec.get("proofOfPossession");
+
     match (request.is_empty(), key.is_empty(), proof.is_empty()) {
-        (false, true, true) => signed_request(&request),
-        (true, false, false) => signed_uid(&key, &proof, spec.get("podUID").text()),
+        (false, true, true) => validate_stub_pkcs10_request(&request),
+        (true, false, false) => validate_deprecated_pkix_public_key(&key, &proof, spec.get("podUID").text()),
         _ => {
             let detail =
                 "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set";
@@ -37,26 +38,30 @@ pub(super) fn requested_key(spec: &FieldValue<'_>) -> Result<PublicKey, FieldErr
     }
 
     let key = spec.get("pkixPublicKey");
-    PublicKey::parse(&bytes(&key)).map_err(|_| invalid_without_value(&key, NOT_A_KEY))
+    PublicKey::parse(&decode_bytes(&key)).map_err(|_| invalid_without_value(&key, NOT_A_KEY))
 }
 
 /// Upstream: certificates.validateStubPKCS10Request
-fn signed_request(field: &FieldValue<'_>) -> Result<(), FieldError> {
+fn validate_stub_pkcs10_request(field: &FieldValue<'_>) -> Result<(), FieldError> {
     let request = parse_request(field)?;
     if request.key == PublicKey::Unsupported {
         return Err(invalid_without_value(field, UNKNOWN_TYPE));
     }
-    strong_key(&request.key, field, "P256, P384, or P521")?;
+    check_key_strength(&request.key, field, "P256, P384, or P521")?;
     request.check_signature().map_err(|_| invalid_without_value(field, "invalid signature"))
 }
 
 /// Upstream: certificates.validateDeprecatedPKIXPublicKey
-fn signed_uid(key_field: &FieldValue<'_>, proof: &FieldValue<'_>, uid: &str) -> Result<(), FieldError> {
-    let der = limited(key_field)?;
-    let signature = limited(proof)?;
+fn validate_deprecated_pkix_public_key(
+    key_field: &FieldValue<'_>,
+    proof: &FieldValue<'_>,
+    uid: &str,
+) -> Result<(), FieldError> {
+    let der = decode_limited(key_field)?;
+    let signature = decode_limited(proof)?;
     let key = PublicKey::parse(&der).map_err(|_| key_field.invalid(NOT_A_KEY))?;
     // kube-apiserver accepts P521 here too, but does not say so.
-    strong_key(&key, key_field, "P256 or P384")?;
+    check_key_strength(&key, key_field, "P256 or P384")?;
 
     let message = uid.as_bytes();
     let is_verified = match key {
@@ -72,29 +77,27 @@ fn signed_uid(key_field: &FieldValue<'_>, proof: &FieldValue<'_>, uid: &str) -> 
 }
 
 /// `curves` names the allowed ones in the error.
-fn strong_key(key: &PublicKey, field: &FieldValue<'_>, curves: &str) -> Result<(), FieldError> {
+fn check_key_strength(key: &PublicKey, field: &FieldValue<'_>, curves: &str) -> Result<(), FieldError> {
     match key {
         PublicKey::Ecdsa { curve: Curve::P224, .. } => {
             let detail = format!("elliptic public keys must use curve {curves}");
             Err(FieldError::invalid(field.path(), &"curve P-224".into(), detail))
         }
         PublicKey::Rsa { modulus, .. } if !matches!(modulus.len() * 8, 3072 | 4096) => {
-            let shown = format!("{}-bit modulus", modulus.len() * 8);
-            Err(FieldError::invalid(
-                field.path(),
-                &shown.into(),
-                "RSA keys must have modulus size 3072 or 4096",
-            ))
+            let size = format!("{}-bit modulus", modulus.len() * 8);
+            let detail = "RSA keys must have modulus size 3072 or 4096";
+            Err(FieldError::invalid(field.path(), &size.into(), detail))
         }
         _ => Ok(()),
     }
 }
 
 fn parse_request(field: &FieldValue<'_>) -> Result<CertificateRequest, FieldError> {
-    request_of(&limited(field)?).ok_or_else(|| invalid_without_value(field, "must be a valid PKCS#10 CSR"))
+    parse_request_der(&decode_limited(field)?)
+        .ok_or_else(|| invalid_without_value(field, "must be a valid PKCS#10 CSR"))
 }
 
-fn limited(field: &FieldValue<'_>) -> Result<Vec<u8>, FieldError> {
-    let der = bytes(field);
+fn decode_limited(field: &FieldValue<'_>) -> Result<Vec<u8>, FieldError> {
+    let der = decode_bytes(field);
     if der.len() > DER_MAX { Err(field.too_long(DER_MAX)) } else { Ok(der) }
 }

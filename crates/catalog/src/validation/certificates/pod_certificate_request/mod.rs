@@ -31,26 +31,26 @@ impl Validation for PodCertificateRequest {
     /// Upstream: certificates.ValidatePodCertificateRequestCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let spec = object.get("spec");
         let signer = spec.get("signerName");
         signer_name(&signer, errors);
         user_annotations(&spec.get("unverifiedUserAnnotations"), errors);
 
         for [name, uid] in REFERENCES {
-            reference(&spec.get(name), &spec.get(uid), errors);
+            validate_reference(&spec.get(name), &spec.get(uid), errors);
         }
 
         let lifetime = spec.get("maxExpirationSeconds");
         let range = lifetime_range(signer.text());
         if !range.contains(&lifetime.int()) {
-            errors.push(lifetime.invalid(format!(
-                "must be in the range [{}, {}]",
-                range.start(),
-                range.end()
-            )));
+            let detail = format!("must be in the range [{}, {}]", range.start(), range.end());
+            errors.push(lifetime.invalid(detail));
         }
 
-        errors.extend(key::proof_of_possession(&spec).err());
+        if let Err(error) = key::validate_proof_of_possession(&spec) {
+            errors.push(error);
+        }
     }
 
     /// Upstream: certificates.ValidatePodCertificateRequestUpdate
@@ -61,17 +61,18 @@ impl Validation for PodCertificateRequest {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        let before = errors.len();
+        let errors_before = errors.len();
         metadata_update(object, old, errors);
+
         if ctx.subresource != "status" {
             immutable(&object.get("spec"), &old.get("spec"), errors);
-        } else if errors.len() == before {
-            status::update(object, old, ctx.now_unix_seconds, errors);
+        } else if errors.len() == errors_before {
+            status::validate_status_update(object, old, ctx.now_unix_seconds, errors);
         }
     }
 }
 
-fn reference(name: &FieldValue<'_>, uid: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_reference(name: &FieldValue<'_>, uid: &FieldValue<'_>, errors: &mut ErrorList) {
     errors.extend(name.each_invalid(names::dns1123_subdomain(name.text())));
     if uid.is_empty() {
         errors.push(uid.invalid("must not be empty"));

@@ -7,30 +7,33 @@ use pintle_schema::validation::{ErrorList, FieldValue, conditions};
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
 
 /// Fields that only an issued request has.
-const OF_CERTIFICATE: [&str; 4] = ["certificateChain", "notBefore", "beginRefreshAt", "notAfter"];
+const CERTIFICATE_FIELDS: [&str; 4] = ["certificateChain", "notBefore", "beginRefreshAt", "notAfter"];
 
 /// Upstream: certificates.ValidatePodCertificateRequestStatusUpdate
-pub(super) fn update(
+pub(super) fn validate_status_update(
     request: &FieldValue<'_>,
     old: &FieldValue<'_>,
     now_unix_seconds: i64,
     errors: &mut ErrorList,
 ) {
     let status = request.get("status");
-    let before = old.get("status");
+    let old_status = old.get("status");
 
-    let known_errors = errors.len();
-    one_outcome(&status.get("conditions"), errors);
+    let errors_before = errors.len();
+    validate_single_outcome(&status.get("conditions"), errors);
     conditions(&status.get("conditions"), errors);
-    if errors.len() > known_errors {
+    if errors.len() > errors_before {
         return;
     }
 
-    let has_changed = !status.is_equal(&before);
-    let has_certificate = OF_CERTIFICATE.iter().any(|member| !status.get(member).is_empty());
-    let detail = match (outcome(&before), outcome(&status)) {
+    let has_changed = !status.is_equal(&old_status);
+    let has_certificate = CERTIFICATE_FIELDS.iter().any(|member| !status.get(member).is_empty());
+    let detail = match (outcome(&old_status), outcome(&status)) {
         (Some(_), _) if has_changed => "immutable after PodCertificateRequest is issued, denied, or failed",
-        (None, Some("Issued")) => return issued::certificate(request, now_unix_seconds, errors),
+        (None, Some("Issued")) => {
+            issued::validate_certificate(request, now_unix_seconds, errors);
+            return;
+        }
         (None, Some(_)) if has_certificate => {
             "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
         }
@@ -43,11 +46,11 @@ pub(super) fn update(
 }
 
 /// At most one condition, which is true.
-fn one_outcome(all: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_single_outcome(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut has_outcome = false;
-    for (at, condition) in all.list().iter().enumerate() {
+    for (index, condition) in conditions.list().iter().enumerate() {
         // kube-apiserver has a dot before the index.
-        let path = |member: &str| format!("{}.[{at}].{member}", all.path());
+        let path = |member: &str| format!("{}.[{index}].{member}", conditions.path());
         let ty = &condition["type"];
         if !OUTCOMES.contains(&condition.text_at(&["type"])) {
             errors.push(FieldError::not_supported(path("type"), ty, &OUTCOMES));
@@ -67,6 +70,6 @@ fn one_outcome(all: &FieldValue<'_>, errors: &mut ErrorList) {
 
 fn outcome<'a>(status: &FieldValue<'a>) -> Option<&'a str> {
     let conditions = status.value().items_at(&["conditions"]).iter();
-    let holding = conditions.filter(|condition| condition.text_at(&["status"]) == "True");
-    holding.map(|condition| condition.text_at(&["type"])).find(|ty| OUTCOMES.contains(ty))
+    let true_conditions = conditions.filter(|condition| condition.text_at(&["status"]) == "True");
+    true_conditions.map(|condition| condition.text_at(&["type"])).find(|ty| OUTCOMES.contains(ty))
 }
