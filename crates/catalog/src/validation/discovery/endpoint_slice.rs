@@ -1,6 +1,6 @@
 //! EndpointSlice.
 
-use super::endpoints::endpoints;
+use super::endpoints::validate_endpoints;
 use crate::validation::addresses::ip_warning;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -22,7 +22,7 @@ pub(super) struct EndpointSlice;
 impl Validation for EndpointSlice {
     /// Upstream: discovery.ValidateEndpointSliceCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        slice(object, None, ctx, errors);
+        validate_endpoint_slice(object, None, ctx, errors);
     }
 
     /// Upstream: discovery.ValidateEndpointSliceUpdate
@@ -33,7 +33,7 @@ impl Validation for EndpointSlice {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        slice(object, Some(old), ctx, errors);
+        validate_endpoint_slice(object, Some(old), ctx, errors);
         immutable(&object.get("addressType"), &old.get("addressType"), errors);
     }
 
@@ -42,9 +42,10 @@ impl Validation for EndpointSlice {
         if old.is_none() && object.get("addressType").text() == "FQDN" {
             warnings.push("spec.addressType: FQDN endpoints are deprecated".to_owned());
         }
+
         let manager = object.value().at(&["metadata", "labels", MANAGER]).and_then(Value::as_str);
         if !manager.is_some_and(|manager| CONTROLLERS.contains(&manager)) {
-            warnings.extend(unusual_addresses(object));
+            warnings.extend(address_warnings(object));
         }
         warnings
     }
@@ -53,34 +54,37 @@ impl Validation for EndpointSlice {
 /// Unchanged endpoints of `old` may keep errors that older servers accepted.
 ///
 /// Upstream: discovery.ValidateEndpointSlice, discovery.validateAddressType
-fn slice(
+fn validate_endpoint_slice(
     object: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
     metadata(object, ctx, errors);
+
     let ty = object.get("addressType");
     match ty.text() {
         "IPv4" | "IPv6" | "FQDN" => {}
         "" => errors.push(ty.required("")),
         _ => errors.push(ty.not_supported(&["FQDN", "IPv4", "IPv6"])),
     }
-    ports(&object.get("ports"), errors);
-    let before = errors.len();
-    let list = object.get("endpoints");
-    endpoints(&list, ty.text(), ctx.gates, errors);
-    if errors.len() > before && old.is_some_and(|old| list.is_equal(&old.get("endpoints"))) {
-        errors.truncate(before);
+    validate_ports(&object.get("ports"), errors);
+
+    let errors_before = errors.len();
+    let endpoints = object.get("endpoints");
+    validate_endpoints(&endpoints, ty.text(), ctx.gates, errors);
+    if errors.len() > errors_before && old.is_some_and(|old| endpoints.is_equal(&old.get("endpoints"))) {
+        errors.truncate(errors_before);
     }
 }
 
 /// Upstream: discovery.validatePorts
-fn ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
     if ports.len() > PORTS_MAX {
         errors.push(ports.too_many(PORTS_MAX));
         return;
     }
+
     let mut seen = Lookup::new();
     for port in ports.items() {
         let name = port.get("name");
@@ -91,23 +95,25 @@ fn ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
         if !seen.add(port.value().text_at(&["name"])) {
             errors.push(name.duplicate());
         }
+
         if !protocol.is_set() {
             errors.push(protocol.required(""));
         } else if !matches!(protocol.text(), "TCP" | "UDP" | "SCTP") {
             errors.push(protocol.not_supported(&["SCTP", "TCP", "UDP"]));
         }
-        let application = port.get("appProtocol");
-        if application.is_set() {
-            errors.extend(application.each_invalid(names::qualified_name(application.text())));
+
+        let app_protocol = port.get("appProtocol");
+        if app_protocol.is_set() {
+            errors.extend(app_protocol.each_invalid(names::qualified_name(app_protocol.text())));
         }
     }
 }
 
 /// Warnings about addresses that are not canonical.
-fn unusual_addresses(object: &FieldValue<'_>) -> Vec<String> {
-    let list = object.get("endpoints");
+fn address_warnings(object: &FieldValue<'_>) -> Vec<String> {
+    let endpoints = object.get("endpoints");
     let mut warnings = Vec::new();
-    for endpoint in list.items() {
+    for endpoint in endpoints.items() {
         for address in endpoint.get("addresses").items() {
             warnings.extend(ip_warning(&address));
         }
@@ -144,6 +150,7 @@ mod tests {
         let slice = |ty: &str, more: &str| {
             format!(r#"{{"addressType":"{ty}","endpoints":[{{"addresses":["0.0.0.0"]{more}}}]}}"#)
         };
+
         check_update(KIND, "", &slice("IPv4", ""), &slice("IPv4", ""), &[]);
         check_update(
             KIND,
@@ -168,6 +175,7 @@ mod tests {
                 r#"{{"metadata":{{"labels":{{{labels}}}}},"addressType":"FQDN","endpoints":[{{"addresses":["FD00::1"]}}]}}"#
             )
         };
+
         assert_eq!(create_warnings(KIND, &slice("")).len(), 2);
         let managed = r#""endpointslice.kubernetes.io/managed-by":"endpointslice-controller.k8s.io""#;
         assert_eq!(

@@ -18,41 +18,49 @@ const HINTS_MAX: usize = 8;
 /// Endpoints with addresses of type `ty`.
 ///
 /// Upstream: discovery.validateEndpoints
-pub(super) fn endpoints(endpoints: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &mut ErrorList) {
+pub(super) fn validate_endpoints(
+    endpoints: &FieldValue<'_>,
+    ty: &str,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     if endpoints.len() > ENDPOINTS_MAX {
         errors.push(endpoints.too_many(ENDPOINTS_MAX));
         return;
     }
-    endpoints.items().for_each(|item| endpoint(&item, ty, gates, errors));
+    endpoints.items().for_each(|endpoint| validate_endpoint(&endpoint, ty, gates, errors));
 }
 
-fn endpoint(endpoint: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &mut ErrorList) {
+fn validate_endpoint(endpoint: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &mut ErrorList) {
     let addresses = endpoint.get("addresses");
     if addresses.is_empty() {
         errors.push(addresses.required("must contain at least 1 address"));
     } else if addresses.len() > ADDRESSES_MAX {
         errors.push(addresses.too_many(ADDRESSES_MAX));
     }
-    addresses.items().for_each(|item| address(&item, &addresses, ty, gates, errors));
-    let node = endpoint.get("nodeName");
+    addresses.items().for_each(|address| validate_address(&address, &addresses, ty, gates, errors));
+
+    let node_name = endpoint.get("nodeName");
     let hostname = endpoint.get("hostname");
-    if node.is_set() {
-        errors.extend(node.each_invalid(names::dns1123_subdomain(node.text())));
+    if node_name.is_set() {
+        errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
     }
+
     let topology = endpoint.get("deprecatedTopology");
     if topology.len() > TOPOLOGY_MAX {
         errors.push(topology.too_many(TOPOLOGY_MAX));
     }
     labels(&topology, errors);
+
     if hostname.is_set() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
     }
-    hints(&endpoint.get("hints"), errors);
+    validate_hints(&endpoint.get("hints"), errors);
 }
 
-fn address(
+fn validate_address(
     address: &FieldValue<'_>,
-    all: &FieldValue<'_>,
+    addresses: &FieldValue<'_>,
     ty: &str,
     gates: FeatureGates,
     errors: &mut ErrorList,
@@ -67,14 +75,16 @@ fn address(
         }
         _ => return,
     };
+
     if !messages.is_empty() {
         errors.extend(address.each_invalid(messages));
         return;
     }
+
     if net::is_ipv6(text) != is_v6 {
         let detail = if is_v6 { "must be an IPv6 address" } else { "must be an IPv4 address" };
         // kube-apiserver reports the list, not the address.
-        errors.push(all.with_value(address.value()).invalid(detail));
+        errors.push(addresses.with_value(address.value()).invalid(detail));
     }
     endpoint_ip(address, errors);
 }
@@ -82,7 +92,7 @@ fn address(
 /// Zones and nodes that should use an endpoint. A list that is too long ends the validation of hints.
 ///
 /// Upstream: discovery.validateHints
-fn hints(hints: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_hints(hints: &FieldValue<'_>, errors: &mut ErrorList) {
     let kinds = ["forZones", "forNodes"];
     for (kind, rule) in kinds.into_iter().zip([names::label_value, names::dns1123_subdomain]) {
         let list = hints.get(kind);
@@ -90,6 +100,7 @@ fn hints(hints: &FieldValue<'_>, errors: &mut ErrorList) {
             errors.push(list.too_many(HINTS_MAX));
             return;
         }
+
         let mut seen = Lookup::new();
         for hint in list.items() {
             let name = hint.get("name");

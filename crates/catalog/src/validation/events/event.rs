@@ -19,22 +19,27 @@ impl Validation for Event {
         any_event(object, REPORTER, errors);
         // Events of core/v1 may have other names.
         metadata(object, &ValidationContext { name_check: names::name_is_dns_subdomain, ..*ctx }, errors);
-        series(object, errors);
+
+        validate_event_series(object, errors);
         if !object.get("eventTime").is_set() {
             errors.push(object.get("eventTime").required(""));
         }
+
         let ty = object.get("type");
         if !matches!(ty.text(), "Normal" | "Warning") {
             errors.push(invalid_without_value(&ty, &format!("has invalid value: {}", ty.text())));
         }
+
         let source = object.get("source");
         let is_unset = |name: &str| match name {
             "source" => source.get("component").is_empty() && source.get("host").is_empty(),
             _ => object.get(name).is_empty(),
         };
-        let set =
-            ["firstTimestamp", "lastTimestamp", "count", "source"].into_iter().filter(|name| !is_unset(name));
-        set.for_each(|name| errors.push(invalid_without_value(&object.get(name), "needs to be unset")));
+        for name in ["firstTimestamp", "lastTimestamp", "count", "source"] {
+            if !is_unset(name) {
+                errors.push(invalid_without_value(&object.get(name), "needs to be unset"));
+            }
+        }
     }
 
     /// Upstream: core.ValidateEventUpdate
@@ -48,8 +53,9 @@ impl Validation for Event {
         any_event(object, REPORTER, errors);
         metadata_update(object, old, errors);
         if object.get("series").value() != old.get("series").value() {
-            series(object, errors);
+            validate_event_series(object, errors);
         }
+
         // kube-apiserver reports `reason` twice.
         for name in [
             "involvedObject",
@@ -67,6 +73,7 @@ impl Validation for Event {
         ] {
             immutable(&object.get(name), &old.get(name), errors);
         }
+
         let reporter = object.get("reportingComponent");
         let error_path = object.error_path(REPORTER);
         immutable(&reporter.reported_at(&error_path), &old.get("reportingComponent"), errors);
@@ -77,11 +84,12 @@ impl Validation for Event {
 /// A series has a count of at least 2 and a time.
 ///
 /// Upstream: core.validateV1EventSeries
-fn series(event: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_event_series(event: &FieldValue<'_>, errors: &mut ErrorList) {
     let series = event.get("series");
     if !series.is_set() {
         return;
     }
+
     if series.get("count").int() < 2 {
         errors.push(invalid_without_value(&series.get("count"), "should be at least 2"));
     }
@@ -102,12 +110,12 @@ mod tests {
     use pintle_schema::validation::ValidationContext;
 
     const KIND: &str = "events.k8s.io/v1/Event";
-    const GOOD: &str = r#"{"regarding":{"namespace":"b"},"eventTime":"2020-01-01T00:00:00.000000Z","reportingController":"a",
+    const VALID: &str = r#"{"regarding":{"namespace":"b"},"eventTime":"2020-01-01T00:00:00.000000Z","reportingController":"a",
         "reportingInstance":"b","action":"c","reason":"d","type":"Normal"}"#;
 
     #[test]
     fn rejects_fields_of_core_events() {
-        check_create(KIND, GOOD, &[]);
+        check_create(KIND, VALID, &[]);
         check_create(
             KIND,
             r#"{"regarding":{"namespace":"b"},"type":"x","deprecatedCount":1,"deprecatedSource":{"host":"h"},"series":{"count":1}}"#,
@@ -124,29 +132,32 @@ mod tests {
 
     #[test]
     fn name_is_dns_subdomain() {
-        let any = ValidationContext {
+        let ctx = ValidationContext {
             name_check: |name, _| names::path_segment_name(name),
             ..ValidationContext::default()
         };
-        let named = GOOD.replacen('{', r#"{"metadata":{"name":"A_b"},"#, 1);
-        let found = create_errors(any, KIND, &named);
-        assert!(found.len() == 1 && found[0].starts_with("metadata.name: Invalid value"), "{found:?}");
+        let named = VALID.replacen('{', r#"{"metadata":{"name":"A_b"},"#, 1);
+
+        let errors = create_errors(ctx, KIND, &named);
+        assert!(errors.len() == 1 && errors[0].starts_with("metadata.name: Invalid value"), "{errors:?}");
     }
 
     #[test]
     fn only_series_can_change() {
-        let again = GOOD.replacen(
+        let with_series = VALID.replacen(
             '{',
             r#"{"series":{"count":2,"lastObservedTime":"2020-01-01T00:00:00.000000Z"},"#,
             1,
         );
-        check_update(KIND, "", GOOD, &again, &[]);
-        let other = GOOD.replace(r#""reportingController":"a""#, r#""reportingController":"x","note":"n""#);
+        check_update(KIND, "", VALID, &with_series, &[]);
+
+        let changed =
+            VALID.replace(r#""reportingController":"a""#, r#""reportingController":"x","note":"n""#);
         check_update(
             KIND,
             "",
-            GOOD,
-            &other,
+            VALID,
+            &changed,
             &[
                 "message: Invalid value: \"n\": field is immutable",
                 "reportingController: Invalid value: \"x\": field is immutable",

@@ -1,6 +1,6 @@
 //! Ingress. An update may keep errors of the old object.
 
-use super::ingress_backend::{backend, rule_value};
+use super::ingress_backend::{validate_ingress_backend, validate_ingress_rule_value};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{balancer_warnings, legacy_ip};
 use pintle_meta::net::parse_ip;
@@ -21,7 +21,8 @@ impl Validation for Ingress {
     /// Upstream: networking.ValidateIngressCreate, networking.validateIngress
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, ctx.gates, errors);
+        validate_ingress_spec(&object.get("spec"), None, ctx.gates, errors);
+
         let annotation = class_annotation(object);
         let class = object.get("spec.ingressClassName");
         if annotation.is_set() && class.is_set() && annotation.value() != class.value() {
@@ -41,10 +42,15 @@ impl Validation for Ingress {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            addresses(&object.get("status.loadBalancer"), &old.get("status.loadBalancer"), ctx.gates, errors);
+            validate_load_balancer_status(
+                &object.get("status.loadBalancer"),
+                &old.get("status.loadBalancer"),
+                ctx.gates,
+                errors,
+            );
         } else {
             metadata(object, ctx, errors);
-            spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
+            validate_ingress_spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
     }
 
@@ -72,30 +78,38 @@ fn class_annotation<'a>(object: &'a FieldValue<'a>) -> FieldValue<'a> {
 }
 
 /// Upstream: networking.ValidateIngressSpec, networking.validateIngressRules
-fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates, errors: &mut ErrorList) {
-    let default = spec.get("defaultBackend");
+fn validate_ingress_spec(
+    spec: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let default_backend = spec.get("defaultBackend");
     let rules = spec.get("rules");
     let class = spec.get("ingressClassName");
-    if rules.is_empty() && !default.is_set() {
+    if rules.is_empty() && !default_backend.is_set() {
         let error = rules.invalid("either `defaultBackend` or `rules` must be specified");
         errors.push(FieldError { path: spec.path(), ..error });
     }
+
     let is_relaxed =
         gates.is_enabled(Gate::RelaxedServiceNameValidation) || old.is_some_and(has_relaxed_service_name);
-    let service_name = if is_relaxed { names::name_is_dns_label } else { names::name_is_dns1035_label };
-    if default.is_set() {
-        backend(&default, service_name, errors);
+    let service_name_rule = if is_relaxed { names::name_is_dns_label } else { names::name_is_dns1035_label };
+    if default_backend.is_set() {
+        validate_ingress_backend(&default_backend, service_name_rule, errors);
     }
-    let lenient = old.is_some_and(has_bad_wildcard_rule);
+
+    let allow_invalid_wildcard_host_rule = old.is_some_and(has_invalid_wildcard_host_rule);
     for rule in rules.items() {
         let host = rule.get("host");
-        let wildcard = host.text().contains('*');
-        host_name(&host, errors);
-        if !(wildcard && lenient) {
-            rule_value(&rule, service_name, errors);
+        let is_wildcard = host.text().contains('*');
+        validate_host(&host, errors);
+        if !(is_wildcard && allow_invalid_wildcard_host_rule) {
+            validate_ingress_rule_value(&rule, service_name_rule, errors);
         }
     }
-    tls(&spec.get("tls"), old, errors);
+
+    validate_ingress_tls(&spec.get("tls"), old, errors);
     if class.is_set() {
         errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
     }
@@ -113,67 +127,73 @@ fn has_relaxed_service_name(spec: &FieldValue<'_>) -> bool {
     })
 }
 
-fn host_name(host: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_host(host: &FieldValue<'_>, errors: &mut ErrorList) {
     if host.text().is_empty() {
         return;
     }
     if parse_ip(host.text()).is_some() {
         errors.push(host.invalid("must be a DNS name, not an IP address"));
     }
-    errors.extend(host.each_invalid(name_or_wildcard(host.text())));
+    errors.extend(host.each_invalid(host_errors(host.text())));
 }
 
-fn name_or_wildcard(host: &str) -> Vec<String> {
+fn host_errors(host: &str) -> Vec<String> {
     if host.contains('*') { names::wildcard_dns1123_subdomain(host) } else { names::dns1123_subdomain(host) }
 }
 
 /// Service names are validated by their older rule here, as in kube-apiserver.
 ///
 /// Upstream: networking.allowInvalidWildcardHostRule
-fn has_bad_wildcard_rule(spec: &FieldValue<'_>) -> bool {
+fn has_invalid_wildcard_host_rule(spec: &FieldValue<'_>) -> bool {
     let mut errors = ErrorList::new();
     for rule in spec.get("rules").items().filter(|rule| rule.get("host").text().contains('*')) {
-        rule_value(&rule, names::name_is_dns1035_label, &mut errors);
+        validate_ingress_rule_value(&rule, names::name_is_dns1035_label, &mut errors);
     }
     !errors.is_empty()
 }
 
 /// Upstream: networking.validateIngressTLS, networking.allowInvalidSecretName
-fn tls(entries: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    let lenient = old.is_some_and(|old| {
-        old.get("tls").items().any(|entry| !secret_name(entry.get("secretName").text()).is_empty())
+fn validate_ingress_tls(entries: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+    let allow_invalid_secret_name = old.is_some_and(|old| {
+        old.get("tls").items().any(|entry| !secret_name_errors(entry.get("secretName").text()).is_empty())
     });
+
     for entry in entries.items() {
         for host in entry.get("hosts").items() {
-            errors.extend(host.each_invalid(name_or_wildcard(host.text())));
+            errors.extend(host.each_invalid(host_errors(host.text())));
         }
-        if !lenient {
+        if !allow_invalid_secret_name {
             let secret = entry.get("secretName");
-            errors.extend(secret.each_invalid(secret_name(secret.text())));
+            errors.extend(secret.each_invalid(secret_name_errors(secret.text())));
         }
     }
 }
 
-fn secret_name(name: &str) -> Vec<String> {
+fn secret_name_errors(name: &str) -> Vec<String> {
     if name.is_empty() { Vec::new() } else { names::dns1123_subdomain(name) }
 }
 
 /// Load balancer status. Addresses of the old one are always valid.
 ///
 /// Upstream: networking.ValidateIngressLoadBalancerStatus
-fn addresses(balancer: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    let before = old.get("ingress");
-    let known = Lookup::of(before.list().iter().map(|point| point.text_at(&["ip"])));
-    for point in balancer.get("ingress").items() {
-        let ip = point.get("ip");
-        let host = point.get("hostname");
+fn validate_load_balancer_status(
+    balancer: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let old_ingress = old.get("ingress");
+    let old_ips = Lookup::of(old_ingress.list().iter().map(|ingress| ingress.text_at(&["ip"])));
+    for ingress in balancer.get("ingress").items() {
+        let ip = ingress.get("ip");
+        let hostname = ingress.get("hostname");
         if !ip.text().is_empty() {
-            legacy_ip(&ip, &known, gates, errors);
+            legacy_ip(&ip, &old_ips, gates, errors);
         }
-        if !host.text().is_empty() {
-            errors.extend(host.each_invalid(names::dns1123_subdomain(host.text())));
-            if parse_ip(host.text()).is_some() {
-                errors.push(host.invalid("must be a DNS name, not an IP address"));
+        if !hostname.text().is_empty() {
+            errors.extend(hostname.each_invalid(names::dns1123_subdomain(hostname.text())));
+            if parse_ip(hostname.text()).is_some() {
+                errors.push(hostname.invalid("must be a DNS name, not an IP address"));
             }
         }
     }
@@ -208,13 +228,13 @@ mod tests {
 
     #[test]
     fn update_keeps_errors_of_old_ingress() {
-        let wild = r#"{"spec":{"rules":[{"host":"*.a","http":{"paths":[]}}],"tls":[{"secretName":"A"}]}}"#;
-        check_update(KIND, "", wild, wild, &[]);
+        let invalid = r#"{"spec":{"rules":[{"host":"*.a","http":{"paths":[]}}],"tls":[{"secretName":"A"}]}}"#;
+        check_update(KIND, "", invalid, invalid, &[]);
         check_update(
             KIND,
             "",
             r#"{"spec":{"rules":[{"host":"*.a"}]}}"#,
-            wild,
+            invalid,
             &[
                 "spec.rules[0].http.paths: Required value",
                 &format!("spec.tls[0].secretName: Invalid value: \"A\": {SUBDOMAIN}"),
@@ -239,17 +259,18 @@ mod tests {
 
     #[test]
     fn warns_about_class_annotation() {
-        let by = |spec: &str| {
+        let with_spec = |spec: &str| {
             format!(
                 r#"{{"metadata":{{"name":"a","annotations":{{"kubernetes.io/ingress.class":"c"}}}},"spec":{spec}}}"#
             )
         };
+
         assert_eq!(
-            create_warnings(KIND, &by("{}")),
+            create_warnings(KIND, &with_spec("{}")),
             [
                 "annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead"
             ]
         );
-        assert!(create_warnings(KIND, &by(r#"{"ingressClassName":"c"}"#)).is_empty());
+        assert!(create_warnings(KIND, &with_spec(r#"{"ingressClassName":"c"}"#)).is_empty());
     }
 }

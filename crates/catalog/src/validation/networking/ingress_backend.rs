@@ -5,78 +5,90 @@ use pintle_meta::names::{self, NameRule};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Text that paths of type Exact and Prefix cannot contain.
-const NOT_WITHIN: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
+const INVALID_SEQUENCES: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
 /// Text that they cannot end with.
-const NOT_AT_END: [&str; 2] = ["/..", "/."];
+const INVALID_SUFFIXES: [&str; 2] = ["/..", "/."];
 
 /// Validates the paths of a rule.
 ///
 /// Upstream: networking.validateIngressRuleValue, networking.validateHTTPIngressRuleValue
-pub(super) fn rule_value(rule: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorList) {
+pub(super) fn validate_ingress_rule_value(
+    rule: &FieldValue<'_>,
+    service_name_rule: NameRule,
+    errors: &mut ErrorList,
+) {
     let http = rule.get("http");
     if !http.is_set() {
         return;
     }
+
     let paths = http.get("paths");
     if paths.is_empty() {
         errors.push(paths.required(""));
     }
-    paths.items().for_each(|path| http_path(&path, service_name, errors));
+    paths.items().for_each(|path| validate_http_ingress_path(&path, service_name_rule, errors));
 }
 
 /// Upstream: networking.validateHTTPIngressPath
-fn http_path(item: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorList) {
+fn validate_http_ingress_path(item: &FieldValue<'_>, service_name_rule: NameRule, errors: &mut ErrorList) {
     let path = item.get("path");
-    let kind = item.get("pathType");
-    if !kind.is_set() {
-        errors.push(kind.required("pathType must be specified"));
+    let path_type = item.get("pathType");
+    if !path_type.is_set() {
+        errors.push(path_type.required("pathType must be specified"));
         return;
     }
+
     let text = path.text();
-    match kind.text() {
+    match path_type.text() {
         "Exact" | "Prefix" => {
             if !text.starts_with('/') {
                 errors.push(path.invalid("must be an absolute path"));
             }
-            let within = NOT_WITHIN.iter().filter(|bad| text.contains(**bad));
-            errors.extend(within.map(|bad| path.invalid(format!("must not contain '{bad}'"))));
-            let at_end = NOT_AT_END.iter().filter(|bad| text.ends_with(**bad));
-            errors.extend(at_end.map(|bad| path.invalid(format!("cannot end with '{bad}'"))));
+            let sequences = INVALID_SEQUENCES.iter().filter(|sequence| text.contains(**sequence));
+            errors.extend(sequences.map(|sequence| path.invalid(format!("must not contain '{sequence}'"))));
+            let suffixes = INVALID_SUFFIXES.iter().filter(|suffix| text.ends_with(**suffix));
+            errors.extend(suffixes.map(|suffix| path.invalid(format!("cannot end with '{suffix}'"))));
         }
         "ImplementationSpecific" => {
             if !text.is_empty() && !text.starts_with('/') {
                 errors.push(path.invalid("must be an absolute path"));
             }
         }
-        _ => errors.push(kind.not_supported(&["Exact", "ImplementationSpecific", "Prefix"])),
+        _ => errors.push(path_type.not_supported(&["Exact", "ImplementationSpecific", "Prefix"])),
     }
-    backend(&item.get("backend"), service_name, errors);
+
+    validate_ingress_backend(&item.get("backend"), service_name_rule, errors);
 }
 
 /// Port of a service, or a resource.
 ///
 /// Upstream: networking.validateIngressBackend
-pub(super) fn backend(backend: &FieldValue<'_>, service_name: NameRule, errors: &mut ErrorList) {
+pub(super) fn validate_ingress_backend(
+    backend: &FieldValue<'_>,
+    service_name_rule: NameRule,
+    errors: &mut ErrorList,
+) {
     let resource = backend.get("resource");
     let service = backend.get("service");
     let invalid = |detail: &str| backend.with_value(&"".into()).invalid(detail);
     match (resource.is_set(), service.is_set()) {
         (true, true) => errors.push(invalid("cannot set both resource and service backends")),
-        (true, false) => reference::typed_reference(&resource, errors),
+        (true, false) => reference::validate_typed_reference(&resource, errors),
         (false, false) => errors.push(invalid("resource or service backend is required")),
         (false, true) => {
             let name = service.get("name");
             if name.text().is_empty() {
                 errors.push(name.required(""));
             } else {
-                errors.extend(name.each_invalid(service_name(name.text(), false)));
+                errors.extend(name.each_invalid(service_name_rule(name.text(), false)));
             }
-            let port = service.get("port.name");
-            let number = service.get("port.number");
-            match (port.text(), number.int()) {
+
+            let port_name = service.get("port.name");
+            let port_number = service.get("port.number");
+            match (port_name.text(), port_number.int()) {
                 ("", 0) => errors.push(backend.required("port name or number is required")),
-                ("", value) => errors.extend(number.each_invalid(names::port_number(value))),
-                (text, 0) => errors.extend(port.each_invalid(names::port_name(text))),
+                ("", value) => errors.extend(port_number.each_invalid(names::port_number(value))),
+                (text, 0) => errors.extend(port_name.each_invalid(names::port_name(text))),
                 _ => errors.push(invalid("cannot set both port name & port number")),
             }
         }
@@ -92,11 +104,12 @@ mod tests {
     #[test]
     fn rejects_relative_paths_and_dot_segments() {
         let paths = |paths: &str| format!(r#"{{"spec":{{"rules":[{{"http":{{"paths":[{paths}]}}}}]}}}}"#);
-        let path = |path: &str, kind: &str| {
+        let path = |path: &str, path_type: &str| {
             format!(
-                r#"{{"path":"{path}","pathType":"{kind}","backend":{{"service":{{"name":"1s","port":{{"number":80}}}}}}}}"#
+                r#"{{"path":"{path}","pathType":"{path_type}","backend":{{"service":{{"name":"1s","port":{{"number":80}}}}}}}}"#
             )
         };
+
         check_create(KIND, &paths(&path("/a/b", "Exact")), &[]);
         check_create(KIND, &paths(&path("", "ImplementationSpecific")), &[]);
         check_create(

@@ -17,14 +17,16 @@ impl Validation for IngressClass {
     /// Upstream: networking.ValidateIngressClass, networking.validateIngressClassSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let controller = object.get("spec.controller");
-        let settings = object.get("spec.parameters");
+        let parameters = object.get("spec.parameters");
         if controller.byte_len() > CONTROLLER_MAX {
             errors.push(controller.too_long(CONTROLLER_MAX));
         }
         errors.extend(names::domain_prefixed_path(&controller.path(), controller.text()));
-        if settings.is_set() {
-            parameters(&settings, errors);
+
+        if parameters.is_set() {
+            validate_parameters_reference(&parameters, errors);
         }
     }
 
@@ -43,10 +45,11 @@ impl Validation for IngressClass {
 }
 
 /// Upstream: networking.validateIngressClassParametersReference
-fn parameters(settings: &FieldValue<'_>, errors: &mut ErrorList) {
-    reference::typed_reference(settings, errors);
-    let scope = settings.get("scope");
-    let namespace = settings.get("namespace");
+fn validate_parameters_reference(parameters: &FieldValue<'_>, errors: &mut ErrorList) {
+    reference::validate_typed_reference(parameters, errors);
+
+    let scope = parameters.get("scope");
+    let namespace = parameters.get("namespace");
     match scope.text() {
         _ if !scope.is_set() => errors.push(scope.required("")),
         "Namespace" if !namespace.is_set() => {
@@ -80,6 +83,7 @@ mod tests {
                 "spec.parameters.namespace: Forbidden: `parameters.scope` is set to 'Cluster'",
             ],
         );
+
         check_update(
             KIND,
             "",

@@ -1,6 +1,6 @@
 //! IPAddress: its name is the address in canonical form.
 
-use super::reference::path_segment;
+use super::reference::validate_path_segment;
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
@@ -13,23 +13,22 @@ pub(super) struct IpAddress;
 impl Validation for IpAddress {
     /// Upstream: networking.ValidateIPAddress, networking.validateIPAddressParentReference
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(
-            object,
-            &ValidationContext { name_check: |name, _| names::ip_address(name), ..*ctx },
-            errors,
-        );
+        let name_check = |name: &str, _prefix: bool| names::ip_address(name);
+        metadata(object, &ValidationContext { name_check, ..*ctx }, errors);
+
         let parent = object.get("spec.parentRef");
         if !parent.is_set() {
             errors.push(parent.required(""));
             return;
         }
+
         let group = parent.get("group");
         let namespace = parent.get("namespace");
         if !group.text().is_empty() {
             errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
         }
-        path_segment(&parent.get("resource"), errors);
-        path_segment(&parent.get("name"), errors);
+        validate_path_segment(&parent.get("resource"), errors);
+        validate_path_segment(&parent.get("name"), errors);
         errors.extend(namespace.each_invalid(names::path_segment_name(namespace.text())));
     }
 
@@ -55,12 +54,13 @@ mod tests {
 
     #[test]
     fn parent_ref_is_required_and_immutable() {
-        let of = |name: &str| {
+        let with_parent = |name: &str| {
             format!(
                 r#"{{"metadata":{{"name":"10.0.0.1"}},"spec":{{"parentRef":{{"resource":"services","name":"{name}"}}}}}}"#
             )
         };
-        check_create(KIND, &of("s"), &[]);
+
+        check_create(KIND, &with_parent("s"), &[]);
         check_create(
             KIND,
             r#"{"metadata":{"name":"::0"},"spec":{"parentRef":{"namespace":"a%"}}}"#,
@@ -74,8 +74,8 @@ mod tests {
         check_update(
             KIND,
             "",
-            &of("s"),
-            &of("t"),
+            &with_parent("s"),
+            &with_parent("t"),
             &[
                 "spec.parentRef: Invalid value: {\"Group\":\"\",\"Resource\":\"services\",\"Namespace\":\"\",\"Name\":\"t\"}: field is immutable",
             ],

@@ -22,11 +22,8 @@ impl Validation for NetworkPolicy {
     /// Upstream: networking.ValidateNetworkPolicy
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(
-            &object.get("spec"),
-            &ValidationOptions { gates: ctx.gates, ..ValidationOptions::default() },
-            errors,
-        );
+        let options = ValidationOptions { gates: ctx.gates, ..ValidationOptions::default() };
+        validate_network_policy_spec(&object.get("spec"), &options, errors);
     }
 
     /// Upstream: networking.ValidateNetworkPolicyUpdate, networking.ValidationOptionsForNetworking
@@ -37,16 +34,17 @@ impl Validation for NetworkPolicy {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        let before = old.get("spec");
-        let lenient = selectors::is_invalid(&before.get("podSelector"));
+        let old_spec = old.get("spec");
+        let allow_invalid_label_values = selectors::is_invalid(&old_spec.get("podSelector"));
+
         metadata_update(object, old, errors);
-        let known = ValidationOptions {
-            lenient,
-            old: Some(before.value()),
-            ranges: OnceCell::new(),
+        let options = ValidationOptions {
+            allow_invalid_label_values,
+            old: Some(old_spec.value()),
+            old_cidrs: OnceCell::new(),
             gates: ctx.gates,
         };
-        spec(&object.get("spec"), &known, errors);
+        validate_network_policy_spec(&object.get("spec"), &options, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -58,9 +56,9 @@ impl Validation for NetworkPolicy {
                     let cidr = peer.get("ipBlock.cidr");
                     let except = peer.get("ipBlock.except");
                     warnings.extend(names::cidr_warnings(&cidr.path(), cidr.text()));
-                    let more =
+                    let except_warnings =
                         except.items().flat_map(|cidr| names::cidr_warnings(&cidr.path(), cidr.text()));
-                    warnings.extend(more);
+                    warnings.extend(except_warnings);
                 }
             }
         }
@@ -72,29 +70,35 @@ impl Validation for NetworkPolicy {
 #[derive(Debug, Default)]
 struct ValidationOptions<'a> {
     /// Selectors may have invalid label values.
-    lenient: bool,
+    allow_invalid_label_values: bool,
     /// Old spec, whose CIDRs are always valid.
     old: Option<&'a Value>,
     /// These CIDRs, collected on first use.
-    ranges: OnceCell<Lookup<&'a str>>,
+    old_cidrs: OnceCell<Lookup<&'a str>>,
     gates: FeatureGates,
 }
 
 impl ValidationOptions<'_> {
-    fn has_range(&self, cidr: &str) -> bool {
-        self.old.is_some_and(|old| self.ranges.get_or_init(|| cidrs(old)).has(cidr))
+    fn had_cidr(&self, cidr: &str) -> bool {
+        self.old.is_some_and(|old| self.old_cidrs.get_or_init(|| cidrs(old)).has(cidr))
     }
 }
 
 /// Upstream: networking.ValidateNetworkPolicySpec
-fn spec(spec: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
-    label_selector(&spec.get("podSelector"), known.lenient, errors);
+fn validate_network_policy_spec(
+    spec: &FieldValue<'_>,
+    options: &ValidationOptions<'_>,
+    errors: &mut ErrorList,
+) {
+    label_selector(&spec.get("podSelector"), options.allow_invalid_label_values, errors);
+
     for (direction, peers) in DIRECTIONS {
         for rule in spec.get(direction).items() {
-            rule.get("ports").items().for_each(|item| port(&item, errors));
-            rule.get(peers).items().for_each(|item| peer(&item, known, errors));
+            rule.get("ports").items().for_each(|port| validate_network_policy_port(&port, errors));
+            rule.get(peers).items().for_each(|peer| validate_network_policy_peer(&peer, options, errors));
         }
     }
+
     let types = spec.get("policyTypes");
     if types.len() > 2 {
         errors.push(types.invalid("may not specify more than two policyTypes"));
@@ -106,31 +110,34 @@ fn spec(spec: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut Error
 }
 
 /// Upstream: networking.ValidateNetworkPolicyPort
-fn port(item: &FieldValue<'_>, errors: &mut ErrorList) {
-    let protocol = item.get("protocol");
-    let port = item.get("port");
-    let end = item.get("endPort");
+fn validate_network_policy_port(policy_port: &FieldValue<'_>, errors: &mut ErrorList) {
+    let protocol = policy_port.get("protocol");
+    let port = policy_port.get("port");
+    let end_port = policy_port.get("endPort");
     if protocol.is_set() && !matches!(protocol.text(), "TCP" | "UDP" | "SCTP") {
         errors.push(protocol.not_supported(&["TCP", "UDP", "SCTP"]));
     }
+
     match port.value() {
         Value::Int(number) => {
             errors.extend(port.each_invalid(names::port_number(*number)));
-            if end.is_set() && end.int() < *number {
+            if end_port.is_set() && end_port.int() < *number {
                 // kube-apiserver shows `port` here, not `endPort`.
-                errors.push(end.with_value(port.value()).invalid("must be greater than or equal to `port`"));
+                errors.push(
+                    end_port.with_value(port.value()).invalid("must be greater than or equal to `port`"),
+                );
             }
-            if end.is_set() {
-                errors.extend(end.each_invalid(names::port_number(end.int())));
+            if end_port.is_set() {
+                errors.extend(end_port.each_invalid(names::port_number(end_port.int())));
             }
         }
-        Value::Null if end.is_set() => {
-            errors.push(end.invalid("may not be specified when `port` is not specified"));
+        Value::Null if end_port.is_set() => {
+            errors.push(end_port.invalid("may not be specified when `port` is not specified"));
         }
         Value::Null => {}
         _ => {
-            if end.is_set() {
-                errors.push(end.invalid("may not be specified when `port` is non-numeric"));
+            if end_port.is_set() {
+                errors.push(end_port.invalid("may not be specified when `port` is non-numeric"));
             }
             errors.extend(port.each_invalid(names::port_name(port.text())));
         }
@@ -138,15 +145,21 @@ fn port(item: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: networking.ValidateNetworkPolicyPeer
-fn peer(peer: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
+fn validate_network_policy_peer(
+    peer: &FieldValue<'_>,
+    options: &ValidationOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let pods = peer.get("podSelector");
     let namespaces = peer.get("namespaceSelector");
     let block = peer.get("ipBlock");
-    label_selector(&pods, known.lenient, errors);
-    label_selector(&namespaces, known.lenient, errors);
+
+    label_selector(&pods, options.allow_invalid_label_values, errors);
+    label_selector(&namespaces, options.allow_invalid_label_values, errors);
     if block.is_set() {
-        ip_block(&block, known, errors);
+        validate_ip_block(&block, options, errors);
     }
+
     match (pods.is_set() || namespaces.is_set(), block.is_set()) {
         (false, false) => errors.push(peer.required("must specify a peer")),
         (true, true) => errors.push(peer.forbidden("may not specify both ipBlock and another peer")),
@@ -155,54 +168,55 @@ fn peer(peer: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut Error
 }
 
 /// Upstream: networking.ValidateIPBlock
-fn ip_block(block: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
+fn validate_ip_block(block: &FieldValue<'_>, options: &ValidationOptions<'_>, errors: &mut ErrorList) {
     let cidr = block.get("cidr");
     if cidr.text().is_empty() {
         errors.push(cidr.required(""));
         return;
     }
-    range(&cidr, known, errors);
-    let Some(whole) = Cidr::parse(cidr.text()) else { return };
+
+    validate_cidr(&cidr, options, errors);
+    let Some(network) = Cidr::parse(cidr.text()) else { return };
     for except in block.get("except").items() {
-        range(&except, known, errors);
-        if Cidr::parse(except.text()).is_some_and(|part| !is_strict_subset(part, whole)) {
+        validate_cidr(&except, options, errors);
+        if Cidr::parse(except.text()).is_some_and(|subnet| !is_strict_subset(subnet, network)) {
             errors.push(except.invalid("must be a strict subset of `cidr`"));
         }
     }
 }
 
-fn range(cidr: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
-    let messages = legacy_cidr_errors(cidr.text(), known.gates);
-    if !messages.is_empty() && !known.has_range(cidr.text()) {
+fn validate_cidr(cidr: &FieldValue<'_>, options: &ValidationOptions<'_>, errors: &mut ErrorList) {
+    let messages = legacy_cidr_errors(cidr.text(), options.gates);
+    if !messages.is_empty() && !options.had_cidr(cidr.text()) {
         errors.extend(cidr.each_invalid(messages));
     }
 }
 
 /// All CIDRs of a spec.
 fn cidrs(spec: &Value) -> Lookup<&str> {
-    let mut found = Lookup::new();
+    let mut all_cidrs = Lookup::new();
     for (direction, peers) in DIRECTIONS {
-        let all = spec.items_at(&[direction]).iter().flat_map(|rule| rule.items_at(&[peers]));
-        for block in all.filter_map(|peer| peer.get("ipBlock")).filter(|block| !block.is_null()) {
-            found.add(block.text_at(&["cidr"]));
+        let all_peers = spec.items_at(&[direction]).iter().flat_map(|rule| rule.items_at(&[peers]));
+        for block in all_peers.filter_map(|peer| peer.get("ipBlock")).filter(|block| !block.is_null()) {
+            all_cidrs.add(block.text_at(&["cidr"]));
             for cidr in block.items_at(&["except"]) {
-                found.add(cidr.as_str().unwrap_or_default());
+                all_cidrs.add(cidr.as_str().unwrap_or_default());
             }
         }
     }
-    found
+    all_cidrs
 }
 
-/// Whether `part` is a smaller network within `whole`.
-fn is_strict_subset(part: Cidr, whole: Cidr) -> bool {
+/// Whether `subnet` is a smaller network within `network`.
+fn is_strict_subset(subnet: Cidr, network: Cidr) -> bool {
     // kube-apiserver compares the lengths as they are written, also those of IPv4-mapped ranges.
-    if part.prefix <= whole.prefix {
+    if subnet.prefix <= network.prefix {
         return false;
     }
 
-    let part = part.network().to_canonical();
-    let whole = whole.network().to_canonical();
-    part.is_ipv6() == whole.is_ipv6() && Cidr { prefix: whole.prefix, ..part }.network() == whole
+    let subnet = subnet.network().to_canonical();
+    let network = network.network().to_canonical();
+    subnet.is_ipv6() == network.is_ipv6() && Cidr { prefix: network.prefix, ..subnet }.network() == network
 }
 
 #[cfg(test)]
@@ -211,17 +225,17 @@ mod tests {
 
     const KIND: &str = "networking.k8s.io/v1/NetworkPolicy";
 
-    fn from(peer: &str) -> String {
+    fn with_peers(peer: &str) -> String {
         format!(r#"{{"spec":{{"podSelector":{{}},"ingress":[{{"from":[{peer}]}}]}}}}"#)
     }
 
     #[test]
     fn peer_is_selector_or_ip_block() {
-        check_create(KIND, &from(r#"{"podSelector":{},"namespaceSelector":{}}"#), &[]);
-        check_create(KIND, &from(r#"{"ipBlock":{"cidr":"10.0.0.0/8","except":["10.1.0.0/16"]}}"#), &[]);
+        check_create(KIND, &with_peers(r#"{"podSelector":{},"namespaceSelector":{}}"#), &[]);
+        check_create(KIND, &with_peers(r#"{"ipBlock":{"cidr":"10.0.0.0/8","except":["10.1.0.0/16"]}}"#), &[]);
         check_create(
             KIND,
-            &from(
+            &with_peers(
                 r#"{},{"podSelector":{},"ipBlock":{"cidr":"10.0.0.0/8","except":["10.0.0.0/8","11.0.0.0/16","fd00::/16","x"]}},{"ipBlock":{"cidr":""}}"#,
             ),
             &[
@@ -238,8 +252,8 @@ mod tests {
 
     #[test]
     fn exception_is_longer_than_an_ipv4_mapped_range_as_written() {
-        let old = from(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120"}}"#);
-        let new = from(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120","except":["1.1.1.0/25"]}}"#);
+        let old = with_peers(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120"}}"#);
+        let new = with_peers(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120","except":["1.1.1.0/25"]}}"#);
         let error = "spec.ingress[0].from[0].ipBlock.except[0]: Invalid value: \"1.1.1.0/25\": must be a strict subset of `cidr`";
         check_update(KIND, "", &old, &new, &[error]);
     }
@@ -264,16 +278,16 @@ mod tests {
 
     #[test]
     fn update_keeps_cidrs_of_old_policy() {
-        let odd = from(r#"{"ipBlock":{"cidr":"10.0.0.1/8"}}"#);
+        let non_canonical = with_peers(r#"{"ipBlock":{"cidr":"10.0.0.1/8"}}"#);
         let error = "spec.ingress[0].from[0].ipBlock.cidr: Invalid value: \"10.0.0.1/8\": must not have bits set beyond the prefix length";
-        check_update(KIND, "", &odd, &odd, &[]);
-        check_update(KIND, "", &from(r#"{"podSelector":{}}"#), &odd, &[error]);
+        check_update(KIND, "", &non_canonical, &non_canonical, &[]);
+        check_update(KIND, "", &with_peers(r#"{"podSelector":{}}"#), &non_canonical, &[error]);
     }
 
     #[test]
     fn warns_about_non_canonical_cidrs() {
         assert_eq!(
-            create_warnings(KIND, &from(r#"{"ipBlock":{"cidr":"FD00::/8"}}"#)),
+            create_warnings(KIND, &with_peers(r#"{"ipBlock":{"cidr":"FD00::/8"}}"#)),
             [
                 "spec.ingress[0].from[0].ipBlock.cidr: IPv6 CIDR value \"FD00::/8\" should be in RFC 5952 canonical format (\"fd00::/8\")"
             ]

@@ -14,7 +14,7 @@ impl Validation for ServiceCidr {
     /// Upstream: networking.ValidateServiceCIDR, networking.validateServiceCIDRSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        ranges(&object.get("spec.cidrs"), errors);
+        validate_cidrs(&object.get("spec.cidrs"), errors);
     }
 
     /// Upstream: networking.ValidateServiceCIDRUpdate, networking.ValidateServiceCIDRStatusUpdate
@@ -29,28 +29,30 @@ impl Validation for ServiceCidr {
         if ctx.subresource == "status" {
             return;
         }
+
         let cidrs = object.get("spec.cidrs");
-        let before = old.get("spec.cidrs");
-        match (before.len(), cidrs.len()) {
-            (was, is) if was == is => {
-                (0..is).for_each(|index| immutable(&cidrs.item(index), &before.item(index), errors));
+        let old_cidrs = old.get("spec.cidrs");
+        match (old_cidrs.len(), cidrs.len()) {
+            (old_len, new_len) if old_len == new_len => {
+                (0..new_len).for_each(|index| immutable(&cidrs.item(index), &old_cidrs.item(index), errors));
             }
             (1, 2) => {
-                immutable(&cidrs.item(0), &before.item(0), errors);
-                ranges(&cidrs, errors);
+                immutable(&cidrs.item(0), &old_cidrs.item(0), errors);
+                validate_cidrs(&cidrs, errors);
             }
             _ => errors.push(cidrs.invalid("field is immutable")),
         }
     }
 }
 
-fn ranges(cidrs: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_cidrs(cidrs: &FieldValue<'_>, errors: &mut ErrorList) {
     match cidrs.len() {
         0 => errors.push(cidrs.required("at least one CIDR required")),
         1 | 2 => {
             for cidr in cidrs.items() {
                 errors.extend(cidr.each_invalid(names::cidr(cidr.text())));
             }
+
             let family = |index| Cidr::parse(cidrs.item(index).text()).map(Cidr::is_ipv6);
             if cidrs.len() == 2 && family(0).is_some() && family(0) == family(1) {
                 let detail = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64";
@@ -94,6 +96,7 @@ mod tests {
     fn second_cidr_can_be_added() {
         let one = r#"{"spec":{"cidrs":["10.0.0.0/8"]}}"#;
         let two = r#"{"spec":{"cidrs":["10.0.0.0/8","fd00::/64"]}}"#;
+
         check_update(KIND, "", one, two, &[]);
         check_update(
             KIND,
